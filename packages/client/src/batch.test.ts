@@ -55,7 +55,7 @@ it.each([DONE, UNKNOWN])('keeps the order on a key whose later write has ended w
 });
 
 it.each([fails('ECONNRESET'), () => new Response('', { status: 503 }), () => []])(
-  'says which writes are in doubt if the answer of the next node is lost, and sends them no further',
+  'says which writes are in doubt if the response from the next node is lost, and sends them no further',
   async (b) => {
     const { statusesOf } = clusterOf({ a: () => [DONE, REJECTED, REJECTED], b, c: serves });
     expect(await statusesOf(add('1'), add('2'), get('3'))).toEqual([200, 504, 503]);

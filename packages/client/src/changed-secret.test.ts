@@ -64,7 +64,7 @@ describe("after the cluster's secret has changed", () => {
     expect(client.session?.split(',').map((token) => token.at(-1))).toEqual(KEYS.map(() => 'N'));
   });
 
-  it('a batch goes on, although its answer has the status 200', async () => {
+  it('a batch goes on, although its response has the status 200', async () => {
     const client = await runningClient();
     expect([await client.batch([{ op: 'delete', key: 'a' }]), writes]).toEqual([[{ status: 200 }], 1]);
   });
@@ -76,7 +76,7 @@ describe("after the cluster's secret has changed", () => {
     expect(writes).toBe(1);
   });
 
-  it('each call in flight that has asked for the session is told, and no later one', async () => {
+  it('each call in flight that has asked for the session is notified, and no later one', async () => {
     const client = await runningClient(SESSION);
     const calls = [client.get('a'), client.put('a', 1), client.batch([{ op: 'delete', key: 'a' }])];
     expect(await Promise.allSettled(calls)).toMatchObject(calls.map(() => ({ reason: ENDED })));
@@ -84,7 +84,7 @@ describe("after the cluster's secret has changed", () => {
     expect(writes).toBe(0);
   });
 
-  it('the next call that asks for the session is told, if another call has found out', async () => {
+  it('the next call that asks for the session is notified, if another call has found out', async () => {
     const client = await runningClient();
     await client.get('a');
     await expect(client.get('a', SESSION)).rejects.toMatchObject(ENDED);
@@ -114,7 +114,7 @@ describe("after the cluster's secret has changed", () => {
     expect(listed).toBe(wanted);
   });
 
-  it('a cursor or context of the caller is refused', async () => {
+  it('a cursor or context of the caller is rejected', async () => {
     const client = await runningClient();
     await expect(client.list({ cursor: '2O' }).next()).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
     await expect(client.put('a', 1, { context: 'O' })).rejects.toMatchObject({ code: 'INVALID_CONTEXT' });
@@ -158,7 +158,7 @@ describe('while the nodes disagree about the secret', () => {
     await expect(client.update('a', () => 2)).rejects.toMatchObject({ code: 'INVALID_CONTEXT' });
   });
 
-  it('a write whose answer was lost is not sent again for a refusal of its second try', async () => {
+  it('a write whose response was lost is not sent again when its second try is rejected', async () => {
     const lost = vi.fn(fetch).mockRejectedValueOnce(new Error('reset'));
     const client = new MeridianClient({ endpoint: 'http://a', fetch: lost, session: signed('X', { us: 1 }) });
     await expect(client.put('a', 1, { idempotencyKey: 'once' })).rejects.toMatchObject({ wasSent: true });

@@ -84,14 +84,14 @@ describe('MeridianClient', () => {
   });
 
   it.each(['', '.', '..', '\ud800', 'x'.repeat(1_025), undefined as unknown as string, 7 as unknown as string])(
-    'refuses the key %j before it is sent',
+    'rejects the key %j before it is sent',
     async (key) => {
       await expect(client().delete(key)).rejects.toMatchObject({ code: 'INVALID_KEY', status: 400, retry: 'fix' });
       expect(seen).toEqual([]);
     },
   );
 
-  it('sends the session token of the last answer, unless `session` is false', async () => {
+  it('sends the session token of the last response, unless `session` is false', async () => {
     respond = (_request, response) => response.setHeader('meridian-session', `t${seen.length}`).end('{}');
     const carrying = client({ session: 't0' });
     await carrying.put('k', 1);
@@ -145,7 +145,7 @@ describe('MeridianClient', () => {
     });
   });
 
-  it('returns text as text, also if a node of an earlier release answers base64', async () => {
+  it('returns text as text, also if a node of an earlier release returns base64', async () => {
     const text = (value: string) => ({
       value: Buffer.from(value).toString('base64'),
       encoding: 'base64',
@@ -189,7 +189,7 @@ describe('MeridianClient', () => {
     ]);
   });
 
-  it('removes what proxies and answer forms add to an entity tag', async () => {
+  it('removes what proxies and response formats add to an entity tag', async () => {
     for (const ifMatch of ['W/"v3.1"', '"v3.1-raw"', '"v3.1-gzip"', 'v3.1-raw'])
       await client().put('k', 1, { ifMatch });
     expect(new Set(seen.map(({ headers }) => headers['if-match']))).toEqual(new Set(['"v3.1"']));
@@ -212,7 +212,7 @@ describe('MeridianClient', () => {
     expect(read).toMatchObject({ reason: { isTimeout: true } });
   });
 
-  it('does not take the answer of another server for a value or an acknowledged write', async () => {
+  it('does not mistake a response from another server for a value or an acknowledged write', async () => {
     respond = (_request, response) => {
       response.removeHeader('meridian-region');
       response.end('<html>');
@@ -258,7 +258,7 @@ describe('MeridianClient', () => {
     expect((await client().create('k', 1, { ttlSeconds: 30 })).expiresAt).toBe('2026-12-01T00:00:00.000Z');
   });
 
-  it('refuses JSON of another server', async () => {
+  it('rejects JSON of another server', async () => {
     const asked = client();
     const calls = [
       () => asked.get('k'),
@@ -311,7 +311,7 @@ describe('MeridianClient', () => {
     }
   });
 
-  it('sends the entity tag of an answer as a condition', async () => {
+  it('sends the entity tag of a response as a condition', async () => {
     respond = (_request, response) => response.setHeader('etag', '"v3.1"').end('{}');
     const { head } = await client().put('k', 1, { ifNoneMatch: '*', idempotencyKey: 'order 7' });
     await client().put('k', 2, { ifMatch: head.etag as string });
@@ -328,14 +328,14 @@ describe('MeridianClient', () => {
   });
 
   it.each(['', ' x', 'x\ny', 'schl\u00fcssel', 'x'.repeat(257)])(
-    'refuses the idempotency key %j before it is sent',
+    'rejects the idempotency key %j before it is sent',
     async (idempotencyKey) => {
       await expect(client().put('k', 1, { idempotencyKey })).rejects.toMatchObject({ code: 'INVALID_PARAMETER' });
       expect(seen).toEqual([]);
     },
   );
 
-  it('passes on the receipt of every answer about a key', async () => {
+  it('passes on the receipt of every response about a key', async () => {
     respond = ({ method }, response) => {
       response.setHeader('meridian-receipt', `{"rounds":${seen.length}}`);
       if (method === 'DELETE') problem(response, 404, { code: 'KEY_NOT_FOUND', detail: 'no' });
@@ -373,7 +373,7 @@ describe('MeridianClient', () => {
     await expect(client().get('k')).rejects.toMatchObject({ code: 'NAMESPACE_NOT_FOUND' });
   });
 
-  it('throws an error with the code, detail, figures and retry advice of a problem document', async () => {
+  it('throws an error with the code, message, details and retry advice of a problem document', async () => {
     respond = (_request, response) =>
       problem(response, 503, {
         type: 't',
@@ -457,7 +457,7 @@ describe('MeridianClient', () => {
     expect(seen[0]?.headers['meridian-timeout']).toBe('20');
   });
 
-  it('calls fetch as a function, because browsers refuse it as a method', async () => {
+  it('calls fetch as a function, because browsers reject it as a method', async () => {
     function strictFetch(this: unknown, ...args: Parameters<typeof fetch>): Promise<Response> {
       if (this !== undefined) throw new TypeError('Illegal invocation');
       return fetch(...args);
@@ -487,7 +487,7 @@ describe('MeridianClient', () => {
     });
   });
 
-  it('returns the health of a node that answers 503', async () => {
+  it('returns the health of a node that returns 503', async () => {
     respond = (_request, response) =>
       response.writeHead(503).end('{"status":"stopping","node":"us-1","region":"us-east"}');
     expect(await client().health()).toMatchObject({ status: 'stopping', node: 'us-1' });
@@ -512,7 +512,7 @@ describe('a value', () => {
     [new Error('lost'), 'The value is an object of type Error.'],
     [{ at: new Date(Number.NaN) }, '"at" in the value is an invalid date.'],
     [new URLSearchParams('a=1'), 'The value is an object of type URLSearchParams.'],
-  ])('is refused before it is sent if JSON would lose it: %s', async (value, detail) => {
+  ])('is rejected before it is sent if JSON would lose it: %s', async (value, detail) => {
     for (const call of [
       () => client().put('k', value),
       () => client().create('k', value),
@@ -625,7 +625,7 @@ describe('a value', () => {
 
 describe('an endpoint', () => {
   it.each(['http://node:8001/kv', 'node:8001/kv/', 'http://node/namespaces/shop/kv/'])(
-    'is refused if it is the address of keys: %s',
+    'is rejected if it is the address of keys: %s',
     (endpoint) => {
       expect(() => new MeridianClient({ endpoint })).toThrow('Leave out the path: http://node');
     },

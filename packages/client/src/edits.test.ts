@@ -10,10 +10,10 @@ interface Sent {
 }
 
 let sent: Sent[];
-/** The text of the next answer. */
+/** The text of the next response. */
 let response: string;
 let status: number;
-/** The answer to a read, if it differs. */
+/** The response to a read, if it differs. */
 let responseOfRead: string | undefined;
 const client = new MeridianClient({
   endpoint: 'http://a',
@@ -62,12 +62,12 @@ describe('increment', () => {
     expect(await client.increment('",\\"value":5,')).toBe(sum);
   });
 
-  it('refuses an answer without a number, which no node sends', async () => {
+  it('rejects a response without a number, which no node sends', async () => {
     response = '{}';
     await expect(client.increment('k')).rejects.toMatchObject({ code: 'NOT_MERIDIAN' });
   });
 
-  it('refuses what JSON cannot hold, before it is sent', async () => {
+  it('rejects what JSON cannot hold, before it is sent', async () => {
     await expect(client.increment('k', Number.NaN)).rejects.toMatchObject({ code: 'INVALID_BODY' });
     expect(sent).toEqual([]);
   });
@@ -103,7 +103,7 @@ describe('increment of fields', () => {
     expect(await client.increment('k', { ttlSeconds: 1 }, {})).toEqual({ ttlSeconds: 1 });
   });
 
-  it('reads the sums if the answer to a repeated request lacks them', async () => {
+  it('reads the sums if the response to a repeated request lacks them', async () => {
     response = '{"key":"k","context":"c"}';
     responseOfRead = '{"key":"k","value":{"tea":"7","other":"x"}}';
     expect(await client.increment('k', { tea: 2, gone: 1 }, { idempotencyKey: 'once' })).toEqual({ tea: 7, gone: 0 });

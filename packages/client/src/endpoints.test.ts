@@ -8,7 +8,7 @@ interface Asked {
   readonly headers: Headers;
 }
 
-/** How a fake node answers a request. */
+/** How a fake node responds to a request. */
 type Behaviour = (asked: Asked) => Response | Promise<Response>;
 
 const NODES = ['http://a', 'http://b', 'http://c'];
@@ -53,7 +53,7 @@ const client = (options: object = {}) => new MeridianClient({ endpoints: NODES, 
 /** The nodes that got requests about keys, in order. */
 const requests = () => asked.filter(({ path }) => path.startsWith('/kv/')).map(({ node }) => node);
 const comparisons = () => asked.filter(({ path }) => path === '/health/ready').map(({ node }) => node);
-/** Answers the comparison normally, and requests about keys with `behaviour`. */
+/** Responds normally to the comparison, and to requests about keys with `behaviour`. */
 const forKeys =
   (behaviour: Behaviour): Behaviour =>
   (one) =>
@@ -90,7 +90,7 @@ describe('a client of several nodes', () => {
     expect(requests()).toEqual(['a', 'c', 'b']);
   });
 
-  it('prefers the node that answers first, for writes too', async () => {
+  it('prefers the node that responds first, for writes too', async () => {
     nodes.a = silent;
     nodes.b = async (one) => {
       await new Promise((resolve) => setTimeout(resolve, 80));
@@ -192,7 +192,7 @@ describe('a client of several nodes', () => {
     ]);
   });
 
-  it('waits for an answer that has begun', async () => {
+  it('waits for a response that has begun', async () => {
     const body = new ReadableStream({
       start: (stream) => {
         setTimeout(() => {
@@ -329,7 +329,7 @@ describe('a client of several nodes', () => {
     expect(requests()).toEqual(['a', 'b']);
   });
 
-  it('reports an unknown outcome, not a refusal, if another node may have applied the write', async () => {
+  it('reports an unknown outcome, not a rejection, if another node may have applied the write', async () => {
     const write = () => client().create('k', 1, { idempotencyKey: 'one' });
     for (const code of ['KEY_EXISTS', 'QUORUM_UNAVAILABLE']) {
       nodes = { a: forKeys(breaks), b: rejects(code === 'KEY_EXISTS' ? 409 : 503, code), c: gone };
@@ -341,7 +341,7 @@ describe('a client of several nodes', () => {
     await expect(write()).rejects.toMatchObject({ code: 'KEY_EXISTS' });
   });
 
-  it('waits for a slow node after another one refused the write', async () => {
+  it('waits for a slow node after another one rejected the write', async () => {
     let finish = (_response: Response) => {};
     nodes.a = forKeys(
       () =>
@@ -374,7 +374,7 @@ describe('a client of several nodes', () => {
     expect(asked.at(-1)?.headers.get('meridian-session')).toBe('seen at a');
   });
 
-  it('names all nodes if none answers, and finds one that comes back', async () => {
+  it('names all nodes if none responds, and finds one that comes back', async () => {
     nodes = { a: gone, b: gone, c: breaks };
     const one = client();
     await expect(one.get('k')).rejects.toMatchObject({
@@ -400,7 +400,7 @@ describe('a client of several nodes', () => {
     expect(stack).toContain('endpoints.test.ts');
   });
 
-  it('reports the refusal of one node if the others cannot be reached', async () => {
+  it('reports the rejection of one node if the others cannot be reached', async () => {
     nodes = { a: gone, b: rejects(503, 'SESSION_NOT_COVERED'), c: gone };
     await expect(client().get('k')).rejects.toMatchObject({ code: 'SESSION_NOT_COVERED', retry: 'later' });
   });

@@ -20,7 +20,7 @@ const requests: string[] = [];
 const servers: Server[] = [];
 let endpoint: string;
 
-/** Answers like a node, as far as these tests need. */
+/** Responds like a node, as far as these tests need. */
 async function serve(names: string, days?: number): Promise<string> {
   const own = authority.issue(`server-${servers.length}`, names, days === undefined ? {} : { days });
   const files = { cert: readFileSync(own.certificate), key: readFileSync(own.key) };
@@ -109,7 +109,7 @@ describe('a client with `ca`', () => {
     expect(requests).toEqual([]);
   });
 
-  it('fails if an answer breaks off, and if the server does not speak HTTP as it should', async () => {
+  it('fails if a response breaks off, and if the server does not speak HTTP as it should', async () => {
     const client = new MeridianClient({ endpoint, ca });
     await expect(client.get('broken')).rejects.toMatchObject({ name: 'MeridianUnreachableError', wasSent: true });
     await expect(client.get('odd')).rejects.toMatchObject({ name: 'MeridianUnreachableError' });

@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 afterEach(() => warn.mockRestore());
 
-/** One answer that fits most calls. Its page has some of `KEYS`, and its cursor is the index of the next. */
+/** One response that fits most calls. Its page has some of `KEYS`, and its cursor is the index of the next. */
 const fetch: typeof globalThis.fetch = async (input, { body } = {}) => {
   const url = new URL(input as string);
   sent.push({ url, body: typeof body === 'string' ? body : new TextDecoder().decode(body as Uint8Array) });
@@ -126,7 +126,7 @@ describe('an option that nobody knows', () => {
     for (const [at, [method, ...before]] of calls.entries()) {
       for (let times = 0; times < 2; times++) {
         sent = [];
-        // The one answer does not fit all calls about the cluster.
+        // The one response does not fit all calls about the cluster.
         await call(method, ...before, { [`colour${at}`]: 'secret' }).catch((error: unknown) =>
           expect(error).toMatchObject({ code: 'NOT_MERIDIAN' }),
         );
@@ -138,7 +138,7 @@ describe('an option that nobody knows', () => {
     }
   });
 
-  it('warns in the constructor, with the right option if there is one', () => {
+  it('warns in the function Object() { [native code] }, with the right option if there is one', () => {
     const options = { endpoint: 'http://a', commandTimeout: 5, db: 0 };
     expect(new MeridianClient(options).endpoint).toBe('http://a');
     expect(warn.mock.calls).toEqual([[expect.stringMatching(/`commandTimeout`.*`timeoutMs`/)]]);
@@ -154,7 +154,7 @@ describe('an option that nobody knows', () => {
     ]);
   });
 
-  it('is no field of an answer that is passed back, and no option that is unset', async () => {
+  it('is no field of a response that is passed back, and no option that is unset', async () => {
     const finding = await client.read('k');
     for (const options of [finding, finding.entry, finding.head, { nx: false, ex: undefined }, null]) {
       await call('put', 'k', 2, options);
@@ -265,7 +265,7 @@ describe('what would change the outcome if it were ignored', () => {
     ['`planLayout`', 'changeLayout', {}, 1, { dryRun: true }],
     ['`ttlSeconds`', 'createToken', 'shop', { roles: [], expires: '90d' }],
     ['`publicKey`', 'startBackup', '/backups', { public_key: 'age1' }],
-  ])('is refused with %s in the advice: %s %j %j %j', async (advice, ...given) => {
+  ])('is rejected with %s in the advice: %s %j %j %j', async (advice, ...given) => {
     await expect(call(...given)).rejects.toMatchObject({
       code: 'INVALID_PARAMETER',
       retry: 'fix',
@@ -281,7 +281,7 @@ describe('what would change the outcome if it were ignored', () => {
     [{ tls: {} }, 'https://'],
     [{ ttlSeconds: 60 }, '`defaultTtl`'],
     [{ endpoints: 'http://b' }, 'array'],
-  ])('is refused by the constructor: %j', (options, advice) => {
+  ])('is rejected by the function Object() { [native code] }: %j', (options, advice) => {
     const construct = () => new MeridianClient({ endpoint: 'http://a', ...options } as never);
     expect(construct).toThrow(TypeError);
     expect(construct).toThrow(advice);

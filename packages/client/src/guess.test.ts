@@ -6,14 +6,14 @@ import { applied, failedAt, found, lost, refused, scripted } from './transaction
 import type { Transaction } from './transaction/types.ts';
 
 interface Node {
-  /** The number that a guess finds, and the one that the key has. */
+  /** The number that an optimistic read finds, and the one that the key has. */
   readonly guess?: number | undefined;
   readonly now?: number | undefined;
-  /** What a second guess finds, if the replica has heard of a write by then. */
+  /** What a second optimistic read finds, if the replica has received a write by then. */
   readonly later?: number;
-  /** The answer to writes of this number. */
+  /** The response to writes of this number. */
   readonly refuses?: readonly [value: number, status: number, code: string];
-  /** What it answers in `Meridian-Guess` to a read that takes a guess. */
+  /** What it returns in `Meridian-Guess` to a read that may be optimistic. */
   readonly says?: string | null;
   readonly tagPrefix?: string;
 }
@@ -64,12 +64,12 @@ const FROM_5: Schema<number> = {
 };
 const WRONG = { guess: 1, now: 7 };
 
-describe('the guess of an update', () => {
+describe('the optimistic read of an update', () => {
   it('is proved by its write', async () => {
     expect(await updating({ guess: 7, now: 7 }, next)).toBe('8: guess, write 8');
   });
 
-  it('is followed by a second one if it is wrong, then by one in a turn, and then by none', async () => {
+  it('is followed by a second one if it is wrong, then by one with a reservation, and then by none', async () => {
     expect(await updating({ ...WRONG, later: 7 }, next)).toBe('8: guess, write 2, guess, write 8');
     expect(await updating({ ...WRONG, later: 3 }, next)).toBe(
       '8: guess, write 2, guess, write 4, guess in turn, write 4, turn, write 8',
@@ -86,7 +86,7 @@ describe('the guess of an update', () => {
     expect(await updating({ ...WRONG, later: 3 }, change)).toBe('8: guess, write 2, guess, read, write 8');
   });
 
-  it('is checked if the function throws, which runs again only if the guess was wrong', async () => {
+  it('is checked if the function throws, which runs again only if the optimistic read was wrong', async () => {
     expect(await updating(WRONG, nextFrom5)).toBe('8: guess, read, write 8');
     let runs = 0;
     expect(await updating({ guess: 1, now: 1 }, () => nextFrom5(runs++))).toBe('too little: guess, read');
@@ -108,7 +108,7 @@ describe('the guess of an update', () => {
     [403, 'FORBIDDEN'],
     [413, 'VALUE_TOO_LARGE'],
     [507, 'QUOTA_EXCEEDED'],
-  ])('is checked if its write is refused with %i', async (status, code) => {
+  ])('is checked if its write is rejected with %i', async (status, code) => {
     const rejects = [2, status, code] as const;
     expect(await updating({ ...WRONG, refuses: rejects }, next)).toBe('8: guess, write 2, read, write 8');
     expect(await updating({ guess: 1, now: 1, refuses: rejects }, next)).toBe(`${code}: guess, write 2, read`);
@@ -138,7 +138,7 @@ describe('the guess of an update', () => {
   );
 });
 
-describe('the guess of a transaction', () => {
+describe('the optimistic read of a transaction', () => {
   const guessed = found({ k: 1 }, { guess: true });
   const current = found({ k: 7 }, {}, 'v7.1');
   const counting = (change: (value?: number) => number) => async (tx: Transaction) => {
@@ -185,7 +185,7 @@ describe('the guess of a transaction', () => {
     expect(sent).toHaveLength(2);
   });
 
-  it('is checked if its commit is refused', async () => {
+  it('is checked if its commit is rejected', async () => {
     const full = refused(507, 'QUOTA_EXCEEDED');
     expect(await scripted([guessed, full, failedAt(0), current, applied]).client.transaction(counting(next))).toBe(8);
     await expect(scripted([guessed, full, applied]).client.transaction(counting(next))).rejects.toMatchObject({
@@ -193,7 +193,7 @@ describe('the guess of a transaction', () => {
     });
   });
 
-  it('leaves a commit in doubt if its answer is lost', async () => {
+  it('leaves a commit in doubt if its response is lost', async () => {
     const { client, sent } = scripted([guessed, lost, refused(403, 'FORBIDDEN')]);
     await expect(client.transaction(counting(next))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
     expect(sent).toHaveLength(3);

@@ -74,7 +74,7 @@ it('passes over a holder that has been silent, or has failed', async () => {
   expect(firstFor(READ)).toBe('preferred');
 });
 
-it('keeps a client with a holder for as long as that answers, and not after it has failed', async () => {
+it('keeps a client with a holder for as long as the holder responds, and not after it has failed', async () => {
   let [readers, status] = ['', 200];
   const nodeOf = (name: string, held: string) =>
     new HttpConnection(name, 1_000, async (url) => {

@@ -4,7 +4,7 @@ import { inUsualForm } from '../../../test/support/usual-form.ts';
 import { MeridianClient } from './client.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
 
-/** Stands between the client and the node. `apply` makes the node act, and returns its answer. */
+/** Stands between the client and the node. `apply` makes the node act, and returns its response. */
 type Link = (apply: () => Response) => Response | Promise<Response>;
 
 /** The one key of a node. It never expires. */
@@ -32,7 +32,7 @@ function applied({ method, headers, body }: RequestInit): Response {
   );
 }
 
-/** An abort ends the wait for the answer, but not the work of the node. */
+/** An abort ends the wait for the response, but not the work of the node. */
 const fetch = inUsualForm(
   (_url, init = {}) =>
     new Promise((resolve, reject) => {
@@ -144,7 +144,7 @@ describe.each([
   });
 });
 
-describe('a refusal', () => {
+describe('a rejection', () => {
   it.each([
     [507, 'QUOTA_EXCEEDED'],
     [501, 'NOT_BUILT'],
@@ -215,7 +215,7 @@ describe('a lock', () => {
     expect([call.outcome, stored]).toEqual([new Error('fence 1, lost false'), undefined]);
   });
 
-  it('is given up before its TTL ends if no renewal is answered', async () => {
+  it('is given up before its TTL ends if no renewal gets a response', async () => {
     links.PATCH = () => new Promise(() => {});
     const call = locking({ ttlSeconds: 15 }, untilLost);
     await vi.advanceTimersByTimeAsync(12_999);
@@ -252,7 +252,7 @@ describe('a lock', () => {
     ]);
   });
 
-  it.each(['PUT', 'PATCH'])('is held although the answer to a %s is lost', async (method) => {
+  it.each(['PUT', 'PATCH'])('is held although the response to a %s is lost', async (method) => {
     links[method] = (apply) => {
       links = {};
       apply();

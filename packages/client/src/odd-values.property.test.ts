@@ -25,7 +25,7 @@ import {
 } from './odd-values.testing.ts';
 
 type Untyped = Record<string, (...given: unknown[]) => unknown>;
-/** By their names. A refusal may use any of the names between bars. */
+/** By their names. A rejection may use any of the names between bars. */
 type Arguments = Readonly<Record<string, Sort>>;
 
 const isFunction = (odd: unknown) => typeof odd === 'function';
@@ -194,7 +194,7 @@ const OPERATIONS: readonly (readonly [Record<string, unknown>, Arguments])[] = [
 
 let sent: unknown[] = [];
 
-/** Notes what a node would understand. It refuses all writes, and answers reads so that `update` and `createNamespace` go on. */
+/** Records what a node would understand. It rejects all writes, and responds to reads so that `update` and `createNamespace` go on. */
 async function node(input: unknown, { method, headers, body }: RequestInit = {}): Promise<Response> {
   const { pathname, searchParams } = new URL(input as string);
   const [route = '', ...rest] = pathname.split('/kv/');
@@ -269,7 +269,7 @@ function placesIn(actual: unknown, one: unknown, other: unknown): unknown[] | un
   return inner.includes(undefined) ? undefined : inner.flat();
 }
 
-/** The odd values that are neither refused by name before any request, nor arrive as what they mean and change nothing else. */
+/** The odd values that are neither rejected by name before any request, nor arrive as what they mean and change nothing else. */
 async function faultsOf(names: string, sort: Sort, use: Use): Promise<string[]> {
   const [one, other] = [await outcomeOf(use, sort.samples[0]), await outcomeOf(use, sort.samples[1])];
   if (one.sent.length === 0 && one.error) return [`${names}: an ordinary value fails with ${inspect(one.error)}`];
@@ -313,7 +313,7 @@ it('covers every call', async () => {
   );
 });
 
-describe('an odd value arrives as that one value, or is refused by its name before anything is sent', () => {
+describe('an odd value arrives as that one value, or is rejected by its name before anything is sent', () => {
   const samplesOf = (sorts: Arguments) => Object.values(sorts).map(({ samples }) => samples[0]);
 
   it.for(CALLS.filter(([, sorts]) => Object.keys(sorts).length > 0))(

@@ -30,7 +30,7 @@ export const ODD_VALUES: readonly unknown[] = [
   ...fc.sample(fc.anything({ withBigInt: true, withDate: true, withBoxedValues: true, maxDepth: 1 }), 5),
 ];
 
-/** The meaning of a value that must be refused. */
+/** The meaning of a value that must be rejected. */
 export const NONSENSE: unique symbol = Symbol('nonsense');
 
 export interface Sort {

@@ -27,6 +27,6 @@ it('takes the last of two spellings of a name, and revives the values', () => {
   expect(parseWithPlainNames('{"a":1,"\\u0061" :2,"\\n":[3]}', doubled)).toEqual({ a: 4, '\n': [6] });
 });
 
-it('refuses what is no JSON', () => {
+it('rejects invalid JSON', () => {
   expect(() => parseWithPlainNames('{"\\x":1}')).toThrow(SyntaxError);
 });

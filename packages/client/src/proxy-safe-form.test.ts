@@ -80,7 +80,7 @@ describe('with a node that knows only the older form', () => {
     ]);
   });
 
-  it.each([400, 412, 502])('takes no other answer with status %i for its refusal', async (status) => {
+  it.each([400, 412, 502])('does not mistake another response with status %i for its rejection', async (status) => {
     const { client, lines } = recording(() => Response.json({ code: 'INVALID_PARAMETER' }, { status }));
     await expect(client.put('a//b', 1)).rejects.toMatchObject({ status });
     expect(lines).toHaveLength(1);

@@ -3,7 +3,7 @@ import { MeridianClient } from './client.ts';
 
 afterEach(() => vi.unstubAllGlobals());
 
-/** A node that answers each request with the number of requests so far. */
+/** A node that responds to each request with the number of requests so far. */
 function countingNode() {
   const given: RequestInit[] = [];
   const fetch: typeof globalThis.fetch = async (_url, init = {}) =>
@@ -11,7 +11,7 @@ function countingNode() {
   return { given, fetch };
 }
 
-/** Keeps answers under `keyOf` their request, unless that is `undefined`. */
+/** Keeps responses under `keyOf` their request, unless that is `undefined`. */
 function caching(keyOf: (url: string, init: RequestInit) => string | undefined): typeof fetch {
   const [node, kept] = [countingNode(), new Map<string, Promise<Response>>()];
   return async (url, init = {}) => {
@@ -24,11 +24,11 @@ function caching(keyOf: (url: string, init: RequestInit) => string | undefined):
 
 it.each([
   [
-    'keeps answers by their URL unless it is told not to',
+    'keeps responses by their URL unless caching is disabled',
     (url: string, { cache }: RequestInit) => (cache === 'no-store' ? undefined : url),
   ],
   [
-    'keeps answers whatever it is told',
+    'keeps responses regardless of the cache settings',
     (url: string, { headers, body }: RequestInit) => JSON.stringify([url, headers, body]),
   ],
 ])('reaches a node with every call if fetch %s', async (_how, keyOf) => {
@@ -37,7 +37,7 @@ it.each([
   expect(await Promise.all([client.increment('k'), client.increment('k')])).toEqual([3, 4]);
 });
 
-it('leaves out the option `cache` where the runtime refuses it', async () => {
+it('leaves out the option `cache` where the runtime rejects it', async () => {
   class OldRequest extends Request {
     constructor(url: string, init: RequestInit) {
       if (init.cache !== undefined) throw new Error('The option is not implemented.');

@@ -22,7 +22,7 @@ it('names the first issues of a sibling that does not fit', async () => {
   });
 });
 
-it('refuses what is no schema', async () => {
+it('rejects a value that is not a schema', async () => {
   await expect(
     new MeridianClient({ endpoint: 'http://a', fetch: () => expect.unreachable() }).put('k', 1, {
       schema: {} as Schema,

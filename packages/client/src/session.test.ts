@@ -5,7 +5,7 @@ import { tokenOf } from './watch/watched-node.testing.ts';
 
 const [US, EU, AP] = [tokenOf({ us: 1 }), tokenOf({ eu: 1 }), tokenOf({ ap: 1 })];
 
-it('keeps only what a parallel answer has added, if that is shorter', () => {
+it('keeps only what a parallel response has added, if that is shorter', () => {
   const session = new Session(tokenOf({ us: 2, ap: 1 }));
   session.add(tokenOf({ us: 1, ap: 1, eu: 1 }), tokenOf({ us: 1, ap: 1 }), EU);
   expect(session.text).toBe(`${tokenOf({ us: 2, ap: 1 })},${EU}`);

@@ -3,7 +3,7 @@ import { MeridianClient } from './client.ts';
 import { HttpConnection } from './connection.ts';
 import type { Transaction } from './transaction/types.ts';
 
-/** How long each node takes for a request about a key. With `Infinity` it answers nothing at all. */
+/** How long each node takes for a request about a key. With `Infinity` it never responds. */
 let delaysMs: Record<string, number>;
 /** The requests about keys, as node and key. */
 let sent: string[];

@@ -65,7 +65,7 @@ describe('the token of a client', () => {
     expect(other.seen).toEqual([]);
   });
 
-  it.each([`${TOKEN}\n${TOKEN}`, `${TOKEN}ü`, ''])('is in no error if it is damaged: %j', async (token) => {
+  it.each([`${TOKEN}\n${TOKEN}`, `${TOKEN}ü`, ''])('is in no error if it is corrupt: %j', async (token) => {
     const { seen, endpoint } = await serverWith();
     expect(() => new MeridianClient({ endpoint, token })).toThrow('The option `token` is not the text of one token.');
     const error = await failureOf(new MeridianClient({ endpoint, token: () => token }).put('k', 1));
@@ -82,7 +82,7 @@ describe('the token of a client', () => {
   it.each([
     [401, 'UNAUTHENTICATED'],
     [403, 'FORBIDDEN'],
-  ])('may be refused with %i %s, which no other node is asked about', async (status, code) => {
+  ])('may be rejected with %i %s, which no other node is asked about', async (status, code) => {
     const reject = (response: ServerResponse, { url }: IncomingMessage) =>
       url === '/health/ready' ? end(response) : response.writeHead(status).end(JSON.stringify({ code, detail: 'No.' }));
     const nodes = [await serverWith(reject), await serverWith(reject)];

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { MeridianClient } from './client.ts';
 import type { Schema } from './standard-schema.ts';
 
-/** The client of a strong key with the value 1, whose writes are all refused. */
+/** The client of a strong key with the value 1, whose writes are all rejected. */
 function overtaken() {
   const withTurn: boolean[] = [];
   const fetch: typeof globalThis.fetch = async (_url, { method, headers } = {}) => {
@@ -14,7 +14,7 @@ function overtaken() {
   return { client: new MeridianClient({ endpoint: 'http://a', fetch }), withTurn };
 }
 
-it('asks for a turn from its second try on, and gives it back when it gives up after 30 seconds', async () => {
+it('asks for a reservation from its second try on, and releases it when it gives up after 30 seconds', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const { client, withTurn } = overtaken();

@@ -27,14 +27,14 @@ it('asks after each pause, but not while the page is hidden or once it is left',
 it.each([
   [503, 2],
   [401, 1],
-])('keeps its answer after a %i, and asks again soon unless it needs a token', async (status, laterValue) => {
+])('keeps its response after a %i, and asks again soon unless it needs a token', async (status, laterValue) => {
   const { ask, after } = repeating();
   ask.mockRejectedValueOnce(new MeridianRequestError(status, 'CODE', ''));
   expect(await after(MINUTE)).toMatchObject({ value: 1, error: { status } });
   expect([await after(10_000), await after(10_000)]).toMatchObject([{ value: laterValue }, { value: laterValue }]);
 });
 
-it('does not show an answer that a later one has overtaken', async () => {
+it('does not show a response that a later one has overtaken', async () => {
   const { ask, after } = repeating();
   ask.mockImplementationOnce(() => new Promise((resolve) => setTimeout(resolve, 100, -1)));
   await (await after(MINUTE)).refresh();

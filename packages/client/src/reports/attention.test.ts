@@ -43,7 +43,7 @@ it.each([
   [{ health: { endingTokens: [{ name: 'app', expiresAtMs: 150_000 }] } }, /^warning: the token app ends in 30 s$/],
 ])('has one line for %j', (changes, line) => expect(concerns(changes)).toEqual([expect.stringMatching(line)]));
 
-it('has no line for a short wait of deleted keys, or for a split that only one side sees', () => {
+it('has no line for a short wait of deleted keys, or for a network partition that only one side sees', () => {
   expect(concerns({ health: removal(1), us: { unreachable: ['eu-1'] } })).toEqual([]);
 });
 

@@ -27,7 +27,7 @@ it('makes a new idempotency key for each call that writes', async () => {
   expect(sent[2]?.idempotencyKey).not.toBe(sent[3]?.idempotencyKey);
 });
 
-it('sends the same request to the next node if the answer is lost', async () => {
+it('sends the same request to the next node if the response is lost', async () => {
   const { client, sent } = scripted([lost, found({}, { repeated: true })], TWO_NODES);
   expect(await client.transact([{ op: 'increment', key: 'a' }])).toMatchObject({ repeated: true });
   expect(sent[1]).toEqual({ ...sent[0], host: sent[0]?.host === 'a' ? 'b' : 'a' });
@@ -39,14 +39,14 @@ it("calls the outcome unknown after a proxy's 503, because the proxy may have fo
   expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN', figures: { idempotencyKey: sent[0]?.idempotencyKey } });
 });
 
-it('sends the same request to its only endpoint again if the answer is lost', async () => {
+it('sends the same request to its only endpoint again if the response is lost', async () => {
   const { client, sent } = scripted([lost, found({}, { repeated: true })]);
   expect(await client.transact([{ op: 'increment', key: 'a' }])).toMatchObject({ repeated: true });
   expect(sent[1]).toEqual(sent[0]);
 });
 
 it.each([
-  ['no answer', lost],
+  ['no response', lost],
   ['OUTCOME_UNKNOWN', refused(504, 'OUTCOME_UNKNOWN')],
   ['INTERNAL', refused(500, 'INTERNAL')],
   ["a proxy's 502", () => new Response('', { status: 502 })],
@@ -88,7 +88,7 @@ it('names the operation that has failed, unless another node may have applied it
 });
 
 it.each([[{ op: 'delete', key: 'a', ifMatch: undefined }], [null], ['{"op":'], ['{"op":"get"},{"op":"delete"}']])(
-  'refuses %j before it is sent',
+  'rejects %j before it is sent',
   async (operation) => {
     const { client, sent } = scripted([]);
     await expect(client.transact([operation as never])).rejects.toMatchObject({ code: 'INVALID_PARAMETER' });

@@ -153,7 +153,7 @@ describe('the function', () => {
   it.each([
     ['throws', () => Promise.reject(new Error('too little'))],
     ['writes nothing', () => Promise.resolve()],
-  ])('gives its turn back if it %s', async (_name, end) => {
+  ])('releases its reservation if it %s', async (_name, end) => {
     const { client, sent } = scripted([found({ a: 1 }, { turn: true }), refused(503, 'SHUTTING_DOWN')]);
     await client.transaction((tx) => tx.get('a').then(end)).catch((error) => expect(error.message).toBe('too little'));
     await vi.waitFor(() => expect(sent).toHaveLength(2));
@@ -187,7 +187,7 @@ describe('the function', () => {
 describe.each([
   ['one node', {}],
   ['two nodes', TWO_NODES],
-])('a commit without an answer, with %s,', (_name, nodes) => {
+])('a commit without a response, with %s,', (_name, nodes) => {
   it('is sent again unchanged', async () => {
     const busy = refused(503, 'QUORUM_UNAVAILABLE');
     const { client, sent } = scripted([found({ a: 1 }), lost, unknown, busy, applied], nodes);
@@ -242,7 +242,7 @@ describe.each([
   });
 });
 
-it('reports the refusal of a commit that no node has applied', async () => {
+it('reports the rejection of a commit that no node has applied', async () => {
   const { client } = scripted([found({ a: 1 }), refused(503, 'QUORUM_UNAVAILABLE')]);
   await expect(client.transaction(count)).rejects.toMatchObject({ code: 'QUORUM_UNAVAILABLE' });
 });

@@ -19,7 +19,7 @@ function stream(text: string, more?: (send: (text: string) => void) => void): Re
 const rejection = (status: number, code: string) => Response.json({ status, code, detail: code }, { status });
 const errorEvent = (status: number, code: string) => `event: error\ndata: ${JSON.stringify({ status, code })}\n\n`;
 
-/** The client of a node that gives these answers, and the last one from then on. */
+/** The client of a node that gives these responses, and the last one from then on. */
 function clientOf(...responses: ((url: URL, headers: Headers) => Response)[]): MeridianClient {
   const fetch: typeof globalThis.fetch = async (url, init) =>
     (responses.length > 1 ? responses.shift() : responses[0])?.(
@@ -91,7 +91,7 @@ it('logs failures that could pass, once they have lasted', async () => {
   mirror.close();
 });
 
-it('rejects if a lasting refusal comes again before the watcher is ready', async () => {
+it('rejects if a lasting rejection comes again before the watcher is ready', async () => {
   const client = clientOf(() => stream(errorEvent(403, 'FORBIDDEN')));
   const onError = () => undefined;
   const ends = Promise.allSettled([client.watch('', { onError }).next(), client.mirror('', { onError })]);

@@ -11,7 +11,7 @@ it.each<[string, ...unknown[]]>([
   ['either `key` or `prefix`', 'a', { key: 'b' }],
   ['is undefined', { key: undefined }],
   ['must be a string', { prefix: ['a'] }],
-])('refuses arguments with which it would follow other keys than were meant: %s (%#)', (advice, ...given) => {
+])('rejects arguments with which it would follow other keys than were meant: %s (%#)', (advice, ...given) => {
   expect(() => watchedIn('watch', given)).toThrow(advice);
 });
 

@@ -13,7 +13,7 @@ export function tokenOf(writes: Readonly<Record<string, number>>, own: typeof wr
   return Buffer.from(writer.take()).toString('base64url') + 'S'.repeat(22);
 }
 
-/** The context of each write that `watchedNode` answers. */
+/** The context of each write that `watchedNode` responds to. */
 export const WRITTEN = tokenOf({ us: 5 });
 
 /** A client on fake timers, whose watches are ready at once and then get the events that the test sends. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { pathOf, roundedUp, spanMinutesOf } from './scales.ts';
 
-it('the axes end at round figures', () => {
+it('the axes end at round numbers', () => {
   expect([0, 0.3, 1, 1.1, 20, 21, 501].map(roundedUp)).toEqual([1, 1, 1, 2, 20, 50, 1_000]);
   expect([0, 6, 59, 200].map((minutes) => spanMinutesOf(minutes * 60_000))).toEqual([5, 15, 60, 60]);
 });

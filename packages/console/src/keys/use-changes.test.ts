@@ -13,7 +13,7 @@ it('marks a changed key for a moment, and gives up its connection while the page
   expect([(await after(1_000)).liveness, streams.size]).toEqual(['connecting', 0]);
 });
 
-it('asks for no watch without the right', async () => {
+it('asks for no watch without permission', async () => {
   const { client, asked } = watchedNode();
   const { after } = mounted(() => useChanges(client, '', false));
   expect([(await after(1_000)).liveness, asked]).toEqual(['unavailable', []]);

@@ -2,7 +2,7 @@ import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
 import { abilitiesOf } from './abilities.ts';
 
-/** `stores` has a sign for each store of a region: `+` if it answers, `-` if not. */
+/** `stores` has a sign for each store of a region: `+` if it responds, `-` if not. */
 function textsOf(stores: Readonly<Record<string, string>>, ...more: readonly NamespaceInfo[]): readonly string[] {
   const regions = Object.entries(stores).map(([name, signs]) => ({
     name,
@@ -13,7 +13,7 @@ function textsOf(stores: Readonly<Record<string, string>>, ...more: readonly Nam
 }
 
 describe('what still works', () => {
-  it('is not said while all stores answer', () => {
+  it('is not said while all stores respond', () => {
     expect(textsOf({ us: '+', eu: '+' })).toEqual([]);
   });
 

@@ -32,7 +32,7 @@ describe('the summary', () => {
     });
   });
 
-  it('says less if there are notes below it', () => {
+  it('says less if there are warnings below it', () => {
     const textOf = (regions: readonly RegionStatus[], hasWarnings: boolean) =>
       summaryOf(regions, [], HERE, hasWarnings).text;
     expect(textOf([region('us'), region('eu')], true)).toBe('2 regions are connected and up to date.');
@@ -93,7 +93,7 @@ it('a node is not taken for cut off because another node serves its store', () =
   expect(reachOf(killed, [region('us'), { ...eu, nodes: [...eu.nodes, killed] }])).toBe('down');
 });
 
-it('warns of a node that is down in a region that answers', () => {
+it('warns of a node that is down in a region that responds', () => {
   const us = region('us');
   const nodes = [...us.nodes, ...region('spare', [], AWAY).nodes];
   expect(summary({ ...us, nodes })).toMatchObject({ tone: 'warn', text: 'spare-1 is not responding.' });

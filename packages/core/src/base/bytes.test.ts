@@ -30,20 +30,20 @@ describe('a varint', () => {
     expect(varint(Number.MAX_SAFE_INTEGER)).toEqual(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f));
   });
 
-  it('is refused from 2^53 on, and if it does not end', () => {
+  it('is rejected from 2^53 on, and if it does not end', () => {
     expect(() => reader(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10).varint()).toThrow(MalformedBytes);
     expect(() => reader(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f).varint()).toThrow(MalformedBytes);
     expect(() => reader(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x8f, 0x00).varint()).toThrow(MalformedBytes);
     expect(() => new ByteReader(new Uint8Array(100).fill(0x80)).varint()).toThrow(MalformedBytes);
   });
 
-  it('is refused unless it has the shortest form', () => {
+  it('is rejected unless it has the shortest form', () => {
     expect(() => reader(0x80, 0x00).varint()).toThrow(MalformedBytes);
     expect(() => reader(0x81, 0x80, 0x00).varint()).toThrow(MalformedBytes);
     expect(reader(0x00).varint()).toBe(0);
   });
 
-  it('is refused if it is cut off', () => {
+  it('is rejected if it is cut off', () => {
     expect(() => reader().varint()).toThrow(MalformedBytes);
     expect(() => reader(0x80).varint()).toThrow(MalformedBytes);
   });
@@ -67,7 +67,7 @@ describe('a short text', () => {
     for (const text of texts) expect(from.shortText()).toBe(text);
   });
 
-  it('is refused if it has other characters or is longer than the bytes left', () => {
+  it('is rejected if it has other characters or is longer than the bytes left', () => {
     for (const code of [0x00, 0x1f, 0x7f, 0x80, 0xff])
       expect(() => reader(2, 0x61, code).shortText()).toThrow(MalformedBytes);
     expect(() => reader(3, 0x61, 0x62).shortText()).toThrow(MalformedBytes);
@@ -82,7 +82,7 @@ describe('a blob', () => {
     expect(blob.buffer).toBe(bytes.buffer);
   });
 
-  it('is refused without allocating memory if it is longer than the bytes left', () => {
+  it('is rejected without allocating memory if it is longer than the bytes left', () => {
     expect(() => reader(4, 1, 2, 3).blob()).toThrow(MalformedBytes);
     expect(() => reader(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f).blob()).toThrow(MalformedBytes);
     expect(() => reader(3, 1, 2).count()).toThrow(MalformedBytes);
@@ -97,14 +97,14 @@ describe('a blob', () => {
 });
 
 describe('a writer', () => {
-  it('refuses everything that a reader would refuse', () => {
+  it('rejects everything that a reader would reject', () => {
     for (const value of [-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])
       expect(() => writer.varint(value)).toThrow(RangeError);
     for (const text of ['x'.repeat(256), 'é', 'a\n', '\u0161'])
       expect(() => writer.shortText(text)).toThrow(RangeError);
   });
 
-  it('starts with an empty buffer after a refusal', () => {
+  it('starts with an empty buffer after a rejection', () => {
     writer.uint8(9);
     expect(() => writer.shortText('ab\u0000')).toThrow(RangeError);
     expect(varint(5)).toEqual(Uint8Array.of(5));

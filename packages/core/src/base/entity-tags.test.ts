@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { namesTag, namesVersion, rawTag, versionTagOf } from './entity-tags.ts';
 
-/** How proxies change a tag when they compress an answer. */
+/** How proxies change a tag when they compress a response. */
 const changes: readonly ((tag: string) => string)[] = [
   (tag) => `"${tag}"`,
   (tag) => `W/"${tag}"`,

@@ -20,7 +20,7 @@ describe('the table of errors', () => {
       expect(isErrorCode(text)).toBe(false);
   });
 
-  it('gives an error its status and figures', () => {
+  it('gives an error its status and details', () => {
     const error = new MeridianError('QUORUM_UNAVAILABLE', 'two of three are away', { required: 2, reached: 1 });
     expect(error).toMatchObject({
       status: 503,

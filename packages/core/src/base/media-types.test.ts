@@ -7,7 +7,7 @@ it.each([
   ['text/csv; charset="US-ASCII"', 'text'],
   ['text/csv; charset=latin1', 'base64'],
   ['application/xml-like', 'base64'],
-])('an answer carries %s as %s', (type, form) => expect(valueForm(type)).toBe(form));
+])('a response carries %s as %s', (type, form) => expect(valueForm(type)).toBe(form));
 
 it('knows which formats are compressed already', () => {
   const compressed = ['image/PNG', 'Video/mp4', 'application/zip'];

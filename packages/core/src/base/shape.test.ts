@@ -42,7 +42,7 @@ it('a tuple knows the index and the type of each field by its name', () => {
   expectTypeOf(value[entry.field.isLive]).toEqualTypeOf<boolean>();
 });
 
-it('a tuple refuses a field that has no name of its own', () => {
+it('a tuple rejects a field that has no name of its own', () => {
   expect(() => tuple({ key: whole }, { key: flag })).toThrow('one name of its own');
   expect(() => tuple({ key: whole, isLive: flag })).toThrow('one name of its own');
   expect(() => tuple({})).toThrow('one name of its own');

@@ -20,7 +20,7 @@ class Exchange {
     this.claims = new Map([...claims].filter(([, claimed]) => claimed > 0));
   }
 
-  /** The receiver loses what it has heard, and the connection stays. */
+  /** The receiver loses what it has received, and the connection stays. */
   forget(): void {
     this.heard = undefined;
   }

@@ -118,13 +118,13 @@ describe.each(each)('a message of kind %s', (_name, message) => {
     expect(isMessage(message)).toBe(true);
   });
 
-  it('is refused with a missing or an additional field', () => {
+  it('is rejected with a missing or an additional field', () => {
     expect(isMessage(message.slice(0, -1))).toBe(false);
     expect(isMessage([...message, null])).toBe(false);
     expect(isMessage([...message, 0])).toBe(false);
   });
 
-  it('is refused with a field of a wrong type', () => {
+  it('is rejected with a field of a wrong type', () => {
     message.forEach((_, at) => {
       if (message[0] === wire.RESPONSE && at === 3) return; // Results differ by call.
       for (const wrong of [undefined, Number.NaN, -1, 0.5, 2 ** 53, 1n, () => 0, {}, new Map(), Symbol('x')]) {
@@ -133,7 +133,7 @@ describe.each(each)('a message of kind %s', (_name, message) => {
     });
   });
 
-  it('is refused unless it is an array', () => {
+  it('is rejected unless it is an array', () => {
     expect(isMessage(Object.assign({ length: message.length }, message))).toBe(false);
   });
 });
@@ -156,19 +156,19 @@ describe('extra fields', () => {
     expect(extraOf(greeting, EXTRA.versions, text(64))).toBeUndefined();
   });
 
-  it('are refused unless they are pairs of a tag and a value', () => {
+  it('are rejected unless they are pairs of a tag and a value', () => {
     for (const wrong of [1, null, [1], [['a', 1]], [[1]], Array.from({ length: 33 }, () => [1, 1])])
       expect(isMessage([...greeting, wrong])).toBe(false);
   });
 });
 
 describe('a call', () => {
-  it.each(Object.entries(calls))('%s is refused with a missing or an additional field', (_name, call) => {
+  it.each(Object.entries(calls))('%s is rejected with a missing or an additional field', (_name, call) => {
     expect(isMessage(request([...call, null]))).toBe(false);
     expect(isMessage(request(call.slice(0, -1)))).toBe(false);
   });
 
-  it('is refused if a text or list is too long', () => {
+  it('is rejected if a text or list is too long', () => {
     expect(isMessage(request([asked.READ, 'k'.repeat(1200), null]))).toBe(true);
     expect(isMessage(request([asked.READ, 'k'.repeat(1201), null]))).toBe(false);
     expect(isMessage(request([asked.FETCH, new Array(10_000).fill('k')]))).toBe(true);
@@ -184,7 +184,7 @@ describe('a call', () => {
 });
 
 describe('an invalid message', () => {
-  it('is refused for any invalid kind', () => {
+  it('is rejected for any invalid kind', () => {
     for (const kind of [
       'length',
       'map',
@@ -268,7 +268,7 @@ describe('a result', () => {
   ];
 
   it.each(results)(
-    'of a %s is taken, and refused with a field too few, too many or of a wrong type',
+    'of a %s is taken, and rejected with a field too few, too many or of a wrong type',
     (_name, shape, result) => {
       expect(ensure(shape, result)).toBe(result);
       expect(() => ensure(shape, result.slice(1))).toThrow(MalformedBytes);

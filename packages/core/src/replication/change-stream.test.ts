@@ -51,7 +51,7 @@ describe('isContiguous', () => {
     expect(isContiguous(position(5, 0), batch(0, 3))).toBe(true);
   });
 
-  it('refuses one that leaves a gap', () => {
+  it('rejects one that leaves a gap', () => {
     expect(isContiguous(position(5, 0), batch(6, 9))).toBe(false);
     expect(isContiguous(START_POSITION, batch(1, 2, true))).toBe(false);
   });

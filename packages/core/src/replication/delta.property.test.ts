@@ -47,7 +47,7 @@ describe('a delta from block sums', () => {
       }
   });
 
-  it('refuses blocks without a length', () => {
+  it('rejects blocks without a length', () => {
     expect(() => deltaBySums(new Uint8Array(5), noise(1, 100), hash)).toThrow(MalformedBytes);
   });
 });
@@ -63,7 +63,7 @@ describe('a delta', () => {
     );
   });
 
-  it('never gives other bytes if it or its base is damaged', () => {
+  it('never gives other bytes if it or its base is corrupt', () => {
     fc.assert(
       fc.property(edited, fc.boolean(), fc.nat(), fc.nat(255), ({ base, target }, isInBase, at, byte) => {
         const [delta, held] = [deltaOf(base, target, hash) as Uint8Array, base.slice()];

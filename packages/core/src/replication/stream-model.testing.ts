@@ -44,7 +44,7 @@ function recordOf(bytes: Uint8Array): VersionedRecord {
   return record;
 }
 
-/** What an origin knows of one who follows it. It sends ahead of what it hears back, so its idea can be wrong. */
+/** What an origin knows of one who follows it. It sends ahead of the acknowledgements it receives, so its idea can be wrong. */
 interface Follower {
   readonly stream: number;
   sentTo: Sequence;

@@ -253,7 +253,7 @@ class Run {
     this.#tell(`a copy of ${store.id} is made`);
   }
 
-  /** The disk is gone with all that only it held. The others refuse what still comes from it. */
+  /** The disk is gone with all that only it held. The others reject what still comes from it. */
   #wipe(store: ModelStore): void {
     const at = this.#stores.indexOf(store);
     this.#lost.add(store.id);
@@ -268,7 +268,7 @@ class Run {
   #repairOnce(): void {
     const repair = this.#repairs.shift();
     if (!repair) return;
-    // Without the rule for fills, a comparison with the new store would bring it what it lacks.
+    // Without the rule for bootstraps, a comparison with the new store would bring it what it lacks.
     const among = this.#stores.filter(({ id }) => repair.ids.has(id) || this.#options.without !== 'fill');
     const claims = among.map((store) => store.claims()).reduce(join, EMPTY_VECTOR);
     for (const [from, to] of pairs(among)) to.compareWith(from);

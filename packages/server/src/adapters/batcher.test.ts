@@ -16,7 +16,7 @@ function newBatcher(options: Partial<BatcherOptions<number, number>> = {}) {
 }
 
 describe('a batcher', () => {
-  it('sends the items of one tick together, and gives each its own answer', async () => {
+  it('sends the items of one tick together, and gives each its own result', async () => {
     const { batcher, batches } = newBatcher();
     expect(await Promise.all([1, 2, 3].map((item) => batcher.ask(item)))).toEqual([2, 4, 6]);
     expect(await batcher.ask(4)).toBe(8);
@@ -44,7 +44,7 @@ describe('a batcher', () => {
     expect(responses.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
   });
 
-  it('answers with undefined if a batch has no answer', async () => {
+  it('returns undefined if a batch has no result', async () => {
     const { batcher } = newBatcher({ send: () => Promise.resolve(undefined) });
     expect(await batcher.ask(1)).toBeUndefined();
   });

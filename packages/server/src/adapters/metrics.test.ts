@@ -12,7 +12,7 @@ function shown(metrics: readonly AdapterMetric[]) {
   return Object.fromEntries(metrics.filter(({ read }) => read() !== 0).map((one) => [nameOf(one), one.read()]));
 }
 
-describe('monitoring shows the present figures', () => {
+describe('monitoring shows the current metrics', () => {
   it('of the links to peers', () => {
     const figures = { ...emptyMetrics(), bytesIn: 1, bytesOut: 2 };
     const metrics = peerMetrics(() => figures);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 
-/** An empty folder that is removed when the running test ends. */
+/** An empty directory that is removed when the running test ends. */
 export function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'meridian-test-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

@@ -9,7 +9,7 @@ it.each([
   ['reserved', `${IDEMPOTENCY_RECORD_PREFIX}a`, `a${IDEMPOTENCY_RECORD_PREFIX}`],
   ['half a surrogate pair', '\ud83d', '\ud83d\ude00'],
   ['1025 bytes', `${'€'.repeat(341)}é`, `${'€'.repeat(341)}e`],
-])('refuses a key with the words "%s", and takes a similar one', (words, wrong, right) => {
+])('rejects a key with the words "%s", and takes a similar one', (words, wrong, right) => {
   expect(() => checkKey(wrong)).toThrow(words);
   expect(checkKey(right)).toBe(right);
 });

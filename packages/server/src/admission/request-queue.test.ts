@@ -3,7 +3,7 @@ import { HTTP_LIMITS } from '../http/limits.ts';
 import { LISTENING_SOCKETS } from './listening-sockets.ts';
 import { RequestQueue } from './request-queue.ts';
 
-/** About what a small write and its refusal take, and to read a request. */
+/** About what a small write and its rejection take, and to read a request. */
 const HANDLE_MS = 0.06;
 const REJECT_MS = 0.017;
 const READ_MS = 0.005;
@@ -24,7 +24,7 @@ class SimulatedNode {
   #nowMs = 0;
   #free: number;
   #ends: (() => void)[] = [];
-  /** When the requests were sent that are answered at the end of the turn. */
+  /** When the requests were sent that get a response at the end of the event loop turn. */
   #answered: number[] = [];
   #latencies: number[] = [];
   #rejected = 0;
@@ -87,9 +87,9 @@ class SimulatedNode {
   }
 }
 
-describe('a node that gets three times the requests that it can answer', () => {
+describe('a node that gets three times the requests that it can serve', () => {
   it.each([500, 1_000, 4_000])(
-    'answers those that it accepts in little time: %i connections',
+    'responds quickly to those that it accepts: %i connections',
     { tags: 'ci' },
     (connections) => {
       const node = new SimulatedNode(connections);
@@ -104,7 +104,7 @@ describe('a node that gets three times the requests that it can answer', () => {
     },
   );
 
-  it('refuses the excess of long requests too, and is soon done after it', () => {
+  it('rejects the excess of long requests too, and is soon done after it', () => {
     const node = new SimulatedNode(1_000, 100);
     const { accepted, refused: rejected, p99Ms } = node.run(10_000, 30);
     expect([accepted > 70, rejected > 100, p99Ms < 2_500]).toEqual([true, true, true]);
@@ -184,8 +184,8 @@ describe('a node whose requests each cause much work later on', () => {
   });
 });
 
-describe('a node refuses nothing', () => {
-  it('while it can answer all requests', () => {
+describe('a node rejects nothing', () => {
+  it('while it can serve all requests', () => {
     expect(new SimulatedNode(1_000).run(10_000, CAPACITY * 0.95).refused).toBe(0);
   });
 

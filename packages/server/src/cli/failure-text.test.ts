@@ -9,11 +9,11 @@ it.each([
   [quorum('Too few.'), 'Too few: required 2, reached 1, missing eu (QUORUM_UNAVAILABLE)'],
   [quorum('It needs 2.'), 'It needs 2. (QUORUM_UNAVAILABLE)'],
   [new Error('first\nsecond'), 'first'],
-])('says %s in one line, with each figure once', (error, line) => {
+])('says %s in one line, with each detail once', (error, line) => {
   expect(failureText(error, false)).toBe(`meridian: ${line}\n`);
 });
 
-it.each([true, false])('suggests no other node after a lost answer (%s) or a timeout', (wasSent) => {
+it.each([true, false])('suggests no other node after a lost response (%s) or a timeout', (wasSent) => {
   const error = new MeridianUnreachableError('http://us.example', 'no answer', { wasSent, isTimeout: !wasSent });
   expect(failureText(error, false)).not.toContain('--endpoint');
 });

@@ -8,7 +8,7 @@ import type { Style } from './output/style.ts';
 
 export const PLAIN: Style = (_look, text) => text;
 
-/** A new folder with these private files, until the test ends. */
+/** A new directory with these private files, until the test ends. */
 export function directoryWith(files: Readonly<Record<string, string>> = {}): string {
   const directory = mkdtempSync(join(tmpdir(), 'meridian-cli-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -28,7 +28,7 @@ describe('meridian help and unknown commands', () => {
     ['get json zzz', 'json, zzz.'],
     ['layout accept-loss -y', '(Did you mean --yes?)'],
     ['layout accept-loss -z', "unknown option '-z'"],
-  ])('refuses "%s", and ends with: %s', async (line, end) => {
+  ])('rejects "%s", and ends with: %s', async (line, end) => {
     const { code, err } = await runCommand(line.split(' '));
     expect([code, err.trimEnd().slice(-end.length)]).toEqual([2, end]);
   });

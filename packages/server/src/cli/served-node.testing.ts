@@ -14,7 +14,7 @@ import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts
 import { QUIET_MACHINE } from '../ports/machine.testing.ts';
 import { type CommandOptions, type Outcome, runCommand } from './command-line.testing.ts';
 
-/** An answer that a test gives in place of the node. `body` is sent as JSON, and `raw` as it is. */
+/** A response that a test gives in place of the node. `body` is sent as JSON, and `raw` as it is. */
 export interface Reply {
   readonly status: number;
   readonly body?: unknown;
@@ -27,7 +27,7 @@ export interface Exchange {
   readonly path: string;
   readonly headers: IncomingMessage['headers'];
   readonly body: string;
-  /** The headers of the node's answer, once it has answered. */
+  /** The headers of the node's response, once it has responded. */
   answerHeaders?: IncomingMessage['headers'];
 }
 
@@ -42,7 +42,7 @@ type Intercept = (method: string, url: URL, body: string) => Reply | undefined |
 
 /**
  * A simulated node behind the real HTTP server, for the tests of commands. Commands reach it through a proxy on loopback, which
- * records their requests, and lets a test answer some of them in place of the node.
+ * records their requests, and lets a test respond to some of them in place of the node.
  */
 export class ServedNode {
   readonly requests: Exchange[] = [];
@@ -137,7 +137,7 @@ export class ServedNode {
     const http = await createHttpServer({
       access: openAccess(simulated.service),
       compressor: new ThreadedCompressor(),
-      // A busy machine must not make the server refuse requests.
+      // A busy machine must not make the server reject requests.
       limits: { queueMsMax: 0, batchTimeoutMs: 600_000 },
       wan: { status: () => this.links, apply: () => undefined },
       metrics: { contentType: 'text/plain', text: async () => '', json: async () => [] },
@@ -174,7 +174,7 @@ export class ServedNode {
 
 function resultWith({ status, body, raw, headers }: Reply, response: ServerResponse): void {
   const type = status >= 400 ? 'application/problem+json' : 'application/json';
-  // The client knows an answer of Meridian by the header with its region.
+  // The client knows a response of Meridian by the header with its region.
   response.writeHead(status, { 'content-type': type, 'meridian-region': 'us-east', ...headers });
   response.end(raw ?? (body === undefined ? '' : JSON.stringify(body)));
 }

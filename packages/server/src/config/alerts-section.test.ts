@@ -9,7 +9,7 @@ it('takes URLs for alerts', () => {
 });
 
 it.each(['chat.example/secret', 'ftp://chat.example/secret', 'https://', '/secret'])(
-  'refuses %s, and does not repeat it',
+  'rejects %s, and does not repeat it',
   (webhook) => {
     expect(() => alertReceiversOf({ webhook }, complain)).toThrow(
       /^alerts\.webhook: expected a URL that begins with https:\/\/ or http:\/\/$/,

@@ -21,7 +21,7 @@ it.each(['file:///backups', '/backups', 's3://backups'])('takes the place %s', (
 });
 
 it.each(['file://backups', './backups', 'ftp://host/backups', 's3://key:secret@backups/shop'])(
-  'refuses the place %s, and does not repeat it',
+  'rejects the place %s, and does not repeat it',
   (url) => {
     expect(() => read({ ...NIGHTLY, url })).toThrow(
       /^backup\.targets\[0]\.url: expected file:\/\/\/backups or s3:\/\/bucket\/prefix, without credentials$/,
@@ -29,7 +29,7 @@ it.each(['file://backups', './backups', 'ftp://host/backups', 's3://key:secret@b
   },
 );
 
-it('refuses an unknown region, and a name that comes twice', () => {
+it('rejects an unknown region, and a name that comes twice', () => {
   expect(() => read(NIGHTLY, { ...NIGHTLY, name: 'eu', region: 'us' })).toThrow(
     'backup.targets[1].region: there is no region us',
   );

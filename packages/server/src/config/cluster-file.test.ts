@@ -24,7 +24,7 @@ wan: { rtt: { "us-east|mars": 90 } }
 const parse = (text: string) => parseClusterFile('/etc/shop/cluster.yaml', text);
 
 describe('a cluster file', () => {
-  it('is read with paths relative to its own folder and defaults filled in', () => {
+  it('is read with paths relative to its own directory and defaults filled in', () => {
     const file = parse(SHOP);
     expect(file.secretFile).toBe(resolve('/etc/shop/cluster.secret'));
     expect(findNode(file, 'us-1')?.node).toMatchObject({
@@ -81,7 +81,7 @@ describe('a cluster file', () => {
       }
     });
 
-    it('refuses two names for one store', () => {
+    it('rejects two names for one store', () => {
       const two = TWO.replace('pool=4"', 'pool=4", storeName: orders').replace(
         '"redis://r"',
         '"redis://r", storeName: shop',
@@ -217,7 +217,7 @@ describe('a cluster file', () => {
       "regions[1].nodes[0].storeName: the store name 'us-1' is already used",
     ],
     [
-      'one folder for two stores',
+      'one directory for two stores',
       ['/data/ma-1', 'data/us-1/'],
       "regions[1].nodes[0].store: the embedded store 'data/us-1' is already used",
     ],
@@ -228,7 +228,7 @@ describe('a cluster file', () => {
     ],
     ['an address without a port', ['127.0.0.1:8001', 'localhost'], "'localhost' is not host:port"],
     [
-      'a cache in front of a folder',
+      'a cache in front of a directory',
       ['store: ./data/us-1', 'store: ./data/us-1, cache: "redis://x"'],
       'regions[0].nodes[0].cache: an embedded store needs no cache',
     ],
@@ -297,7 +297,7 @@ describe('a cluster file', () => {
       `${SHOP}backup: { targets: [{ name: a, url: /a, publicKey: AGE-SECRET-KEY-1HUSH }] }`,
       'begins with age1',
     ],
-  ])('is refused without showing %s', (_what, text, problem) => {
+  ])('is rejected without showing %s', (_what, text, problem) => {
     const { message } = failureOf(() => parse(text));
     expect(message).toContain(problem);
     expect(message).not.toContain('HUSH');
@@ -312,7 +312,7 @@ describe('a cluster file', () => {
     'User Id=me;Password=HUSH;Server=db',
     'jdbc:postgresql://db/x?user=me&password=HUSH',
     '$DATABASE_URL',
-  ])('takes %s for a folder only after ./', (store) => {
+  ])('takes %s for a directory only after ./', (store) => {
     const withStore = (text: string) => parse(SHOP.replace('./data/us-1', JSON.stringify(text)));
     const { message } = failureOf(() => withStore(store));
     expect(message).toContain('is neither a directory');

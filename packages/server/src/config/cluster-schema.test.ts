@@ -50,7 +50,7 @@ it.each([
   ['https://watch', 'watch', 'alerts.heartbeat: expected a URL'],
   ['eu-1,', 'eu-1, zone: a,', "shares this store but has 'b'"],
   ['a:2', 'a:0', "peer: 'a:0' is not host:port"],
-])('a cluster file is refused if %s becomes %s', (from, to, problem) => {
+])('a cluster file is rejected if %s becomes %s', (from, to, problem) => {
   expect(() => parse(from, to)).toThrow(problem);
 });
 

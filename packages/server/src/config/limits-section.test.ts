@@ -43,7 +43,7 @@ limits:
     ['limits: { perAddress: { perSecond: 5, burst: 0 } }', 'limits.perAddress.burst'],
     ['limits: { perAdress: { perSecond: 5 } }', 'perAddress'],
     ['access: {}\nlimits: { roles: { a: { perSeconds: 5 } } }', 'perSecond'],
-  ])('is refused if it is wrong: %s', (text, problem) => {
+  ])('is rejected if it is wrong: %s', (text, problem) => {
     expect(() => parse(text)).toThrow(problem);
   });
 });

@@ -117,7 +117,7 @@ describe('the URL of a PostgreSQL database', () => {
     ['postgres://m:hush@h/kv?sslmode=require&sslrootcert=system', 'needs sslmode=verify-full, found require'],
     ['postgres://m:hush@%2Frun/kv?sslmode=never', 'sslmode is "never"'],
     ['postgres://m:hush@h/kv?password_file=/f', 'give either a password or a password_file, not both'],
-  ])('is refused in one line without its password: %s', (url, words) => {
+  ])('is rejected in one line without its password: %s', (url, words) => {
     let message = '';
     try {
       parsePostgresUrl(url);

@@ -104,7 +104,7 @@ describe('the URL of a Redis', () => {
     ['redis://cache?sslrootcert=system', /not encrypted: write rediss:\/\//],
     ['redis+cluster://cache?sslrootcert=system', /not encrypted: write rediss\+cluster:\/\//],
     ['redis://u:%zz@cache', /the password in the URL has a %/],
-  ])('refuses %s in one line', (url, problem) => {
+  ])('rejects %s in one line', (url, problem) => {
     const message = problemOf(url);
     expect(message).toMatch(problem);
     expect(message).toMatch(/^[^\n]+$/);

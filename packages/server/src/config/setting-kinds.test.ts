@@ -7,7 +7,7 @@ it('reads a list of hosts', () => {
 });
 
 it.each(['', 'a,,b', 'db.example:8001', 'https://db.example', '::1', '*example', 'db.*.example', '.example'])(
-  'refuses the hosts "%s", which no request would match',
+  'rejects the hosts "%s", which no request would match',
   (given) => expect(hosts().parse(given)).toBeUndefined(),
 );
 

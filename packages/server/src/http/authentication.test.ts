@@ -78,7 +78,7 @@ describe('a request to a closed cluster', () => {
   });
 
   it.each([undefined, 'Bearer mrd_shoq', 'Bearer', 'Bearer mrd_shop mrd_shop', 'Basic mrd_shop', 'mrd_shop', ''])(
-    'is refused with the credentials %j, and the answer does not say why',
+    'is rejected with the credentials %j, and the response does not say why',
     async (authorization) => {
       const headers = authorization === undefined ? {} : { authorization };
       const socket = new RawClient(port);
@@ -92,7 +92,7 @@ describe('a request to a closed cluster', () => {
     },
   );
 
-  it.each(READERS)('is refused before anything else is checked: %s', async (_reader, write) => {
+  it.each(READERS)('is rejected before anything else is checked: %s', async (_reader, write) => {
     for (const path of [
       '/kv/..',
       '/nowhere',
@@ -108,7 +108,7 @@ describe('a request to a closed cluster', () => {
     expect(closed.node.calls).toEqual([]);
   });
 
-  it('is refused before its body has arrived', async () => {
+  it('is rejected before its body has arrived', async () => {
     const socket = new RawClient(port).send('PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\nabc');
     await socket.until(problem(401, 'UNAUTHENTICATED'));
     expect(socket.text).toContain('\r\nConnection: close\r\n');
@@ -168,14 +168,14 @@ describe('a page of an allowed origin', () => {
     expect(text).toContain('\r\nAccess-Control-Allow-Headers: authorization\r\n');
   });
 
-  it('can read that it was refused', async () => {
+  it('can read that it was rejected', async () => {
     const { text } = await ask('').until(problem(401, 'UNAUTHENTICATED'));
     expect(text).toContain(`\r\nAccess-Control-Allow-Origin: ${ORIGIN}\r\n`);
   });
 });
 
 describe('the log', () => {
-  // A server of its own, because refusals are only counted after the first ones.
+  // A server of its own, because rejections are only counted after the first ones.
   let closed: Opened;
   let port: number;
   beforeAll(async () => {
@@ -187,7 +187,7 @@ describe('the log', () => {
 
   const lines = ({ logged }: Opened) => logged.map(({ fields, message }) => ({ message, ...fields }));
 
-  it('has a line for each refusal, with who, what, from where and the request id', async () => {
+  it('has a line for each rejection, with who, what, from where and the request id', async () => {
     await closed.call('GET', '/admin/metrics', { headers: { ...as('mrd_shop'), 'x-request-id': 'r1' } });
     await closed.call('DELETE', '/namespaces/shop', { headers: { ...as('mrd_shop'), 'x-request-id': 'r2' } });
     for (const sent of ['', 'Authorization: Bearer no\r\n'])
@@ -228,7 +228,7 @@ describe('the log', () => {
     expect(JSON.stringify(lines(closed))).not.toContain('s3cret');
   });
 
-  it('says in mode "log" what would be refused, and everything is allowed', async () => {
+  it('says in mode "log" what would be rejected, and everything is allowed', async () => {
     for (const headers of [{}, as('wrong'), as('mrd_shop')]) {
       expect((await logOnly.call('PUT', '/namespaces/shop', { headers })).statusCode).toBeLessThan(300);
       expect((await logOnly.call('GET', '/namespaces', { headers })).json().namespaces).toHaveLength(2);

@@ -147,7 +147,7 @@ describe('a client without a certificate', () => {
     await new RawClient(port).send(request).until(/^HTTP\/1.1 404 /);
   });
 
-  it.each(['TLSv1.2', 'TLSv1.3'] as const)('gets no rights by going on with a session: %s', async (version) => {
+  it.each(['TLSv1.2', 'TLSv1.3'] as const)('gets no permissions by resuming a session: %s', async (version) => {
     for (const [options, expected] of [
       [{}, / 401 /],
       [issued('cart'), / 404 /],

@@ -10,7 +10,7 @@ const CODINGS = ['zstd', 'gzip'] as const;
 const LONG = { text: 'one of many words '.repeat(500) };
 const BOMB_BYTES = 64 * 1024 * 1024;
 
-describe('the coding of an answer', () => {
+describe('the coding of a response', () => {
   it.each([
     ['gzip, deflate, br, zstd', 'zstd'],
     ['gzip', 'gzip'],
@@ -56,7 +56,7 @@ describe('compressed bodies', () => {
     expect((await http.call('GET', '/kv/long', again)).statusCode).toBe(304);
   });
 
-  it('are sent even for a short value if the client refuses plain ones', async () => {
+  it('are sent even for a short value if the client rejects plain ones', async () => {
     await http.put('/kv/short', { value: 1 });
     for (const accept of ['gzip, identity;q=0', 'gzip;q=0.1, *;q=0']) {
       const { rawPayload } = await http.call('GET', '/kv/short?raw', { headers: { 'accept-encoding': accept } });
@@ -108,7 +108,7 @@ describe('compressed bodies', () => {
     expect((await http.call('GET', '/kv/sent')).json()).toMatchObject({ value: LONG });
   });
 
-  it('are refused while they expand, if they are damaged, or if nobody knows the coding', async () => {
+  it('are rejected while they expand, if they are corrupt, or if nobody knows the coding', async () => {
     const send = (coding: string, payload: Buffer) =>
       http.call('PUT', '/kv/sent', { headers: { 'content-encoding': coding, 'content-type': 'text/plain' }, payload });
     const compressed = { gzip: gzipSync(LONG.text), zstd: zstdCompressSync(LONG.text) };

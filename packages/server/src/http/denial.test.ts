@@ -19,8 +19,8 @@ import { SimulatedNode } from '../node/simulated-node.testing.ts';
 import { type Opened, openHttp } from './http.testing.ts';
 
 /**
- * A client without the right must not learn whether a key or namespace exists. So each request here goes to two servers that
- * differ only in what they hold, and both must answer with the same bytes.
+ * A client without permission must not learn whether a key or namespace exists. So each request here goes to two servers that
+ * differ only in what they hold, and both must respond with the same bytes.
  */
 
 const issuerKey = await newKey('k1');
@@ -71,11 +71,11 @@ type Shown = tls.SecureContext;
 const certificate = (name: string, by = authority, days = 2): Shown => {
   const issued = by.issue(name, undefined, { days });
   const [cert, key] = [readFileSync(issued.certificate), readFileSync(issued.key)];
-  // The server closes the connection after many refusals, and this key exchange is cheaper than the default one.
+  // The server closes the connection after many rejections, and this key exchange is cheaper than the default one.
   return tls.createSecureContext({ ca, cert, key, ecdhCurve: 'X25519' });
 };
 
-/** Clients without a right on anything that the requests below ask for. */
+/** Clients without permission for anything that the requests below ask for. */
 const CLIENTS: Readonly<Record<string, string | Shown>> = {
   'without credentials': '',
   'with an unknown token': 'Authorization: Bearer stolen\r\n',
@@ -98,7 +98,7 @@ interface Asked {
   readonly body?: unknown;
   /** Of the body. Default: JSON. */
   readonly type?: string;
-  /** Whether the answer to an administrator depends on what the server holds. Default: `true`. */
+  /** Whether the response to an administrator depends on what the server holds. Default: `true`. */
   readonly tells?: boolean;
 }
 
@@ -157,7 +157,7 @@ function keyCalls(base: '' | '/namespaces/{ns}'): Record<string, readonly Asked[
       { path: `${at}/hidden-key`, headers: 'Accept: image/png\r\n' },
       { path: `${at}/hidden-key?wait=1ms` },
     ],
-    // The wrong cursor ends the answer to an administrator.
+    // The wrong cursor ends the response to an administrator.
     [`GET ${base}/watch`]: ['', 'prefix=hidden&', 'prefix=m&values=false&', 'key=hidden-key&'].map((keys) => ({
       path: `${base.replace('{ns}', 'vault')}/watch?${keys}cursor=wrong`,
       headers: 'Connection: close\r\n',
@@ -182,7 +182,7 @@ function keyCalls(base: '' | '/namespaces/{ns}'): Record<string, readonly Asked[
       { path: `${at}/` },
       { path: `${at}/?prefix=hidden` },
       { path: `${at}/?prefix=hidden&values=false` },
-      // Ranges that are wider than the prefix on which the client has a right.
+      // Ranges that are wider than the prefix on which the client has a permission.
       { path: `${at}/?prefix=m&start=mine/` },
       { path: `${at}/?start=mine/&end=mine0`, tells: base !== '' },
       // `cursor` leads to the keys after "a".
@@ -300,7 +300,7 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'POST /admin/upgrade': [{ path: '/admin/upgrade', body: { action: 'finish' }, tells: false }],
 };
 
-/** These answer the same to everybody. */
+/** These return the same response to everybody. */
 const PUBLIC: Readonly<Record<string, string>> = {
   'GET /health/live': '{"status":"ok"}',
   'GET /health/ready': '{"status":"ok"}',
@@ -327,7 +327,7 @@ function tlsPort(): TlsPort {
   return new TlsPort({ ...limits, ...system, files, protocols: ['http/1.1'] });
 }
 
-/** A busy machine must not make a server refuse a request, or close a connection between two. */
+/** A busy machine must not make a server reject a request, or close a connection between two. */
 const LONG_TIMEOUTS = { queueMsMax: 0, idleTimeoutMs: 600_000 };
 
 beforeAll(async () => {
@@ -377,7 +377,7 @@ class Connection {
     });
   }
 
-  /** Bytes beyond the end of an answer would begin the next one, so none goes unseen. */
+  /** Bytes beyond the end of a response would begin the next one, so none goes unseen. */
   async exchange(request: string): Promise<string> {
     this.#socket.write(request);
     while (!this.#hasAnswer(request.startsWith('HEAD '))) {
@@ -418,7 +418,7 @@ function connectionTo(opened: Opened, more: string, credentials: string | Shown)
   return connection;
 }
 
-/** Sends one request, and returns the whole answer without its time. */
+/** Sends one request, and returns the whole response without its time. */
 async function toReadResult(
   opened: Opened,
   method: string,
@@ -447,7 +447,7 @@ const READERS = [
 
 /**
  * The only calls that reach the node for these clients. The guard leaves out of the lists what a client may not see, and lets it
- * look up only a namespace in which it has a right.
+ * look up only a namespace in which it has a permission.
  */
 const HARMLESS = ['namespaces.all', 'drops.restorable', 'access.grants', 'namespaces.find'];
 
@@ -493,7 +493,7 @@ describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, 
           const [held, nothing] = await Promise.all(
             [full, empty].map((opened) => toReadResult(opened, method, asked, again, credentials)),
           );
-          // Only the other reader can stream an answer.
+          // Only the other reader can stream a response.
           expect(readByNode, 'the other reader got the request').toBe(call.endsWith('/watch') ? 2 : 2 * byNode);
           const which = `${method} ${asked.path}`;
           expect(

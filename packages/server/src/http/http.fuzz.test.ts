@@ -11,7 +11,7 @@ beforeAll(async () => {
 const TIME_MS = 4000;
 const options = { numRuns: 5000, interruptAfterTimeLimit: TIME_MS, markInterruptAsFailure: false };
 
-/** Any input must get a valid answer: never a 500, and no text of a library. */
+/** Any input must get a valid response: never a 500, and no text of a library. */
 function checkResponse(response: Awaited<ReturnType<Opened['call']>>): void {
   expect(response.statusCode).not.toBe(500);
   expect(response.statusCode).toBeGreaterThanOrEqual(200);
@@ -101,7 +101,7 @@ const payload = fc.oneof(
 );
 
 describe('the HTTP server', () => {
-  it('answers any body', { tags: 'ci' }, async () => {
+  it('responds to any body', { tags: 'ci' }, async () => {
     const type = fc.constantFrom(
       'application/json',
       'application/json',
@@ -125,7 +125,7 @@ describe('the HTTP server', () => {
     );
   });
 
-  it('answers any path and query, and returns the key that was sent', { tags: 'ci' }, async () => {
+  it('responds to any path and query, and returns the key that was sent', { tags: 'ci' }, async () => {
     const key = fc
       .string({ minLength: 1, maxLength: 40, unit: 'binary' })
       .map((text) => text.toWellFormed())
@@ -145,7 +145,7 @@ describe('the HTTP server', () => {
     );
   });
 
-  it('answers any header', { tags: 'ci' }, async () => {
+  it('responds to any header', { tags: 'ci' }, async () => {
     const name = fc.constantFrom(
       'meridian-context',
       'meridian-session',

@@ -29,7 +29,7 @@ export interface Opened {
   readonly http: HttpServer;
   readonly access: ServiceAccess;
   readonly node: SimulatedNode;
-  /** The service of `node`, without a check of rights. */
+  /** The service of `node`, without permission checks. */
   readonly service: Service;
   readonly logged: Logged[];
   readonly wanChanges: WanChange[];

@@ -44,7 +44,7 @@ describe('a client with a JWT', () => {
     await new RawClient(port).send(withToken(GET, token)).until(/^HTTP\/1.1 200 [\s\S]*"value":"YWJj"/);
   });
 
-  it('gets the answers to pipelined requests in their order', async () => {
+  it('gets the responses to pipelined requests in their order', async () => {
     const [[, write]] = READERS;
     const requests = [write, GET, GET.replace('/kv/a', '/kv/b')].map((request) => withToken(request, '%'));
     const token = await sign(key, { sub: 'pipelining' });
@@ -72,7 +72,7 @@ describe('a client with a JWT', () => {
       .toBe('unknown credentials (JWT: expired)');
   });
 
-  it('is refused for each reason with the same answer, and only the log has the reason', async () => {
+  it('is rejected for each reason with the same response, and only the log has the reason', async () => {
     const tokens = [
       await sign(key, { exp: 1 }),
       await sign(key, { iss: 'https://evil.example' }),

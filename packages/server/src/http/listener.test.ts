@@ -15,7 +15,7 @@ async function listen(limits: Partial<HttpLimits> = {}, more: Opening = {}): Pro
   port = (await opened.http.listen('127.0.0.1', 0)).port;
 }
 
-/** A server is slow to create, so the tests that only look at an answer share one. */
+/** A server is slow to create, so the tests that only look at a response share one. */
 let shared: { readonly opened: Opened; readonly port: number } | undefined;
 
 async function listenShared(): Promise<void> {
@@ -104,14 +104,14 @@ describe('input that is not an HTTP request', () => {
 });
 
 describe('keys that clients would remove from a path', () => {
-  it.each(['.', '..', '%2e', '%2E%2e'])('are refused: %s', async (key) => {
+  it.each(['.', '..', '%2e', '%2E%2e'])('are rejected: %s', async (key) => {
     await listenShared();
     await client()
       .send(Buffer.from(`GET /kv/${key} HTTP/1.1\r\nHost: a\r\n\r\n`))
       .until(problem(400, 'INVALID_KEY'));
   });
 
-  it('are refused if the path has bytes above ASCII', async () => {
+  it('are rejected if the path has bytes above ASCII', async () => {
     await listenShared();
     await client().send(Buffer.from('GET /kv/é HTTP/1.1\r\nHost: a\r\n\r\n')).until(problem(400, 'INVALID_REQUEST'));
   });
@@ -151,7 +151,7 @@ describe('slow requests', () => {
     expect(wires.map((wire) => wire.text.slice(0, 12))).toEqual(['HTTP/1.1 408', 'HTTP/1.1 405']);
   });
 
-  it.each(READERS)('do not include those that this node is slow to answer: %s', async (_how, put) => {
+  it.each(READERS)('do not include those that this node is slow to respond to: %s', async (_how, put) => {
     await listen({ idleTimeoutMs: 200, stallTimeoutMs: 200 });
     opened.node.gate = new Promise((resolve) => setTimeout(resolve, 900));
     const wire = await client()
@@ -165,7 +165,7 @@ describe('large bodies', () => {
   const put = (headers: string) => `PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Type: a/b\r\n${headers}\r\n\r\n`;
   const chunk = (bytes: number) => `${bytes.toString(16)}\r\n${'x'.repeat(bytes)}\r\n`;
 
-  it('are refused because of their Content-Length, before they are sent', async () => {
+  it('are rejected because of their Content-Length, before they are sent', async () => {
     await listen({ valueBytesMax: 1000 });
     const wire = await client().send(put('Content-Length: 1001')).until(problem(413, 'VALUE_TOO_LARGE'));
     expect(wire.text).toContain('"bytes":1001,"bytesMax":1000');
@@ -174,7 +174,7 @@ describe('large bodies', () => {
       .until(/^HTTP\/1\.1 201 /);
   });
 
-  it('are refused when they exceed the limit, if they have no Content-Length', async () => {
+  it('are rejected when they exceed the limit, if they have no Content-Length', async () => {
     await listen({ valueBytesMax: 1000 });
     const wire = await client()
       .send(put('Transfer-Encoding: chunked') + chunk(600) + chunk(600))
@@ -194,7 +194,7 @@ describe('large bodies', () => {
   });
 
   it.each(['HTTP/1.1\r\nHost: a\r\nConnection: close', 'HTTP/1.0'])(
-    'are taken off the connection before it closes, so that the answer is read: %j',
+    'are taken off the connection before it closes, so that the response is read: %j',
     async (version) => {
       await listen({ valueBytesMax: 1000 });
       const head = `PUT /kv/a ${version}\r\nContent-Type: a/b\r\nContent-Length: 20000000\r\n\r\n`;
@@ -210,14 +210,14 @@ describe('large bodies', () => {
     },
   );
 
-  it('get no second answer if the rest does not arrive in time', async () => {
+  it('get no second response if the rest does not arrive in time', async () => {
     await listen({ valueBytesMax: 1000, headersTimeoutMs: 300, requestTimeoutMs: 600 });
     const wire = await client().send(put('Content-Length: 5000')).until(problem(413, 'VALUE_TOO_LARGE'));
     await wire.send('x').closed();
     expect(wire.text.match(/HTTP\/1\.1 \d+/g)).toEqual(['HTTP/1.1 413']);
   });
 
-  it('close the connection if they are refused and never end, and no later request begins', async () => {
+  it('close the connection if they are rejected and never end, and no later request begins', async () => {
     await listen({ valueBytesMax: 1000, headersTimeoutMs: 300, requestTimeoutMs: 600 });
     const wire = await client(true)
       .send(put('Connection: close\r\nContent-Length: 5000'))
@@ -232,7 +232,7 @@ describe('large bodies', () => {
     expect(opened.node.calls).toEqual([]);
   });
 
-  it('are refused without 100 Continue if the client asks first', async () => {
+  it('are rejected without 100 Continue if the client asks first', async () => {
     await listen({ valueBytesMax: 1000 });
     const rejected = await client()
       .send(put('Content-Length: 5000\r\nExpect: 100-continue'))
@@ -317,7 +317,7 @@ describe('a client that leaves', () => {
 });
 
 describe('expectations', () => {
-  it('other than 100-continue are refused', async () => {
+  it('other than 100-continue are rejected', async () => {
     await listen();
     await client()
       .send('GET /kv/a HTTP/1.1\r\nHost: a\r\nExpect: magic\r\n\r\n')
@@ -391,19 +391,19 @@ describe('connections', () => {
       .toBe(200);
   });
 
-  it('answer pipelined requests in order', async () => {
+  it('respond to pipelined requests in order', async () => {
     await listen();
     const wire = client().send('GET /kv/a HTTP/1.1\r\nHost: a\r\n\r\nGET /health/live HTTP/1.1\r\nHost: a\r\n\r\n');
     await wire.until(/^HTTP\/1\.1 404 [\s\S]*HTTP\/1\.1 200 /);
   });
 
-  it('never send the error of one request as the answer to another', async () => {
+  it('never send the error of one request as the response to another', async () => {
     await listen();
     const wire = await client().send('DELETE /kv/a HTTP/1.1\r\nHost: a\r\n\r\nnonsense\r\n\r\n').closed();
     expect(wire.text).not.toContain('INVALID_REQUEST');
   });
 
-  it('get their answer if more bytes follow than Content-Length says, and are closed then', async () => {
+  it('get their response if more bytes follow than Content-Length says, and are closed then', async () => {
     await listen();
     const put = 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Type: a/b\r\nContent-Length: 3\r\n\r\nabcd';
     const wire = await client().send(put).send('efg\r\n\r\n').closed();
@@ -440,7 +440,7 @@ describe('clients that close their side after the request', () => {
     return open;
   }
 
-  it('get their answer, even a slow one', async () => {
+  it('get their response, even a slow one', async () => {
     await listenAwake();
     const open = shut();
     const wire = client(true).send(put);
@@ -452,7 +452,7 @@ describe('clients that close their side after the request', () => {
     expect([statuses(wire), wire.error]).toEqual([['201'], undefined]);
   });
 
-  it('get the answers to pipelined reads, but a write that has not begun is not done', async () => {
+  it('get the responses to pipelined reads, but a write that has not begun is not done', async () => {
     await listenAwake();
     const open = shut();
     const wire = client(true).send(`${put}${get}${get}DELETE /kv/a HTTP/1.1\r\nHost: a\r\n\r\n${get}`);
@@ -465,7 +465,7 @@ describe('clients that close their side after the request', () => {
     expect(opened.node.calls.map(({ call }) => call)).toEqual(['put', 'get', 'get']);
   });
 
-  it('lose their connection if the answer takes too long, because they may have given up', async () => {
+  it('lose their connection if the response takes too long, because they may have given up', async () => {
     await listenAwake({ leftTimeoutMs: 100 });
     shut();
     const wire = client(true).send(put);

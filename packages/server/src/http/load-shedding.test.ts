@@ -24,7 +24,7 @@ afterAll(async () => {
   await opened.http.stop(0);
 });
 
-it('a node refuses some requests if it gets more than it can answer, but no health checks', {
+it('a node rejects some requests if it gets more than it can serve, but no health checks', {
   tags: 'ci',
 }, async () => {
   const request = 'GET /kv/a HTTP/1.1\r\nHost: a\r\n\r\n';

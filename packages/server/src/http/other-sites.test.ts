@@ -41,7 +41,7 @@ describe.each([
   ['the plain reader', ''],
   ["Node's reader", 'Via: a\r\nVia: b\r\n'],
 ])('through %s', (_reader, more) => {
-  /** Returns the beginning of the answer, with all its headers. */
+  /** Returns the beginning of the response, with all its headers. */
   const ask = ({ port }: Server, line: string, headers: Headers): Promise<string> => {
     const lines = Object.entries({ Host: 'db.example:8001', 'Content-Length': '0', ...headers });
     const client = new RawClient(port).send(
@@ -57,7 +57,7 @@ describe.each([
     'Sec-Fetch-Dest': destination,
   });
 
-  it('a page of another origin is refused at every route that changes something', async () => {
+  it('a page of another origin is rejected at every route that changes something', async () => {
     const routes = Object.entries(usual.http.app.swagger().paths ?? {}).flatMap(([path, methods]) =>
       Object.keys(methods ?? {})
         .filter((method) => method !== 'get' && method !== 'head')
@@ -73,9 +73,9 @@ describe.each([
     ['a neighbour of the same site', { Origin: 'https://www.example', 'Sec-Fetch-Site': 'same-site' }],
     ['another port', { Origin: 'http://db.example:3000' }],
     ['a page that hides its origin', { Origin: 'null' }],
-    ['a form that opens the answer', { ...loadedAs('document', 'navigate'), Origin: OTHER }],
+    ['a form that opens the response', { ...loadedAs('document', 'navigate'), Origin: OTHER }],
     ['a page that only names an allowed one as its referrer', { Origin: 'null', Referer: `${SHOP}/` }],
-  ])('a write from %s is refused', async (_who, headers) => {
+  ])('a write from %s is rejected', async (_who, headers) => {
     const response = await ask(listed, 'DELETE /kv/code', headers);
     expect(response).toMatch(rejection);
     expect(response).toContain('--cors-origins');
@@ -99,7 +99,7 @@ describe.each([
     expect(usual.node.calls).toEqual([]);
   });
 
-  it('a browser that does not say who asks is told to keep every answer from other origins', async () => {
+  it('a browser that does not say who asks is instructed to keep every response from other origins', async () => {
     for (const path of ['/kv/code?raw', '/kv/code', '/kv/none?raw', '/kv/', '/metrics'])
       expect(await ask(listed, `GET ${path}`, { Referer: `${OTHER}/` }), path).toContain(KEPT_TO_ITSELF);
   });
@@ -114,17 +114,17 @@ describe.each([
     expect(response).not.toContain(KEPT_TO_ITSELF);
   });
 
-  it('any host is answered by default', async () => {
+  it('any host is served by default', async () => {
     expect(await ask(usual, 'GET /kv/code', { Host: 'page.example' })).toMatch(success);
   });
 
   it.each(['db.example', 'DB.example.:80', 'us-1.nodes.example:8001', '[::1]:8001', '127.0.0.1:8001'])(
-    'the host %s is answered, as one of the list or the address of the connection',
+    'the host %s is served, as one of the list or the address of the connection',
     async (Host) => expect(await ask(listed, 'GET /kv/code', { Host })).toMatch(success),
   );
 
   it.each(['page.example', 'db.example.page.example', 'mydb.example', 'nodes.example', '127.0.0.1.page.example'])(
-    'the host %s is refused, also if the browser takes the page for one of the node',
+    'the host %s is rejected, also if the browser takes the page for one of the node',
     async (Host) => {
       const response = await ask(listed, 'GET /kv/code', { Host, 'Sec-Fetch-Site': 'same-origin' });
       expect(response).toMatch(rejection);

@@ -32,7 +32,7 @@ afterEach(async () => {
 });
 
 const bearer = (token: string) => `Authorization: Bearer ${token}\r\n`;
-/** Sends a request on a connection of its own, and returns the status and the whole answer. */
+/** Sends a request on a connection of its own, and returns the status and the whole response. */
 async function ask(request: string, headers = '', body = '') {
   const length = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
   const { text } = await new RawClient(port)
@@ -47,7 +47,7 @@ async function statuses(count: number, request: string, headers = ''): Promise<r
 }
 
 describe('a client that sends too many requests', () => {
-  it('is refused by its token, wherever it connects from, and others are not', async () => {
+  it('is rejected by its token, wherever it connects from, and others are not', async () => {
     expect(await statuses(4, 'GET /kv/a', bearer('mrd_shop'))).toEqual([404, 404, 404, 429]);
     expect((await ask('GET /kv/a', `${bearer('mrd_shop')}X-Forwarded-For: 1.1.1.1\r\n`)).status).toBe(429);
     expect(await statuses(6, 'GET /kv/a', `${bearer('mrd_import')}X-Forwarded-For: 1.1.1.1\r\n`)).toEqual([
@@ -55,7 +55,7 @@ describe('a client that sends too many requests', () => {
     ]);
   });
 
-  it('is refused by its address before its credentials are checked', async () => {
+  it('is rejected by its address before its credentials are checked', async () => {
     expect((await statuses(11, 'GET /kv/a', bearer('mrd_wrong'))).slice(-2)).toEqual([401, 429]);
     expect((await ask('GET /kv/a', bearer('mrd_shop'))).status).toBe(429);
     expect((await ask('GET /kv/a', `${bearer('mrd_shop')}X-Forwarded-For: 1.1.1.1\r\n`)).status).toBe(404);
@@ -72,7 +72,7 @@ describe('a client that sends too many requests', () => {
     ]);
   });
 
-  it.each(READERS)('is refused before anything is done: %s', async (_reader, write) => {
+  it.each(READERS)('is rejected before anything is done: %s', async (_reader, write) => {
     await statuses(3, 'GET /kv/a', bearer('mrd_shop'));
     const before = opened.node.calls.length;
     const socket = new RawClient(port).send(write.replace('Host: a\r\n', `Host: a\r\n${bearer('mrd_shop')}`));
@@ -80,7 +80,7 @@ describe('a client that sends too many requests', () => {
     expect(opened.node.calls).toHaveLength(before);
   });
 
-  it('is refused before its body has arrived', async () => {
+  it('is rejected before its body has arrived', async () => {
     await statuses(3, 'GET /kv/a', bearer('mrd_shop'));
     const head = `PUT /kv/a HTTP/1.1\r\nHost: a\r\n${bearer('mrd_shop')}Content-Length: 1000000\r\n\r\nabc`;
     const { text } = await new RawClient(port).send(head).until(problem(429, 'RATE_LIMITED'));
@@ -106,7 +106,7 @@ describe('a batch', () => {
   });
 });
 
-it('answers health checks however many there are', async () => {
+it('responds to health checks however many there are', async () => {
   for (const path of ['/health/live', '/health/ready', '/health/cluster', '/health/'])
     expect(new Set(await statuses(12, `GET ${path}`))).toEqual(new Set([200]));
   expect(new Set(await statuses(12, 'OPTIONS /'))).toEqual(new Set([200]));

@@ -54,6 +54,6 @@ export const READERS = [
   ['in chunks', 'PUT /kv/a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n'],
 ] as const;
 
-/** Matches an answer with this error. */
+/** Matches a response with this error. */
 export const problem = (status: number, code: string) =>
   new RegExp(`^HTTP/1\\.1 ${status} [\\s\\S]*application/problem\\+json[\\s\\S]*"code":"${code}"`);

@@ -4,7 +4,7 @@ import type { HttpContext } from './http-context.ts';
 import { HTTP_LIMITS } from './limits.ts';
 import { queued } from './load-shedding.ts';
 
-/** A node that needs a whole turn for each request. */
+/** A node that needs a whole event loop turn for each request. */
 function busyNode() {
   vi.useFakeTimers({ toFake: ['performance', 'setImmediate'] });
   let nowMs = 0;
@@ -41,7 +41,7 @@ it('lets at most 64 MiB of bodies wait at a time', () => {
   }
 });
 
-it('refuses a large request at once when the queue stays full, and counts all refusals', () => {
+it('rejects a large request at once when the queue stays full, and counts all rejections', () => {
   const { http, handled, send } = busyNode();
   for (let at = 0; at < 300; at++) send('early');
   while (http.rejectedForLoad === 0 && vi.getTimerCount() > 0) vi.runOnlyPendingTimers();

@@ -92,7 +92,7 @@ describe('a request with a trace', () => {
     ['/secret', 'NO_SUCH_PATH'],
     ['/kv/secret%ff', 'INVALID_KEY'],
     ['/kv/a?consistency=secret', 'INVALID_PARAMETER'],
-  ])('does not count the refusal of %s as a failure', async (path, code) => {
+  ])('does not count the rejection of %s as a failure', async (path, code) => {
     await send('GET', path);
     expect(await onlySpan()).toMatchObject({ hasFailed: false, attributes: { 'meridian.error.code': code } });
     expect(JSON.stringify(traced)).not.toContain('secret');

@@ -45,7 +45,7 @@ describe('drainClients', () => {
   }
 
   it.each(READERS)(
-    'answers all requests and keeps connections, for the first half of the time: %s',
+    'responds to all requests and keeps connections, for the first half of the time: %s',
     async (_how, put) => {
       await listen();
       const [old, hurry] = [await client().send(put).until('201'), new AbortController()];
@@ -61,7 +61,7 @@ describe('drainClients', () => {
   );
 
   it.each(READERS)(
-    'answers all requests and closes each connection in the second half of the time: %s',
+    'responds to all requests and closes each connection in the second half of the time: %s',
     async (_how, put) => {
       await listen();
       const old = await client().send(put).until('201');
@@ -85,7 +85,7 @@ describe('drainClients', () => {
     await expect.poll(() => opened.node.calls.length).toBe(1);
     await hurried();
     wire.send(get);
-    // When this request is answered, everything that was sent before it has been read.
+    // When this request gets its response, everything that was sent before it has been read.
     await client().send('GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n').until('200 OK');
     open();
     await wire.closed();
@@ -121,7 +121,7 @@ describe('drainClients', () => {
 describe('stop', () => {
   const get = 'GET /kv/a HTTP/1.1\r\nHost: a\r\n\r\n';
 
-  it('finishes current requests, refuses new requests and connections, then closes', async () => {
+  it('finishes current requests, rejects new requests and connections, then closes', async () => {
     await listen();
     let open = () => {};
     const [busy, idle] = [client(), client()];

@@ -31,7 +31,7 @@ it.each([
   ['PUT /kv/a?expires_at=1 {"value":1}', '"expiresAt" in the body'],
   ['PUT /kv/a?version=3 {"value":1}', 'Conditions are'],
   ['POST /kv/batch {"operations":[{"op":"delete","key":"a","ifMatch":"v1"}]}', 'in a transaction'],
-])('refuses %s, and keeps the guard in its advice', async (request, advice) => {
+])('rejects %s, and keeps the guard in its advice', async (request, advice) => {
   const [method = '', url = '', payload] = request.split(' ');
   const response = await opened.call(method, url, payload ? { headers: JSON_HEADERS, payload } : {});
   expect([response.statusCode, response.json().detail]).toEqual([400, expect.stringContaining(advice)]);
@@ -65,7 +65,7 @@ async function warningOf(names: readonly string[]): Promise<string | null> {
   return response.headers.get('meridian-warning');
 }
 
-it('accepts an unknown header, and says so in each answer and once in the log', async () => {
+it('accepts an unknown header, and says so in each response and once in the log', async () => {
   const warning =
     'The header "meridian-consistency" is unknown, and was ignored. Send it as "consistency" in the query.';
   const response = await fetch(`${origin}/kv/a`, {

@@ -24,7 +24,7 @@ const SETTLE_MS = 8_000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Whether a message is delivered. Otherwise it is lost, and nobody is told. */
+/** Whether a message is delivered. Otherwise it is lost, and nobody is notified. */
 export type Passes = (from: string, to: string, message: Message) => boolean;
 
 /** A cluster of real nodes on simulated adapters, with the actions that tests need. */

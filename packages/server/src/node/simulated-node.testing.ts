@@ -10,7 +10,7 @@ import type { Service } from './service/service.ts';
 export interface NodeSetup {
   /** The cluster. Calls go to its first node. Default: the one node `us-east-1`. */
   readonly regions?: Regions | undefined;
-  /** A cluster needs them to keep tokens and roles. Checking the rights of clients is left to the front end. */
+  /** A cluster needs them to keep tokens and roles. Checking the permissions of clients is left to the front end. */
   readonly accessRules?: AccessRules | undefined;
   /** The HTTP address that the cluster file gives every node. Some commands send requests to the addresses that a node names. */
   readonly httpAddress?: string | undefined;
@@ -42,11 +42,11 @@ type Call = (...args: readonly unknown[]) => unknown;
 /**
  * A real node on simulated ports, for the tests of a front end: HTTP, Redis or the command line.
  *
- * A front end runs on real time, and the node on virtual time. Virtual time passes only while a call waits for the node, so an answer
+ * A front end runs on real time, and the node on virtual time. Virtual time passes only while a call waits for the node, so a result
  * never depends on how fast the machine is, and an idle node costs nothing.
  *
  * `service` passes every call on to the node without knowing its name, so a new call needs no change here. On the way it records
- * the call, and can hold it up or make it fail. For an answer that a node cannot easily be made to give, a test assigns a function
+ * the call, and can hold it up or make it fail. For a result that a node cannot easily be made to give, a test assigns a function
  * to the call, as in `service.status.isReady = () => false`.
  */
 export class SimulatedNode {
@@ -174,7 +174,7 @@ class RunningCluster {
     return this.cluster.node(this.cluster.simulated.members[0]?.name ?? '');
   }
 
-  /** An answer that the node gives without a promise stays one, because front ends have a shorter path for it. */
+  /** A result that the node returns without a promise stays synchronous, because front ends have a shorter path for it. */
   call(part: string, call: string, args: readonly unknown[]): unknown {
     const answering = Reflect.get(this.node.service, part) as Readonly<Record<string, Call>>;
     const response: unknown = Reflect.apply(answering[call] as Call, answering, args);

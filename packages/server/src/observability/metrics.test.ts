@@ -130,7 +130,7 @@ it('does not let a restart make a backup look fresh that has no copy', async () 
   expect(await textOf([])).toContain('meridian_backup_covered_until_seconds{target="nightly",node="us-1"} 0\n');
 });
 
-it('has no free space while the store does not answer', async () => {
+it('has no free space while the store does not respond', async () => {
   let store: { readonly bytesFree: number } | undefined = { bytesFree: 7 };
   const metrics = new Metrics({});
   metrics.watch(() => ({ ...nodeFigures, ofStore: async () => store }) as unknown as typeof nodeFigures, []);
@@ -156,7 +156,7 @@ it('follows the naming rules of Prometheus and OpenMetrics: counters end in _tot
   expect(families.filter((name, at) => families.indexOf(name) !== at)).toEqual([]);
 });
 
-it('has the figures that alerts rest on, in their units, and none that is unknown', async () => {
+it('has the metrics that alerts rest on, in their units, and none that is unknown', async () => {
   const link = { fullForMs: 0, via: null, isFailing: false, queuedBytes: 0, sentBytes: {} };
   const troubled = {
     ...nodeFigures,

@@ -19,30 +19,30 @@ async function openStrong(opening: Parameters<typeof openResp>[0]) {
   return { ...opened, client };
 }
 
-describe('an answer beyond the limit', () => {
+describe('a reply beyond the limit', () => {
   const limits = { answerBytesMax: 10_000 };
   const value = 'v'.repeat(1_000);
 
-  it('is refused if a command repeats a field, and the connection goes on', async () => {
+  it('is rejected if a command repeats a field, and the connection goes on', async () => {
     const client = (await openResp({ limits })).connect();
     const asking = (count: number) => ['HMGET', 'h', ...times(count, () => 'f')];
     const replies = await client.pipeline(['HSET', 'h', 'f', value], asking(11), asking(10));
     expect(replies).toEqual([1, TOO_LARGE, times(10, () => value)]);
   });
 
-  it('refuses a whole strong transaction, which then writes nothing', async () => {
+  it('rejects a whole strong transaction, which then writes nothing', async () => {
     const { client } = await openStrong({ limits });
     const replies = await client.pipeline('MULTI', ['SET', 'a', value], ...times(11, () => 'GET a'), 'EXEC', 'GET a');
     expect(replies.slice(-2)).toEqual([TOO_LARGE, null]);
   });
 
-  it('is refused also if it consists of numbers and words', async () => {
+  it('is rejected also if it consists of numbers and words', async () => {
     const client = (await openResp({ limits })).connect();
     const replies = await client.pipeline('MULTI', ...times(5, () => 'COMMAND'), 'EXEC');
     expect(replies.at(-1)).toEqual(TOO_LARGE);
   });
 
-  it('is refused for a union of too many members, however often its sets repeat others', async () => {
+  it('is rejected for a union of too many members, however often its sets repeat others', async () => {
     const client = (await openResp({ limits: { unionMembersMax: 3 } })).connect();
     const replies = await client.pipeline('SADD a 1 2 3', 'SADD b 4', 'SUNION a a a', 'SUNION a b');
     expect(replies).toEqual([3, 1, ['1', '2', '3'], TOO_LARGE]);
@@ -50,7 +50,7 @@ describe('an answer beyond the limit', () => {
 });
 
 describe('a transaction', () => {
-  it('is refused beyond the limit on its commands', async () => {
+  it('is rejected beyond the limit on its commands', async () => {
     const client = (await openResp({ limits: { argumentsMax: 3 } })).connect();
     const replies = await client.pipeline('MULTI', ...times(4, () => 'INCR a'), 'EXEC', 'GET a');
     expect(replies.slice(3)).toEqual(['+QUEUED', TOO_LARGE, expect.stringContaining('-EXECABORT'), null]);
@@ -71,13 +71,13 @@ describe('a transaction', () => {
   });
 });
 
-describe('a failure while an answer is made', () => {
+describe('a failure while a reply is made', () => {
   it.each([
     ['add', 'GET a'],
     ['take', 'PING'],
   ] as const)('in %s ends only its connection', async (method, command) => {
     const { connect, logged, node } = await openResp();
-    // The read waits, so that its answer is made outside of the code that reads commands and catches their errors.
+    // The read waits, so that its reply is made outside of the code that reads commands and catches their errors.
     node.gate = Promise.resolve();
     const broken = vi.spyOn(ReplyOutput.prototype, method).mockImplementationOnce(() => {
       throw new RangeError('Invalid string length');
@@ -113,7 +113,7 @@ describe('commands on large values', () => {
     expect(server.frontEnd.memory.has(limits.workingBytesMax)).toBe(true);
   });
 
-  it('count for the memory of their connection while their answer is put together', async () => {
+  it('count for the memory of their connection while their reply is put together', async () => {
     const { connect, service } = await openResp({ limits: { heldBytesMax: 5 * LARGE } });
     const client = connect();
     await client.send(['SET', 'a', 'v'.repeat(LARGE)]);
@@ -144,7 +144,7 @@ describe('commands on large values', () => {
     expect(made).toHaveBeenCalledTimes(3);
   });
 
-  it('are answered whole and in order, between short ones', async () => {
+  it('get their replies whole and in order, between short ones', async () => {
     const client = (await openResp({ limits })).connect();
     const value = times(60_000, (at) => `${at},`).join('');
     const replies = await client.pipeline(['SET', 'a', value], 'GET a', 'PING', 'GETRANGE a 1 -2', 'MGET a b a');

@@ -46,9 +46,9 @@ const ASKED: readonly (string | readonly string[])[] = [
 describe.each([
   ['without a token', 'PING'],
   ['with a wrong token', 'AUTH default stolen'],
-  ['with a token without rights', 'AUTH default useless'],
-  ['with rights on other keys', 'AUTH default neighbours'],
-  ['with rights in another namespace', 'AUTH vault neighbours'],
+  ['with a token without permissions', 'AUTH default useless'],
+  ['with permissions on other keys', 'AUTH default neighbours'],
+  ['with permissions in another namespace', 'AUTH vault neighbours'],
 ])('a Redis client %s', (_client, login) => {
   it('learns and changes nothing', async () => {
     const [full, empty] = await Promise.all([openResp({ rules: RULES }), openResp({ rules: RULES })]);
@@ -83,7 +83,7 @@ describe.each([
   });
 });
 
-describe('a Redis client with some rights', () => {
+describe('a Redis client with some permissions', () => {
   it('may use and list the keys with its prefix', async () => {
     const client = (await openResp({ rules: RULES })).connect();
     expect(await client.pipeline('AUTH neighbours', 'SET mine/a 1', 'SCAN 0 MATCH mine/*')).toEqual([
@@ -105,7 +105,7 @@ describe('a Redis client with some rights', () => {
     ['neighbours', `EVAL redis.call('SET',KEYS[1],0)pcall(redis.call,'GET','other') 1 mine/a`],
     ['keepers', `EVAL redis.call('SET',KEYS[1],0)redis.pcall('DEL',KEYS[2]) 2 mine/a mine/b`],
     ['readers', `EVAL redis.call('SET','mine/a',0) 0`],
-  ])('changes nothing if it lacks one of the rights of a command: %s, %s', async (token, command) => {
+  ])('changes nothing if it lacks one of the permissions of a command: %s, %s', async (token, command) => {
     const { connect } = await openResp({ rules: RULES });
     const admin = connect();
     await admin.pipeline('AUTH admins', 'MSET mine/a 1 mine/b 2 other 3');

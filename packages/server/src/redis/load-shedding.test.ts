@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { OVERDUE } from '../admission/request-queue.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
 
-it('refuses commands that wait in pipelines only if many do, and the processor is the reason', async () => {
+it('rejects commands that wait in pipelines only if many do, and the CPU is the reason', async () => {
   const loop = { idle: 0, active: 0, utilization: 1 };
   const looks = vi.spyOn(performance, 'eventLoopUtilization').mockReturnValue(loop);
   onTestFinished(() => looks.mockRestore());

@@ -24,7 +24,7 @@ describe('a command that cannot be atomic', () => {
     ['multi', 'on several stores', '-UNSUPPORTED', multi(...KEYS.map((key) => ['SET', key, 'new']))],
     ['multi', 'with a listing', '-EXECABORT', multi(['SET', 'k0', 'new'], ['DBSIZE'])],
     ['multi', 'that names no key', '-EXECABORT', multi(['DBSIZE'], ['FLUSHDB'])],
-  ])('is refused or counted: %s %s', (command, _how, rejection, sent) =>
+  ])('is rejected or counted: %s %s', (command, _how, rejection, sent) =>
     onCluster({ us: 3, eu: 1 }, async (cluster) => {
       const [here, far] = [cluster.node('us-1').service.namespaces, cluster.node('eu-1').service.namespaces];
       await far.put('shop', { placement: 'all', atomicOnly: true }, OPTIONS);
@@ -42,7 +42,7 @@ describe('a command that cannot be atomic', () => {
   it.each([
     ['rename', 5 * 1024 * 1024, ['RENAME', 'k0', 'other']],
     ['eval', 1, ['EVAL', "redis.call('SET', 'other', 1) for n = 0, 120 do redis.call('DEL', 'k' .. n) end", '0']],
-  ])('is refused or counted in a strong namespace: a large %s', async (command, bytes, sent) => {
+  ])('is rejected or counted in a strong namespace: a large %s', async (command, bytes, sent) => {
     const { service, connect } = await openResp();
     await service.namespaces.put('shop', { mode: 'strong', atomicOnly: true }, OPTIONS);
     const client = connect();
@@ -59,7 +59,7 @@ describe('a command that cannot be atomic', () => {
   it.each([
     ['MSET', [mset(keysUpTo(1_001))]],
     ['MULTI', multi(['SET', 'k0', 'new'], ['DBSIZE'])],
-  ])('names the setting once in each refusal of %s', async (_command, sent) => {
+  ])('names the setting once in each rejection of %s', async (_command, sent) => {
     const { service, connect } = await openResp();
     await service.namespaces.put('default', { atomicOnly: true }, OPTIONS);
     const replies = await connect().pipeline(...sent, ...sent);
@@ -77,7 +77,7 @@ describe('a command that cannot be atomic', () => {
       expect(await redis(...multi(['DEL', ...KEYS], ['RENAME', '{a}1', '{a}2']))).toEqual([KEYS.length, '+OK']);
     }));
 
-  it('can be tried again if it was refused because the store is failing', async () => {
+  it('can be tried again if it was rejected because the store is failing', async () => {
     const { service, connect } = await openResp();
     await service.namespaces.put('default', { atomicOnly: true }, OPTIONS);
     service.severalKeys.commit = () => Promise.reject(new MeridianError('STORE_UNAVAILABLE', 'Why.'));

@@ -4,7 +4,7 @@ import { Client } from './client.ts';
 import { CommandOrder } from './execution/command-order.ts';
 import { openResp } from './resp.testing.ts';
 
-it('refuses only those commands of a pipeline that have waited too long and have not begun', async () => {
+it('rejects only those commands of a pipeline that have waited too long and have not begun', async () => {
   const { frontEnd } = (await openResp()).server;
   const replies: unknown[] = [];
   const order = new CommandOrder(new Client(frontEnd, 1, { requestId: '' }), {

@@ -10,7 +10,7 @@ import { holdWrites, openResp } from './resp.testing.ts';
 const MIB = 1024 * 1024;
 
 describe('a pipeline', () => {
-  it('begins few reads of values that are being decompressed, however small earlier answers were', async () => {
+  it('begins few reads of values that are being decompressed, however small earlier replies were', async () => {
     const { connect, service } = await openResp();
     const get = service.severalKeys.get.bind(service.severalKeys);
     let [running, most] = [0, 0];
@@ -42,7 +42,7 @@ describe('a pipeline', () => {
     expect(replies).toEqual(['+OK', [], expect.any(Map), new Map(), '+OK', null, '+OK', '1']);
   });
 
-  it('is answered to a client that has closed its side, or has sent QUIT', async () => {
+  it('gets its replies even if the client has closed its side, or has sent QUIT', async () => {
     const { port, connect: client } = await openResp();
     expect(await text(connect(port, '127.0.0.1').end('set a 1\r\nget a\r\n'))).toBe('+OK\r\n$1\r\n1\r\n');
     expect(await client().pipeline('SET a 2', 'QUIT', 'SET a 3')).toEqual(['+OK', '+OK', 'closed']);
@@ -104,14 +104,14 @@ describe('a command that reads a key and then writes it', () => {
 });
 
 describe('a client that misbehaves', () => {
-  it('gets the answers before its broken frame, an error, and the end', async () => {
+  it('gets the replies before its broken frame, an error, and the end', async () => {
     const client = (await openResp()).connect();
     const replies = Promise.all([client.reply(), client.reply(), client.reply()]);
     client.socket.write(`${encodeCommand(['SET', 'a', '1'])}*1\r\n:5\r\nPING\r\n`);
     expect(await replies).toEqual(['+OK', "-ERR Protocol error: expected '$', got ':'", 'closed']);
   });
 
-  it('is told so if it speaks HTTP, and nothing of its request runs', async () => {
+  it('gets an error if it speaks HTTP, and nothing of its request runs', async () => {
     const { port, node } = await openResp();
     const reply = await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: 'set a 1\r\n' });
     expect([reply.status, await reply.text(), node.calls]).toEqual([
@@ -128,7 +128,7 @@ describe('a client that misbehaves', () => {
     await client.closed;
   });
 
-  it('makes the node read little for it if it reads no answers, and is cut off', async () => {
+  it('makes the node read little for it if it reads no replies, and is cut off', async () => {
     const { connect, server, node } = await openResp({ limits: { stallTimeoutMs: 500 } });
     const [slow, other] = [connect(), connect()];
     await slow.send(['SET', 'a', 'v'.repeat(MIB)]);
@@ -164,7 +164,7 @@ describe('a client that misbehaves', () => {
     expect(await single.reply()).toBe('+OK');
   });
 
-  it('can go on after a value, an answer or a transaction that is too large', async () => {
+  it('can go on after a value, a reply or a transaction that is too large', async () => {
     const client = (
       await openResp({
         limits: { valueBytesMax: 1_024, answerBytesMax: 2_000, commandBytesMax: 200_000, fieldsMax: 2 },
@@ -202,7 +202,7 @@ describe('a client that misbehaves', () => {
 });
 
 describe('the Redis port', () => {
-  it('refuses what it lacks with a reason, and counts that under known names only', async () => {
+  it('rejects what it lacks with a reason, and counts that under known names only', async () => {
     const { connect, server } = await openResp();
     expect(
       await connect().pipeline('LPUSH a b', 'invented', 'CONFIG SET a b', 'FCALL a 0', ['GET', '\xac\xed']),
@@ -246,7 +246,7 @@ describe('the Redis port', () => {
     ]);
   });
 
-  it('refuses commands on keys, and no others, while the node has too many', async () => {
+  it('rejects commands on keys, and no others, while the node has too many', async () => {
     const { connect, server } = await openResp();
     vi.spyOn(server, 'schedule').mockImplementation((connection) => connection.work(true));
     expect(await connect().pipeline('SET a 1', 'PING')).toEqual([
@@ -270,7 +270,7 @@ describe('the Redis port', () => {
     }
   });
 
-  it('answers what has begun before it stops', async () => {
+  it('replies to what has begun before it stops', async () => {
     const { connect, server, service } = await openResp();
     const { begun, release } = holdWrites(service);
     const client = connect();

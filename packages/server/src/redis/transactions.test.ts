@@ -32,7 +32,7 @@ describe('a transaction in an eventual namespace', () => {
     expect(await client.pipeline('MULTI', ['EXISTS', ...keys], 'EXEC')).toEqual(['+OK', '+QUEUED', [0]]);
   });
 
-  it('is not run if its WATCH was refused for too many keys', async () => {
+  it('is not run if its WATCH was rejected for too many keys', async () => {
     const keys = Array.from({ length: 1_001 }, (_none, at) => `k${at}`);
     const replies = await (await openResp())
       .connect()
@@ -40,7 +40,7 @@ describe('a transaction in an eventual namespace', () => {
     expect([replies[0], replies.at(-1)]).toEqual([expect.stringMatching(/^-VALUE_TOO_LARGE/), null]);
   });
 
-  it('changes nothing if it lacks the right to delete', async () => {
+  it('changes nothing if it lacks delete permission', async () => {
     const client = (await openResp({ rules })).connect();
     const replies = await client.pipeline(
       'AUTH default keeper',

@@ -6,7 +6,7 @@ import { adapterProblems } from './adapter-problems.ts';
 
 const DAY_MS = 24 * 3_600_000;
 
-it('names certificates that expire soon, keys that cannot be loaded, and requests that were refused a moment ago', async () => {
+it('names certificates that expire soon, keys that cannot be loaded, and requests that were rejected a moment ago', async () => {
   const time = new VirtualTime();
   const clock = new ProcessClock(time, 0);
   const expiries = [{ expiresAtMs: clock.wallMs() + 15 * DAY_MS }, { expiresAtMs: clock.wallMs() + 90 * DAY_MS }];

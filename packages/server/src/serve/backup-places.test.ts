@@ -41,7 +41,7 @@ const clusterFile = (backup?: object) => {
 const open = (target: string, backup?: object) =>
   backupTargetsOf(clusterFile(backup))({ target }, { store: 'us-1.a' as StoreId, knows: () => true, mayBegin: true });
 
-describe('the folder of a store', () => {
+describe('the directory of a store', () => {
   it('takes no backup, by whatever path it is named', async () => {
     symlinkSync(join(directory, 'store'), join(directory, 'link'));
     for (const path of ['store', 'store/copy', 'link/copy', 'backups/../store/copy'])
@@ -66,7 +66,7 @@ describe('the places of the cluster file', () => {
     expect(existsSync(join(directory, 'backups/monday'))).toBe(true);
   });
 
-  it('refuse all other folders in the same words, whether they exist or not', async () => {
+  it('reject all other directories in the same words, whether they exist or not', async () => {
     symlinkSync(join(directory, 'private'), join(directory, 'backups/link'));
     for (const path of ['private', 'none', 'none/below', 'backups-2', 'backups/../private', 'backups/link/copy'])
       await expect(open(`${directory}/${path}`, { places: [`${directory}/backups`] }), path).rejects.toThrow(
@@ -89,13 +89,13 @@ describe('the places of the cluster file', () => {
     for (const url of others) await expect(ensureAllowed(url, rules), url).rejects.toThrow(NOT_LISTED);
   });
 
-  it('must be URLs of folders or buckets', () => {
+  it('must be URLs of directories or buckets', () => {
     expect(() => clusterFile({ places: ['/backups', './backups'] })).toThrow('backup.places[1]: expected file:///');
   });
 });
 
 describe('the files of a backup', () => {
-  /** The permissions of all files and folders in a new backup. */
+  /** The permissions of all files and directories in a new backup. */
   const modesIn = async (root: string): Promise<string[]> => {
     await (await open(root)).target.write('stores/us-1.a/object', Buffer.from('secret'));
     const paths = readdirSync(root, { recursive: true, encoding: 'utf8' }).map((name) => join(root, name));
@@ -108,7 +108,7 @@ describe('the files of a backup', () => {
     expect(statSync(join(directory, 'new')).mode & 0o777).toBe(0o700);
   });
 
-  it('are shared with the group of a folder that has the setgid bit, and with nobody else', async () => {
+  it('are shared with the group of a directory that has the setgid bit, and with nobody else', async () => {
     chmodSync(join(directory, 'backups'), 0o2755);
     expect(await modesIn(join(directory, 'backups'))).toEqual(['640', '750']);
     chmodSync(join(directory, 'backups-2'), 0o2777);
@@ -119,9 +119,9 @@ describe('the files of a backup', () => {
 describe('a place to restore from', () => {
   it.each([
     ['no backup', 'photo.jpg', '', 'There is no backup in'],
-    ['a damaged marker', BACKUP_MARKER, '{"format":', 'is corrupt'],
+    ['a corrupt marker', BACKUP_MARKER, '{"format":', 'is corrupt'],
     ['a later format', BACKUP_MARKER, `{"format":${BACKUP_FORMAT + 1}}`, 'written by a newer version'],
-  ])('is refused with %s', async (_what, name, text, problem) => {
+  ])('is rejected with %s', async (_what, name, text, problem) => {
     const url = join(directory, 'backups');
     writeFileSync(join(url, name), text);
     await expect(openBackup({ url })).rejects.toThrow(problem);

@@ -31,7 +31,7 @@ function writeCluster(...ports: number[]): void {
 }
 
 describe('the health check of a container', () => {
-  it('asks its own node, and fails unless that answers 200', async () => {
+  it('asks its own node, and fails unless that returns 200', async () => {
     writeCluster(0, await portOf(http.createServer(liveButNotReady)));
     await check({ MERIDIAN_NODE: 'us-2' });
     await expect(check({ MERIDIAN_NODE: 'us-2' }, 'ready')).rejects.toThrow('/health/ready responded with status 503');

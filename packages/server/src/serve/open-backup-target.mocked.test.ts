@@ -62,7 +62,7 @@ it('lets nodes of one cluster begin a backup at the same time', async () => {
   await open({ target: TARGET });
 });
 
-it('refuses a place that another cluster takes at the same time', async () => {
+it('rejects a place that another cluster takes at the same time', async () => {
   meanwhile = async () => {
     meanwhile = async () => undefined;
     await of('bank', 'us.2')({ target: TARGET });
@@ -88,7 +88,7 @@ describe('tells clusters of the same name apart', () => {
     await expect(other({ target: TARGET })).rejects.toThrow(rejection);
   });
 
-  it('and gives each restored one a folder of its own, which its other nodes find', async () => {
+  it('and gives each restored one a directory of its own, which its other nodes find', async () => {
     await open({ target: 'nightly' });
     await expect(other({ target: TARGET }, true, true)).rejects.toThrow('is encrypted');
     await expect(of('bank', 'us.2')({ target: 'nightly' }, true, true)).rejects.toThrow('of the cluster "shop"');
@@ -150,13 +150,13 @@ it('marks its own backup again if the marker is gone, and no other', async () =>
   expect(objects.has(BACKUP_MARKER)).toBe(true);
 });
 
-it('refuses a folder that this node does not share with the one that began the backup', async () => {
+it('rejects a directory that this node does not share with the one that began the backup', async () => {
   await expect(open({ target: TARGET }, false)).rejects.toThrow('All nodes must share this location.');
   await open({ target: TARGET });
   await open({ target: TARGET }, false);
 });
 
-it('refuses a place with other files, and names none of them', async () => {
+it('rejects a place with other files, and names none of them', async () => {
   objects.set('photo.jpg', Buffer.from(''));
   await expect(open({ target: TARGET })).rejects.toThrow(/^s3:\S+ has other files\. Use an empty location\.$/);
 });

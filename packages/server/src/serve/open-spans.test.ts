@@ -71,7 +71,7 @@ describe('the export of spans', () => {
     expect(log.warn).toHaveBeenCalledTimes(warnings);
   });
 
-  it('says so if the collector refuses', async () => {
+  it('says so if the collector rejects the spans', async () => {
     collector.status = 401;
     expect(await sendOne()).toBe(false);
     expect(log.warn).toHaveBeenCalledWith(

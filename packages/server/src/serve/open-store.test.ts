@@ -22,7 +22,7 @@ describe('the store of a node', () => {
     await expect(put(store, 'a', 'value')).rejects.toThrow(StoreFullError);
   });
 
-  it('gives up damaged files only if other stores have the data', async () => {
+  it('gives up corrupt files only if other stores have the data', async () => {
     const { place } = clusterWith();
     await withStore(place.store, allChanges);
     rmSync(join(place.store, 'leveldb', 'commits-0.log'));

@@ -22,7 +22,7 @@ async function open(flags: object, clientsMayLogIn = false, issue: Issue = {}) {
   return { tls: tls as OpenedTls, log, authority, key };
 }
 
-/** Connects, with a certificate if it has a `name`. Returns as whom the port takes the client, or nothing if it refuses. */
+/** Connects, with a certificate if it has a `name`. Returns as whom the port takes the client, or nothing if it rejects the client. */
 async function takenAs(port: TlsPort | undefined, authority: Authority, name?: string): Promise<string> {
   port?.start({
     onSecure: (socket) => socket.end(port.certificateOf(socket)?.names.join() ?? 'anybody'),
@@ -60,13 +60,13 @@ describe('a node with a certificate', () => {
     expect((await open(flags, true)).log.warnings().join()).toContain('cannot log in with certificates');
   });
 
-  it('refuses a peer without a certificate, and counts that', async () => {
+  it('rejects a peer without a certificate, and counts that', async () => {
     const { tls, authority } = await open({ peerTls: 'require' });
     expect([tls.peers?.mode, await takenAs(tls.peers?.port, authority)]).toEqual(['require', '']);
     await expect.poll(() => tls.metrics.find(({ gauge }) => gauge === 'peer_tls_failures')?.read()).toBe(1);
   });
 
-  it('does not start if its peers would refuse it', async () => {
+  it('does not start if its peers would reject it', async () => {
     await open({}, false, { usage: 'serverAuth' });
     await expect(open({ peerTls: 'accept' }, false, { usage: 'serverAuth' })).rejects.toThrow(SettingError);
   });

@@ -6,7 +6,7 @@ import { NodeProcesses } from './node-processes.ts';
 
 const NO_PROCESS = 2 ** 30;
 
-it('removes its own folder and those that dead processes of this host have left, and no others', async () => {
+it('removes its own directory and those that dead processes of this host have left, and no others', async () => {
   const root = mkdtempSync(join(tmpdir(), 'meridian-folders-'));
   vi.stubEnv('TMPDIR', root);
   onTestFinished(() => {

@@ -34,7 +34,7 @@ describe('an object of long lists', () => {
     ['deep lists', `{"a":[[${LONG_ROW}]]}`],
     ['a row without end', `{"a":[[${'1,'.repeat(STEP_LENGTH)}1]]}`],
     ['many fields', `{${'"a":1,'.repeat(STEP_LENGTH)}"a":1}`],
-  ])('is refused with %s', (_what, text) => {
+  ])('is rejected with %s', (_what, text) => {
     expect(() => parsed(text)).toThrow(SyntaxError);
   });
 });

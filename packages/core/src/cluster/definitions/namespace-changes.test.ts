@@ -92,7 +92,7 @@ describe('a dropped namespace', () => {
   });
 });
 
-describe('a namespace that is filled from a backup', () => {
+describe('a namespace that is restored from a backup', () => {
   const filling = (present: Definition | undefined, settings = {}, inBackup: BackedUpNamespace = { generation: 1 }) =>
     oldestIn(withRestoreTarget(present, settings, inBackup, 100, 50));
 

@@ -99,7 +99,7 @@ describe('two layouts in force', () => {
     );
   });
 
-  it('quorums of phases further apart may have none, so a node two phases behind must not be answered', () => {
+  it('quorums of phases further apart may have none, so a node two phases behind must not get a response', () => {
     const [before, after] = [tableOf([[1], [1], [1]]), tableOf([[2], [2], [2]])];
     const [now, then] = (['copying', 'switched'] as const).map((phase) => new ChangingPlacement(before, after, phase));
     const [one, other] = [now!.replicas(EVERYWHERE, SAMPLED[0]!), then!.replicas(EVERYWHERE, SAMPLED[0]!)];

@@ -52,6 +52,6 @@ it.each<[NamespaceChange, string]>([
   [{ defaultTtlSeconds: 1e10 }, '"defaultTtl" must be a whole number of seconds from 1 to 3162240000.'],
   [{ ledgerKeepSeconds: 0 }, '"ledger.keepSeconds" must be a whole number of seconds from 1 to 3162240000.'],
   [{ quotaBytes: 1.5 }, '"quotaBytes" must be a whole number of bytes above 0, or null for no quota.'],
-])('refuses %j by its name in the API', (change, message) => {
+])('rejects %j by its name in the API', (change, message) => {
   expect(() => checkSettings(change)).toThrow(message);
 });

@@ -26,7 +26,7 @@ it('does not take other bytes for an attempt that it remembers', () => {
   expect(read(bytesOf(other))).toEqual(other);
 });
 
-it('leaves nothing in the writer when it refuses an attempt', () => {
+it('leaves nothing in the writer when it rejects an attempt', () => {
   const writer = new ByteWriter();
   writer.uint8(1);
   expect(() => writeAttempt(writer, { ...LARGE, rounds: [] })).toThrow(RangeError);

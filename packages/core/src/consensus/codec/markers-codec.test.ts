@@ -39,7 +39,7 @@ function isRejected(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): 
 }
 
 describe('markers and requests that are not decoded', () => {
-  it('are refused exactly if decoding would refuse them', () => {
+  it('are rejected exactly if decoding would reject them', () => {
     for (const one of [WRITING, READING, NOTED, LISTING]) {
       const bytes = encodeRegisterValue(one);
       expect(decodeEncodedValue(bytes)?.markers).toEqual(one.markers);

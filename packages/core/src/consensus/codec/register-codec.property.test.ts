@@ -163,7 +163,7 @@ describe('any register', () => {
     );
   });
 
-  it('counts with the body or the answers that it has once its intent commits', () => {
+  it('counts with the body or the results that it has once its intent commits', () => {
     const anyNext = fc.option(anyValue, { nil: undefined });
     fc.assert(
       fc.property(
@@ -204,7 +204,7 @@ describe('any register', () => {
   });
 });
 
-/** Checks that the bytes are either refused or the canonical bytes of a state. @returns whether they were accepted */
+/** Checks that the bytes are either rejected or the canonical bytes of a state. @returns whether they were accepted */
 function readOrReject(bytes: Uint8Array): boolean {
   let state: RegisterState;
   try {
@@ -229,7 +229,7 @@ function isValid({ promised, accepted, committed, isHearsay }: RegisterState): b
 describe('invalid bytes', () => {
   const drawn = fc.array(fc.tuple(fc.nat({ max: 3 }), fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 3 });
 
-  it('are refused, unless they are a valid state by chance: damaged states', { tags: 'ci' }, () => {
+  it('are rejected, unless they are a valid state by chance: corrupt states', { tags: 'ci' }, () => {
     const states = fc.sample(anyState, 300).map(encodeRegister);
     let read = 0;
     fc.assert(
@@ -246,11 +246,11 @@ describe('invalid bytes', () => {
       }),
       { numRuns: FUZZ_RUNS },
     );
-    // Otherwise the test would only cover refused bytes.
+    // Otherwise the test would only cover rejected bytes.
     expect(read).toBeGreaterThan(FUZZ_RUNS / 100);
   });
 
-  it('are refused, unless they are a valid state by chance: random bytes', () => {
+  it('are rejected, unless they are a valid state by chance: random bytes', () => {
     const noise = fc.array(fc.oneof(fc.nat({ max: 4 }), fc.nat({ max: 255 })), { maxLength: 40 });
     fc.assert(
       fc.property(noise, (bytes) => {

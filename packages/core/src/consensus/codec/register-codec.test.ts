@@ -213,7 +213,7 @@ describe('a value that is not decoded', () => {
   });
 });
 
-describe('reading refuses', () => {
+describe('reading rejects', () => {
   const rejected = (...parts: string[]) => expect(() => decode(...parts)).toThrow(MalformedBytes);
   const rejectedValue = (...parts: string[]) => expect(() => decodeValue(...parts)).toThrow(MalformedBytes);
 
@@ -284,7 +284,7 @@ describe('reading refuses', () => {
   });
 });
 
-describe('writing refuses everything that reading would refuse', () => {
+describe('writing rejects everything that reading would reject', () => {
   const rejected = (given: RegisterState) => expect(() => encodeRegister(given)).toThrow(RangeError);
   const rejectedValue = (changes: Partial<RegisterValue>) =>
     expect(() => encodeRegisterValue(value(2, changes))).toThrow(RangeError);

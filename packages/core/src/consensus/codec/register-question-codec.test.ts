@@ -68,7 +68,7 @@ describe('questions to a replica', () => {
     expect(one?.members).toBe(two?.members);
   });
 
-  it('are refused if they are cut off, too few, too many, or of an unknown kind', () => {
+  it('are rejected if they are cut off, too few, too many, or of an unknown kind', () => {
     const bytes = encodeQuestions(questions);
     for (let end = 0; end < bytes.length; end++)
       expect(() => decodeQuestions(bytes.subarray(0, end), questions.length)).toThrow(MalformedBytes);
@@ -92,7 +92,7 @@ describe('questions to a replica', () => {
     }
   });
 
-  it('are refused for random bytes, unless these are valid by chance', { tags: 'ci' }, () => {
+  it('are rejected for random bytes, unless these are valid by chance', { tags: 'ci' }, () => {
     const whole = encodeQuestions(questions);
     let read = 0;
     fc.assert(

@@ -88,12 +88,12 @@ describe('replies of a replica', () => {
     ['an acceptance as asked', prepare],
     ['an acceptance below a promise', query],
     ['a refusal to promise', query],
-  ])('are refused if they do not fit the question: %s', (what, question) => {
+  ])('are rejected if they do not fit the question: %s', (what, question) => {
     const [, own, reply] = cases.find(([name]) => name === what) as (typeof cases)[number];
     expect(() => decodeReplies(encodeReplies([own], [reply]), [question])).toThrow(MalformedBytes);
   });
 
-  it('are refused if they are cut off, too few, too many, or of an unknown kind', () => {
+  it('are rejected if they are cut off, too few, too many, or of an unknown kind', () => {
     const bytes = encodeReplies(asked, told);
     for (let end = 0; end < bytes.length; end++)
       expect(() => decodeReplies(bytes.subarray(0, end), asked)).toThrow(MalformedBytes);
@@ -106,7 +106,7 @@ describe('replies of a replica', () => {
       );
   });
 
-  it('are refused for random bytes, unless these are valid by chance', () => {
+  it('are rejected for random bytes, unless these are valid by chance', () => {
     const whole = encodeReplies(asked, told);
     let read = 0;
     fc.assert(

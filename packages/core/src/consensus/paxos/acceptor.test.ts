@@ -37,7 +37,7 @@ describe('prepare', () => {
     expect(changed).toBe(false);
   });
 
-  it('refuses ballots below the promised one, and changes nothing', () => {
+  it('rejects ballots below the promised one, and changes nothing', () => {
     for (const low of [ballot(4, P), ballot(3, Q)]) {
       const before = state(ballot(4, Q));
       const step = prepare(before, prepareOf(low), known, NOW);
@@ -59,14 +59,14 @@ describe('accept', () => {
     expect(accept(undefined, acceptOf(proposal(9)), known).state).toEqual(state(ballot(9), proposal(9)));
   });
 
-  it('refuses a ballot below the promised one', () => {
+  it('rejects a ballot below the promised one', () => {
     const before = state(ballot(5), proposal(4));
     const { state: after, reply } = accept(before, acceptOf(proposal(4, 4, 'o.1/x' as typeof P)), known);
     expect(after).toBe(before);
     expect(reply).toMatchObject({ kind: 'refused', promised: ballot(5) });
   });
 
-  it('repeats its answer for a proposal that it has accepted before, and keeps a higher promise', () => {
+  it('repeats its reply for a proposal that it has accepted before, and keeps a higher promise', () => {
     const before = state(ballot(9, Q), proposal(4));
     const { state: after, reply, changed } = accept(before, acceptOf(proposal(4), ballot(5)), known);
     expect(after).toBe(before);
@@ -91,7 +91,7 @@ describe('accept', () => {
 describe('a question that has another id for a replica', () => {
   const renewed = (name: string): StoreId => `${name}.${name === 'b' ? 2 : 1}` as StoreId;
 
-  it('is refused by prepare, accept and query', () => {
+  it('is rejected by prepare, accept and query', () => {
     const before = state(ballot(1));
     const steps = [
       prepare(before, prepareOf(ballot(7)), renewed, NOW),

@@ -4,7 +4,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { MutatedProcess } from '../../../../../test/simulation/mutations/mutated-process.ts';
 import { everyRead } from './every-read.testing.ts';
 
-describe('an answer from the first replies to a read', () => {
+describe('a result from the first replies to a read', () => {
   const mutated = new MutatedProcess();
   afterAll(() => mutated.stop());
 

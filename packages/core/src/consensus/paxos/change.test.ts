@@ -131,7 +131,7 @@ describe('a change in place', () => {
     }
   });
 
-  it('is refused without a change, and out of bounds with the present number', () => {
+  it('is rejected without a change, and out of bounds with the present number', () => {
     const current = number(5);
     expect(apply(current, add(1, { max: 5 }))).toMatchObject({
       verdict: { kind: 'out-of-bounds', version: 3, counter: '5' },
@@ -196,7 +196,7 @@ describe('an expired value', () => {
     });
   });
 
-  it('is replaced by a tombstone if the change is refused', () => {
+  it('is replaced by a tombstone if the change is rejected', () => {
     for (const changes of [{ body: null }, { condition: { kind: 'versions', versions: [3] } as const }]) {
       const { verdict, value: after } = apply(old, changes, { isExpired });
       expect(verdict).toMatchObject({ version: 4, existed: false, expiresAtMs: null });
@@ -206,7 +206,7 @@ describe('an expired value', () => {
 });
 
 describe('a repeated request', () => {
-  it('gets the same answer as the first time, even if the value has changed and its condition fails', () => {
+  it('gets the same result as the first time, even if the value has changed and its condition fails', () => {
     const told = { existed: false, expiresAtMs: 77, writer: 'q.1' as StoreId };
     const current = value(9, { requests: [applied('key', 4, told)] });
     const { verdict, value: after } = apply(current, { idempotencyId: 'key', condition: { kind: 'absent' } });
@@ -214,7 +214,7 @@ describe('a repeated request', () => {
     expect(after).toBe(current);
   });
 
-  it('gets an answer with a writer, even if none was stored with the request', () => {
+  it('gets a result with a writer, even if none was stored with the request', () => {
     const current = value(9, {
       writer: 'q.1' as StoreId,
       requests: [applied('key', 4)],
@@ -232,7 +232,7 @@ describe('an idempotency key that is used for another request', () => {
   const idOf = (asked: string) => key + asked.repeat(REQUEST_ID_LENGTH_MAX - IDEMPOTENCY_KEY_LENGTH);
   const current = value(9, { requests: [applied(idOf('a'), 4)] });
 
-  it('is refused before the condition is checked, and changes nothing', () => {
+  it('is rejected before the condition is checked, and changes nothing', () => {
     for (const condition of [{ kind: 'always' }, { kind: 'absent' }] as const) {
       const { verdict, value: after } = apply(current, { idempotencyId: idOf('b'), condition });
       expect(verdict).toMatchObject({ kind: 'key-reused', version: 9, writer: 'p.1' });
@@ -296,7 +296,7 @@ describe('a register forgets', () => {
     expect(outdatedRequests(current, NOW)).toBe(0);
   });
 
-  it('no idempotency key because there are too many: it refuses new ones instead', () => {
+  it('no idempotency key because there are too many: it rejects new ones instead', () => {
     const requests = Array.from({ length: REQUESTS_MAX }, (_, at) => applied(`k${at}`, at + 1, { timeMs: NOW }));
     const full = value(REQUESTS_MAX, { requests });
     const rejected = apply(full, { idempotencyId: 'one more' }, { agreedMs: NOW });

@@ -13,7 +13,7 @@ const READ = startRead(
   { round: 9, wallMs: 0, members: MEMBERS },
 );
 
-/** A moment of one register: what its acceptors hold, what is on the way, and what a read has heard so far. */
+/** A moment of one register: what its acceptors hold, what is on the way, and what a read has received so far. */
 interface Moment {
   readonly states: readonly RegisterState[];
   /** By round, in bits: who has promised it, and who has ever accepted it. A round that was decided may be accepted. */
@@ -39,8 +39,8 @@ function chosenIn({ accepted }: Moment): number {
 }
 
 /**
- * Every order in which proposals of so many rounds can reach three acceptors, be told to be chosen, repair one another, and
- * meet a read whose two replies are given at different times; and what is wrong with the answers, up to the first that is.
+ * Every order in which proposals of so many rounds can reach three acceptors, be reported as chosen, repair one another, and
+ * meet a read whose two replies are given at different times; and what is wrong with the results, up to the first that is.
  */
 export function everyRead(rounds: number) {
   const found = { answered: 0, open: 0, wrong: new Set<string>() };

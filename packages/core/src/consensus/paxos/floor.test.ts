@@ -24,7 +24,7 @@ describe('a floor', () => {
     expect(highestFloor([floor, { round: 7, version: 2 }])).toEqual({ round: 7, version: 9 });
   });
 
-  it('refuses proposals for a key without a row, and for no other', () => {
+  it('rejects proposals for a key without a row, and for no other', () => {
     const asked = { kind: 'accept', value: value(1), next: null, members: [], chosen: null } as const;
     expect(accept(undefined, { ...asked, ballot: ballot(5) }, known, floor).reply.kind).toBe('refused');
     for (const held of [state(ballot(4)), state(ballot(4), proposal(3))]) {
@@ -50,14 +50,14 @@ function merged(local: RegisterState | undefined, accepted: Proposal, committed?
 describe('a row that may be older than the removal of its key', () => {
   const old = proposal(4);
 
-  it('is not merged, but noted if it has a value that was chosen', () => {
+  it('is not merged, but recorded if it has a value that was chosen', () => {
     expect(merged(undefined, old, old)).toEqual({ ...state(floorBallot(floor)), missed: ballot(4) });
     expect(merged(undefined, old)).toBeUndefined();
     const deleted = { ballot: ballot(4), value: value(4, { body: null }) };
     expect(merged(undefined, deleted, deleted)).toBeUndefined();
   });
 
-  it('does not replace the note of a later one', () => {
+  it('does not replace the record of a later one', () => {
     const noted = { ...state(floorBallot(floor)), missed: ballot(4) };
     const earlier = proposal(3);
     expect(merged(noted, earlier, earlier)).toBeUndefined();
@@ -65,7 +65,7 @@ describe('a row that may be older than the removal of its key', () => {
     expect(merged(noted, later, later)?.missed).toEqual(ballot(5));
   });
 
-  it('is noted until the replica accepts a value', () => {
+  it('is recorded until the replica accepts a value', () => {
     const noted = { ...state(floorBallot(floor)), missed: ballot(4) };
     const promising = { kind: 'prepare', ballot: ballot(7), members: [] } as const;
     expect(prepare(noted, promising, known, 0, floor).state.missed).toEqual(ballot(4));
@@ -99,7 +99,7 @@ describe('a chosen value below the floor, beside a later proposal', () => {
     expect(merged(undefined, state(ballot(7), later, old))).toEqual({ accepted: later.ballot });
   });
 
-  it('is noted as missed if the proposal is refused', () => {
+  it('is recorded as missed if the proposal is rejected', () => {
     expect(merged(state(ballot(8)), state(ballot(7), later, old))).toEqual({ missed: old.ballot });
   });
 

@@ -1,4 +1,4 @@
-/** A register as its users see it, by the plainest code that says what the answers may be. */
+/** A register as its users see it, by the plainest code that says what the results may be. */
 export interface PlainState {
   readonly version: number;
   /** `null`: nothing alive. */
@@ -41,7 +41,7 @@ const START: PlainState = { version: 0, token: null, expires: false };
 
 /**
  * Whether some order of the entries, in which none stands before one that had returned when it was invoked, explains all
- * answers: the search of Wing and Gong, *Testing and Verifying Concurrent Objects*, 1993, with a memo. For up to 30 entries.
+ * results: the search of Wing and Gong, *Testing and Verifying Concurrent Objects*, 1993, with a memo. For up to 30 entries.
  */
 export function isLinearizable(history: readonly HistoryEntry[], next: NextVersion = oneMore): boolean {
   const entries = history.filter(({ isVoid, answer: reply, call }) => !isVoid && (reply || call.op !== 'read'));
@@ -72,7 +72,7 @@ interface Outcome {
   readonly answer: PlainReply;
 }
 
-/** A value that may expire does so alone, seen by a reader who was never answered, or in the hands of this very call. */
+/** A value that may expire does so alone, seen by a reader who never got a result, or in the hands of this very call. */
 function outcomes(state: PlainState, call: PlainCall, next: NextVersion): readonly Outcome[] {
   const isAlive = state.token !== null;
   const now = outcomeOf(state, call, isAlive, next);

@@ -46,7 +46,7 @@ export class ModelAcceptor {
   /** What `#bytes` contains, once it was read. Reading it at each step would take a third of the test's time. */
   #read: RegisterState | undefined;
   #floor = NO_FLOOR;
-  /** While it takes in what the others hold: those heard. */
+  /** While it takes in what the others hold: those that have replied. */
   #heard: Set<StoreName> | undefined;
 
   constructor(name: StoreName, without: ReadonlySet<Rule>, onFault: (fault: string) => void) {
@@ -184,7 +184,7 @@ export class ModelAcceptor {
     this.#heard = new Set();
   }
 
-  /** Takes in what one other holds; answers again once it has heard `required` of them. */
+  /** Takes in what one other holds; replies again once `required` of them have replied. */
   recoverFrom(other: ModelAcceptor, required: number): void {
     if (!this.#heard || other.isRecovering) return;
     other.learn(this.name, this.#id);

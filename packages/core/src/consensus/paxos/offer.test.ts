@@ -39,7 +39,7 @@ describe('an offer', () => {
     expect(offerTo(state, { ballot: ballot(5) })).toMatchObject({ reply: { kind }, changed: kind === 'accepted' });
   });
 
-  it('of a new key is refused with the floor, if it could repeat the version of a removed one', () => {
+  it('of a new key is rejected with the floor, if it could repeat the version of a removed one', () => {
     const floor = { round: 3, version: 8 };
     expect(floorIn((offerTo(undefined, { floorVersion: 7 }, floor).reply as Rejected).promised)).toEqual(floor);
     expect(offerTo(undefined, { floorVersion: 8 }, floor).reply.kind).toBe('accepted');

@@ -27,7 +27,7 @@ export function requestOf(call: Exclude<PlainCall, { op: 'read' }>, idempotencyI
   return { mutation, condition, session: EMPTY_VECTOR, idempotencyId };
 }
 
-/** The answer to one of the calls that were made together. */
+/** The result of one of the calls that were made together. */
 export function toReadResult(result: OperationResult, at = 0): PlainReply | undefined {
   if (result.kind === 'unknown' || result.kind === 'reserved' || result.kind === 'declined') return undefined;
   if (result.kind === 'read')

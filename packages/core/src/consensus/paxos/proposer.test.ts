@@ -133,7 +133,7 @@ describe('a read', () => {
     expect(feed(settling, [C, replaced], [B, rejected(5, 8)])).toMatchObject({ kind: 'retry', aboveRound: 8 });
   });
 
-  it('asks again if that is refused, and then proposes what it finds', () => {
+  it('asks again if that is rejected, and then proposes what it finds', () => {
     const settling = onFailure(feed(read(), [A, held(proposal(5))], [B, held(proposal(4))]).operation, c);
     const lost = onFailure(feed(settling, [B, rejected(5, 8)]).operation, c);
     expect(lost).toMatchObject({ kind: 'retry', reason: 'refused', aboveRound: 8 });
@@ -225,7 +225,7 @@ describe('a change', () => {
     expect(sentOf(retry(lost.operation, attempt(10)))).toMatchObject({ kind: 'prepare', ballot: ballot(10) });
   });
 
-  it('does not wait for a replica that refuses the ballot that it has promised, but counts a promise that it gives', () => {
+  it('does not wait for a replica that rejects the ballot that it has promised, but counts a promise that it gives', () => {
     const same: PaxosReply = { kind: 'refused', ballot: ballot(1), promised: ballot(1) };
     const open = feed(change(), [A, promised(1)], [B, same]);
     expect(onFailure(open.operation, c)).toMatchObject({ kind: 'retry', reason: 'failed' });
@@ -238,7 +238,7 @@ describe('a change', () => {
     expect(feed(two(), [A, accepted(3)], [B, accepted(3)]).kind).toBe('wait');
   });
 
-  it('needs the current ids of the replicas if one is refused', () => {
+  it('needs the current ids of the replicas if one is rejected', () => {
     const stale: PaxosReply = { kind: 'stale-member', member: { name: c, id: 'c.2' as StoreId } };
     expect(feed(change(), [A, stale], [B, stale])).toMatchObject({ kind: 'retry', reason: 'stale-member' });
   });
@@ -370,7 +370,7 @@ describe('a condition that fails', () => {
 });
 
 describe('an operation', () => {
-  it('ignores answers after its end', () => {
+  it('ignores replies after its end', () => {
     const done = feed(read(), [A, held()], [B, held()]);
     expect(onReply(done.operation, C, held(proposal(9)))).toMatchObject({ kind: 'wait', send: undefined });
     expect(onFailure(done.operation, c).kind).toBe('wait');
@@ -401,7 +401,7 @@ describe('an identity', () => {
     expect(resultOf(done)).toMatchObject({ kind: 'read', value: null });
   });
 
-  it('prepares again if it is refused', () => {
+  it('prepares again if it is rejected', () => {
     const over = feed(identity(), [A, rejected(9, 12)], [B, rejected(9, 12)]);
     expect(over).toMatchObject({ kind: 'retry', aboveRound: 12 });
     expect(sentOf(retry(over.operation, attempt(14)))).toMatchObject({ kind: 'prepare', ballot: ballot(14) });

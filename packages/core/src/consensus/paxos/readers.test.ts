@@ -23,9 +23,9 @@ describe('a proposer asks for the end of a lease', () => {
   });
 
   it.each([
-    ['may still answer', NAMED],
+    ['may still reply', NAMED],
     ['has accepted', addReply(NAMED, C, ACCEPTED)],
-    ['has refused, because a higher ballot reaches it', addReply(NAMED, C, { kind: 'refused' } as AcceptReply)],
+    ['has rejected, because a higher ballot reaches it', addReply(NAMED, C, { kind: 'refused' } as AcceptReply)],
   ])('not if its reader %s', (_what, accepts) => {
     expect(openLeases(phaseOf(accepts))).toEqual([]);
   });

@@ -20,7 +20,7 @@ describe('the next state of a register', () => {
     ['never forgets that a value was chosen', { committed: undefined }],
     ['has accepted every value that it knows to be chosen', { committed: proposal(6) }],
     ['has promised every ballot that it has accepted', { accepted: proposal(7) }],
-  ])('is refused with the rule that it breaks: %s', (rule, change) => {
+  ])('is rejected with the rule that it breaks: %s', (rule, change) => {
     expect(() => assertFollows(held, { ...held, ...change })).toThrow(rule);
   });
 });

@@ -26,7 +26,7 @@ describe('each rule of those who use the core is needed: without it', () => {
     ['a promise forgotten at a restart lets an older ballot in', 'promise-kept', 300, { restarts: true }, WRONG_REPLY], // 49
     ['a ballot is used again after a restart', 'ballots-fresh', 1100, { restarts: true }, /two values of/], // 4
     ['what a lost store had promised counts', 'members-checked', 1500, { wipes: true }, WRONG_REPLY], // 12
-    ['it counts in a quorum that no store asked to accept refuses', 'members-checked-early', 4000, FIVE_WIPED, WRONG], // 1
+    ['it counts in a quorum that no store asked to accept rejects', 'members-checked-early', 4000, FIVE_WIPED, WRONG], // 1
     ['a new store lacks what the lost one had accepted', 'recovered-whole', 300, { wipes: true }, WRONG_REPLY], // 9
     ['a new store knows what one other knew', 'recovered-from-enough', 50, { wipes: true }, WRONG_REPLY], // 329
     ['what was taken over counts as accepted, in spite of promises', 'hearsay-told-apart', 4000, FIVE_WIPED, WRONG], // 1

@@ -34,7 +34,7 @@ describe.each([3, 5])('registers on %i acceptors', (acceptors) => {
     expect(firstBad(SEEDS / 2, { acceptors, ...ALL, counters: true })).toBeUndefined();
   });
 
-  it('are tried where operations are answered, changes take one round, and others have to try again', () => {
+  it('are tried where operations return results, changes take one round, and others have to try again', () => {
     const results = Array.from({ length: 60 }, (_, at) => runRegister(at + 1, { acceptors }));
     const sum = (of: (run: (typeof results)[number]) => number): number =>
       results.reduce((total, run) => total + of(run), 0);

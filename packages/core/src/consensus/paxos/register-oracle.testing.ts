@@ -10,7 +10,7 @@ interface ChosenText {
   readonly text: string;
 }
 
-/** Looks into every message and acceptor, as no user can: what must hold there for the answers to be right. */
+/** Looks into every message and acceptor, as no user can: what must hold there for the results to be correct. */
 export class RegisterOracle {
   /** Then a ballot can be chosen by what a lost store had accepted, which is not seen any more. */
   wasWiped = false;

@@ -16,7 +16,7 @@ function chosen(...holdings: readonly Holding[]) {
 }
 
 describe('what replies show to be chosen', () => {
-  it('is nothing while fewer than a majority have answered', () => {
+  it('is nothing while fewer than a majority have replied', () => {
     expect(chosen(holding(four))).toBeUndefined();
     expect(chosen(holding(four, { committed: ballot(4) }))).toBeUndefined();
   });

@@ -239,7 +239,7 @@ class Run {
       isVoid: false,
     };
     this.#history.push(entry);
-    // What was refused is not remembered, so its repeat can have another answer.
+    // What was rejected is not remembered, so its repeat can have another result.
     const isNeverRejected = call.op === 'put' || (call.op === 'add' && call.max === UNBOUNDED);
     const isKeyed = isNeverRejected && this.#random() < 0.4;
     const asked = { entry, idempotencyId: isKeyed ? `key${this.#history.length}` : null };

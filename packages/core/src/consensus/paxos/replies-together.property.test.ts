@@ -46,7 +46,7 @@ const acceptances = fc
   .constantFrom(OWN, OWN, OWN, HIGHER)
   .map((promised) => ({ kind: 'accepted' as const, ballot: CACHED, promised }));
 
-/** Some refuse what is asked under `asked`, fail, or answer something else. */
+/** Some reject what is asked under `asked`, fail, or reply with something else. */
 function mostly(yes: fc.Arbitrary<PaxosReply>, asked: Ballot): fc.Arbitrary<readonly (PaxosReply | undefined)[]> {
   const one = fc.oneof(
     { weight: 15, arbitrary: yes },
@@ -80,7 +80,7 @@ describe.each([
       return startChanges(proposer(required), [request(condition)], attempt, entry);
     },
   },
-])('as many answers to $what as are needed', ({ replies, start }) => {
+])('as many replies to $what as are needed', ({ replies, start }) => {
   it('have the same effect together as one after another', () => {
     const seen = { decided: 0, open: 0 };
     fc.assert(

@@ -23,7 +23,7 @@ describe('a tally', () => {
     expect(addFailure(answered, named('z'))).toBe(answered);
   });
 
-  it('is impossible when the open answers cannot make a majority', () => {
+  it('is impossible when the pending replies cannot make a majority', () => {
     const failed = addFailure(start(), named('a'));
     expect([openCount(failed), isImpossible(failed, isYes)]).toEqual([2, false]);
     expect(isImpossible(addFailure(failed, named('b')), isYes)).toBe(true);

@@ -39,7 +39,7 @@ it.each([
   expect([outcomes[0]?.kind, written.size]).toEqual([kind, 0]);
 });
 
-it('answers a retry that may write nothing, and refuses another request under its key', () => {
+it('returns a result for a retry that may write nothing, and rejects another request under its key', () => {
   const first = transactionOf([put('a')]);
   const retry = { ...first, isOnlyRepeat: true };
   const { outcomes } = run(1, retry, first, retry, { ...first, idempotencyRecord: { key: 'record', id: 'other' } });

@@ -21,7 +21,7 @@ it.each([
   ['an incarnation from before 1970', [20]],
   ['a needless long form', [1, 0, 0, 0, 0]],
   ['a win before a disputed field', [1, 0, 0, 0, 2, 2 ** 43, 7]],
-])('causal metadata with %s is refused', (_name, numbers) => {
+])('causal metadata with %s is rejected', (_name, numbers) => {
   const writer = new ByteWriter();
   for (const number of numbers) writer.varint(number);
   expect(() => readCausalMetadata(new ByteReader(writer.take()), 9)).toThrow(MalformedBytes);

@@ -73,7 +73,7 @@ function mutate(bytes: Uint8Array, drawn: readonly (readonly [number, number, nu
   return Uint8Array.from(mutated);
 }
 
-/** Checks that the bytes are either refused or the canonical bytes of a record. @returns whether they were accepted */
+/** Checks that the bytes are either rejected or the canonical bytes of a record. @returns whether they were accepted */
 function readOrReject(bytes: Uint8Array): boolean {
   let record: VersionedRecord;
   try {
@@ -110,7 +110,7 @@ function isWithinLimits({ dot, timeMs, expiresAtMs, contentType, session }: Sibl
 }
 
 describe('invalid bytes', () => {
-  it('are refused, unless they are a valid record by chance: damaged records', { tags: 'ci' }, () => {
+  it('are rejected, unless they are a valid record by chance: corrupt records', { tags: 'ci' }, () => {
     const records = fc
       .sample(anyRecord, 300)
       .map(encodeRecord)
@@ -122,11 +122,11 @@ describe('invalid bytes', () => {
       }),
       { numRuns: FUZZ_RUNS },
     );
-    // Otherwise the test would only cover refused bytes.
+    // Otherwise the test would only cover rejected bytes.
     expect(read).toBeGreaterThan(FUZZ_RUNS / 100);
   });
 
-  it('are refused, unless they are a valid record by chance: random bytes', () => {
+  it('are rejected, unless they are a valid record by chance: random bytes', () => {
     const noise = fc.array(fc.oneof(fc.nat({ max: 8 }), fc.nat({ max: 255 })), { maxLength: 40 });
     fc.assert(
       fc.property(noise, (bytes) => {
@@ -136,7 +136,7 @@ describe('invalid bytes', () => {
     );
   });
 
-  it('are refused or have a vector if only the vector is read', () => {
+  it('are rejected or have a vector if only the vector is read', () => {
     const records = fc.sample(anyRecord, 100).map(encodeRecord);
     fc.assert(
       fc.property(fc.nat(), mutations, (which, drawn) => {

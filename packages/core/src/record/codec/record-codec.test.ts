@@ -99,7 +99,7 @@ describe('the record format', () => {
   });
 });
 
-describe('reading refuses', () => {
+describe('reading rejects', () => {
   it('no bytes, and other formats', () => {
     expect(() => decode('')).toThrow(MalformedBytes);
     expect(() => decode('02', GOLDEN_BYTES.slice(2))).toThrow(MalformedBytes);
@@ -150,7 +150,7 @@ describe('reading refuses', () => {
   });
 });
 
-describe('writing refuses everything that reading would refuse', () => {
+describe('writing rejects everything that reading would reject', () => {
   const rejected = (given: VersionedRecord) => expect(() => encodeRecord(given)).toThrow(RangeError);
   const one = (changes: Parameters<typeof sibling>[2]) => record([sibling(dot('a.1', 1), 1, changes)]);
 

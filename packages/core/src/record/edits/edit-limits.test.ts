@@ -16,13 +16,13 @@ const HALF = 'x'.repeat(MERGE_BYTES_MAX / 2);
 it.each([
   ['a field of a hash in JSON', 'no-object', 'json', {}, merging({ a: 'b' }, { type: 'hash' })],
   ['a count in a list', 'no-object', 'json', [], adding({ a: 1 })],
-  ['a field of a damaged hash', 'no-object', 'hash', '{1:2}', merging({ a: 'b' })],
+  ['a field of a corrupt hash', 'no-object', 'hash', '{1:2}', merging({ a: 'b' })],
   ['a count in a set', 'no-entry', 'set', { a: true }, adding({ b: 1 })],
   ['a count below a text', 'no-number', 'json', { a: 'text' }, adding({ a: { b: 1 } })],
   ['a sum with too many digits', 'out-of-range', 'json', { a: 9e29 }, adding({ a: 1e29 })],
   ['too many fields', 'too-large', 'json', {}, adding(`{${'"a":1,'.repeat(PATCH_FIELDS_MAX)}"a":1}`)],
   ['a result that is too long', 'too-large', 'hash', { a: HALF }, merging({ b: HALF })],
-] as const)('both modes refuse %s as %s', (_name, rejection, type, value, edit) => {
+] as const)('both modes reject %s as %s', (_name, rejection, type, value, edit) => {
   const contentType = mediaOf(type);
   expect(editValue({ body: jsonOf(value), contentType, expiresAtMs: null }, edit, 0, NO_COMPRESSION)).toBe(rejection);
   expect(new Replicas().write(0, put(value, undefined, undefined, contentType), (writer) => writer.edit(edit))).toBe(
@@ -31,7 +31,7 @@ it.each([
 });
 
 it.each(['too-deep', 'too-many-entries'] as const)(
-  'a client learns of the refusal %s as a value that is too large',
+  'a client learns of the rejection %s as a value that is too large',
   (rejection) => {
     expect(editRejectionError(rejection, 'key').code).toBe('VALUE_TOO_LARGE');
   },

@@ -34,7 +34,7 @@ describe('an increment', () => {
     expect(edited(before, add(2, { ttlMs: 50 }))).toEqual({ ...before, body: '9007199254740995' });
   });
 
-  it.each(['', '1.', ' 1', '01', '1e30', '"1"', '{}', `1${'0'.repeat(30)}`])('is refused for "%s"', (text) => {
+  it.each(['', '1.', ' 1', '01', '1e30', '"1"', '{}', `1${'0'.repeat(30)}`])('is rejected for "%s"', (text) => {
     expect(edited(value(text), add(1))).toBe('no-number');
   });
 
@@ -80,7 +80,7 @@ describe('a merge', () => {
     expect(edited(value('{"a":"1"}'), merge('{"a":null}'))).toMatchObject({ body: '{}' });
   });
 
-  it.each(['{"a":', '{"a":"1"}}'])('is refused for the damaged hash %s', (text) => {
+  it.each(['{"a":', '{"a":"1"}}'])('is rejected for the corrupt hash %s', (text) => {
     expect(edited(value(text, { contentType: mediaOf('hash') }), merge('{"b":"2"}'))).toBe('no-object');
   });
 
@@ -89,7 +89,7 @@ describe('a merge', () => {
     expect(edited(value('[]'), merge('{"b":2}'))).toBe('no-object');
   });
 
-  it('is refused for a large value, before or after', () => {
+  it('is rejected for a large value, before or after', () => {
     expect(edited(value('x'.repeat(MERGE_BYTES_MAX + 1)), merge('{}'))).toBe('too-large');
     expect(edited(value(`{"a":"${'x'.repeat(MERGE_BYTES_MAX - 8)}"}`), merge('{"b":2}'))).toBe('too-large');
   });

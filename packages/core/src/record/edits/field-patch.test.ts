@@ -8,7 +8,7 @@ it('counts nested fields towards the limit', () => {
   expect(() => readFieldPatch(patch, 2)).toThrow(RangeError);
 });
 
-it('refuses a patch that is nested too deeply, or has text behind it', () => {
+it('rejects a patch that is nested too deeply, or has text behind it', () => {
   const nested = (depth: number) => Buffer.from(`${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`);
   expect(readFieldPatch(nested(JSON_DEPTH_MAX)).size).toBe(1);
   for (const patch of [nested(JSON_DEPTH_MAX + 1), Buffer.from('{} 1')])

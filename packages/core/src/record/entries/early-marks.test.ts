@@ -52,7 +52,7 @@ describe('a write at a replica that lacks the counts which its client has read',
   });
 });
 
-it('does not take a total for 0 that was hidden from a client without the right to read', () => {
+it('does not take a total for 0 that was hidden from a client without read permission', () => {
   const { replicas } = afterRead(0);
   replicas.heal();
   replicas.write(1, put({ credit: 5 }));

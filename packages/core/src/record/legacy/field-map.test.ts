@@ -30,7 +30,7 @@ describe('large fields', () => {
     expect([fields.names().length, fields.get('f')]).toEqual([1, '0']);
   });
 
-  it('are refused if one claims more concurrent values than a cluster can make', () => {
+  it('are rejected if one claims more concurrent values than a cluster can make', () => {
     expect(() => runToCompletion(merging(rows(1_001, (at) => ['f', 'v', 0, at, 1])))).toThrow(RangeError);
   });
 });
@@ -82,6 +82,6 @@ it.each([
   ['f', 1],
   ['f', 'v', 0, '1', 1],
   ['f', 'v', 0, 1, '1'],
-])('a stored field with a wrong type is damaged (%#)', (...entry) => {
+])('a stored field with a wrong type is corrupt (%#)', (...entry) => {
   expect(() => runToCompletion(merging([entry]))).toThrow('corrupt');
 });

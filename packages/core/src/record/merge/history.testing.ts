@@ -13,7 +13,7 @@ export const REPLICAS = 4;
 
 /** One thing that happens to one key, at one of a few replicas. */
 export type Step =
-  /** `read` picks one of the contexts that were answered so far; without it the write is blind. */
+  /** `read` picks one of the contexts that were returned so far; without it the write is blind. */
   | {
       readonly kind: 'write';
       readonly at: number;

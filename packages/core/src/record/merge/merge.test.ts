@@ -52,7 +52,7 @@ describe('mergeRecords', () => {
     expect(names(mergeRecords(record([b1]), early).record)).toEqual(['c:1']);
   });
 
-  it('notes what the other side has seen, even where no value changes', () => {
+  it('records what the other side has seen, even where no value changes', () => {
     const { record: merged, changed } = mergeRecords(record([a1]), record([a1], [], vector({ z: 4 })));
     expect(changed).toBe(true);
     expect(merged.vector).toEqual(vector({ a: 1, z: 4 }));

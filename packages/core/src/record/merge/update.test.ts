@@ -65,7 +65,7 @@ describe('a write with a context', () => {
     }
   });
 
-  it('supersedes what its replica has yet to hear of', () => {
+  it('supersedes what its replica has not received yet', () => {
     const after = updateRecord(undefined, { vector: vector({ b: 1 }) }, value, dot('c', 1), 0);
     expect(names(mergeRecords(after, concurrent).record)).toEqual(['a:1', 'c:1']);
   });

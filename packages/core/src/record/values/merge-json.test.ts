@@ -71,7 +71,7 @@ describe('a merge patch', () => {
     expect(() => merged('{}', nested(201, '1'))).toThrow(JsonError);
   });
 
-  it('is refused where a text would be too large, also if it is repeated in the result', () => {
+  it('is rejected where a text would be too large, also if it is repeated in the result', () => {
     const value = (length: number): string => `{"a":"${'x'.repeat(length - 8)}"}`;
     expect(merged(value(MERGE_BYTES_MAX), '{"a":1}')).toBe('{"a":1}');
     expect(() => merged(value(MERGE_BYTES_MAX), '{"b":1}')).toThrow(RangeError);

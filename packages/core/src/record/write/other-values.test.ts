@@ -41,7 +41,7 @@ describe('a write of the winner, at a store that has only what lost', () => {
     expect(replicas.values()).toContainEqual(SMALL);
   });
 
-  it('is refused if it is a delete, or if its client wants no conflict', () => {
+  it('is rejected if it is a delete, or if its client wants no conflict', () => {
     const replicas = afterClash(merge(SMALL), merge(LARGE));
     const context = contextOf(replicas, 1, 0);
     const value = { body: jsonOf({}), contentType: 'application/json', expiresAtMs: null, session: EMPTY_VECTOR };
@@ -87,7 +87,7 @@ describe('a write of one value, whose client wants no conflict', () => {
     return contextAfter(record, context, (record.siblings[0] as Sibling).dot);
   }
 
-  it('is not refused for a value that its own earlier write has left', () => {
+  it('is not rejected for a value that its own earlier write has left', () => {
     const replicas = afterClash(merge(SMALL), merge(LARGE));
     const first = save(replicas, 0, { paid: 1 }, contextOf(replicas, 1, 0));
     replicas.heal();
@@ -99,7 +99,7 @@ describe('a write of one value, whose client wants no conflict', () => {
     expect(replicas.values()).toHaveLength(before.length);
   });
 
-  it('is refused if another client has replaced that value', () => {
+  it('is rejected if another client has replaced that value', () => {
     const replicas = afterClash(merge(SMALL), merge(LARGE));
     const context = contextOf(replicas, 1, 0);
     save(replicas, 1, { paid: 1 }, context);

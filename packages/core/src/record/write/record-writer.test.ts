@@ -251,7 +251,7 @@ describe('an edit that does not fit', () => {
     ['too-large', merge({ a: 'x'.repeat(600_000) }, { create: true }), merge({ b: 'x'.repeat(600_000) })],
     ['too-deep', put(nested(20, 'x'.repeat(900_000))), merge(nested(20, 1))],
     ['too-large', put({}), merge({ ['x'.repeat(100_000)]: fields(100, 1) })],
-  ])('is refused as %s', (rejection, first, act) => {
+  ])('is rejected as %s', (rejection, first, act) => {
     const replicas = new Replicas();
     replicas.write(0, first);
     const [before] = replicas.bytes;

@@ -13,7 +13,7 @@ it('compares registers only by the values that they have accepted', () => {
   expect(agreedBytes(encodeRegister(state(ballot(3), proposal(2), proposal(1))))).not.toEqual(agreed);
 });
 
-it('notices a damaged record', () => {
+it('notices a corrupt record', () => {
   expect(() => agreedBytes(encodeRecord(record([sibling(dot('a.1', 1))])).slice(0, -2))).toThrow(MalformedBytes);
 });
 

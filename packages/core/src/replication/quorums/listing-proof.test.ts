@@ -92,7 +92,7 @@ describe('the listing pages of several replicas prove a record', () => {
 
 describe('deleted keys that replicas leave out', () => {
   const someStores = fc.subarray([0, 1, 2]);
-  /** Proposals in the order of their ballots: what they write, who has accepted them, and who was told if they were chosen. */
+  /** Proposals in the order of their ballots: what they write, who has accepted them, and who was notified if they were chosen. */
   const proposals = fc.array(fc.record({ isTombstone: fc.boolean(), acceptedBy: someStores, toldTo: someStores }), {
     maxLength: 5,
   });

@@ -31,7 +31,7 @@ describe('a read of several replicas', () => {
     expect(isReadImpossible(failed)).toBe(false);
   });
 
-  it('answers with the merge of all replies, in whatever order', () => {
+  it('returns the merge of all replies, in whatever order', () => {
     for (const order of [
       [a1, b1],
       [b1, a1],
@@ -62,7 +62,7 @@ describe('an impossible read', () => {
     expect(isReadImpossible(addReadFailure(decided, ap))).toBe(false);
   });
 
-  it('is possible again where a store that had failed answers after all', () => {
+  it('is possible again where a store that had failed replies after all', () => {
     const late = addReply(addReadFailure(majority(), us), us, a1);
     expect(isReadImpossible(addReadFailure(late, eu))).toBe(false);
     expect(isReadDecided(addReply(addReadFailure(late, eu), ap, a1))).toBe(true);
@@ -77,7 +77,7 @@ describe('an impossible read', () => {
 describe('the replicas to repair', () => {
   const both = record([...a1.siblings, ...b1.siblings]);
 
-  it('are those that answered with less than the merge', () => {
+  it('are those that replied with less than the merge', () => {
     const read = addReply(
       addReply(addReply(startRead([us, eu, ap], { required: 3 }), us, both), eu, a1),
       ap,
@@ -100,7 +100,7 @@ describe('the replicas to repair', () => {
     expect(staleReplicas(addReply(addReply(majority(), us, a1), eu, superseded))).toEqual([us]);
   });
 
-  it('are never those that have not answered', () => {
+  it('are never those that have not replied', () => {
     expect(staleReplicas(addReadFailure(addReply(majority(), us, a1), eu))).toEqual([]);
   });
 });

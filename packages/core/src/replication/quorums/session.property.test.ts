@@ -88,7 +88,7 @@ describe('a session token', () => {
     );
   });
 
-  it('makes whoever reads an answer also see the question, which is under another key', () => {
+  it('makes whoever reads a reply also see the question, which is under another key', () => {
     const question = record([sibling(dot('us.1', 3))]);
     const asked = tokenAfterRead(EMPTY_VECTOR, question);
     const response = record([sibling(dot('eu.1', 9), 1, { session: asked })]);

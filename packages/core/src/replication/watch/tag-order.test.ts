@@ -15,7 +15,7 @@ it.each([
   ['aaaaz~x', 'aaaa10~x', true],
   ['aaaa2~x', 'aaaa2~y', false],
   ['aaaa2~x', 'aaaa1~bbbb1~x', true],
-])('the answer with the tag %s lacks a write of %s: %s', (tag, other, expected) => {
+])('the result with the tag %s lacks a write of %s: %s', (tag, other, expected) => {
   expect(lacksWriteOf(tag, other)).toBe(expected);
 });
 
@@ -24,6 +24,6 @@ it.each([
   ['aaaa1~x.2', 2, true],
   ['aaaa1~x.1', 1, false],
   ['aaaa2~x', 2, false],
-])('the answer with the tag %s and %i values shows one that has expired for aaaa1~x.1: %s', (tag, values, expected) => {
+])('the result with the tag %s and %i values shows one that has expired for aaaa1~x.1: %s', (tag, values, expected) => {
   expect(showsExpiredOf(tag, values, 'aaaa1~x.1')).toBe(expected);
 });

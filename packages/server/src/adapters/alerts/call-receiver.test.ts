@@ -65,12 +65,12 @@ it.each([
   [404, 'the response has the status 404'],
   // `fetch` would follow it with a GET, which has no message.
   [301, 'the response has the status 301'],
-])('fails if the answer has the status %i', async (status, expected) => {
+])('fails if the response has the status %i', async (status, expected) => {
   const host = await listen((_request, response) => void response.writeHead(status, { location: '/' }).end());
   expect(await failureOf(receiverAt(`http://${host}/secret`)(never, {}))).toBe(expected);
 });
 
-it('names neither the URL nor the host if there is no answer', async () => {
+it('names neither the URL nor the host if there is no response', async () => {
   const host = await listen(() => {});
   expect(await failureOf(receiverAt(`http://${host}/secret`, 50)(never, {}))).toBe('no response in time');
   stop();

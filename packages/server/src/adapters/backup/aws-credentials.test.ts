@@ -50,7 +50,7 @@ it('reads a profile of a file, again for each request', async () => {
   });
 });
 
-/** The command prints `response`, and notes its arguments. */
+/** The command prints `response`, and records its arguments. */
 function command(response: unknown, ...args: readonly string[]): { readonly credentialsCommand: string } {
   const script = join(directory, 'script.mjs');
   const log = JSON.stringify(join(directory, 'log'));
@@ -68,7 +68,7 @@ function command(response: unknown, ...args: readonly string[]): { readonly cred
 const runs = (): readonly string[] => readFileSync(join(directory, 'log'), 'utf8').trim().split('\n');
 const response = { Version: 1, AccessKeyId: 'id', SecretAccessKey: SECRET, SessionToken: 'token' };
 
-it('runs a command without a shell, and keeps its answer', async () => {
+it('runs a command without a shell, and keeps its output', async () => {
   const proof = join(directory, 'proof');
   const credentials = awsCredentials(command(response, '"two words"', '$HOME', ';touch', `"${proof}"`), {});
   for (let time = 0; time < 2; time++)

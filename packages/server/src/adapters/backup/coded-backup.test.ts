@@ -61,7 +61,7 @@ describe('a coded segment', () => {
     expect(await read(stored, other, identity)).toHaveLength(10);
   });
 
-  it('that was changed or cut off is damaged, wherever that is', async () => {
+  it('that was changed or cut off is corrupt, wherever that is', async () => {
     const { stored } = await written(2 * CHUNK);
     const changes = [30, 150, 220, 400, CHUNK + 300, stored.length - 1].map((at) => {
       const changed = Uint8Array.from(stored);

@@ -5,7 +5,7 @@ import { openDirectoryTarget } from './directory-target.ts';
 
 vi.mock('node:fs/promises', async (original) => ({ ...(await original<object>()), readFile: vi.fn() }));
 
-it('a folder that hangs takes only one thread of a node, and works again after a failure', async () => {
+it('a directory that hangs takes only one thread of a node, and works again after a failure', async () => {
   const targets = await Promise.all([1, 2, 3, 4].map(() => openDirectoryTarget(import.meta.dirname)));
   const hanging = Promise.withResolvers<string>();
   vi.mocked(readFile).mockReturnValueOnce(hanging.promise).mockResolvedValue('bytes');

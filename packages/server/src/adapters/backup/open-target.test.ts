@@ -36,14 +36,14 @@ it('shows an example for what is no target', async () => {
     expect(await rejected(url), url).toMatchObject({ problem: 'INVALID', message });
 });
 
-it('refuses credentials in URLs, and does not repeat them', async () => {
+it('rejects credentials in URLs, and does not repeat them', async () => {
   const message = 'URLs must not contain credentials. Use AWS_ACCESS_KEY_ID, credentialsFile or credentialsCommand.';
   for (const url of ['s3://id:sEcReT@bucket/a', 's3://id:sEc/ReT@bucket/a', 's3://id:1/ReT@bucket', 's3://id@bucket'])
     expect(await rejected(url), url).toMatchObject({ problem: 'INVALID', message });
   expect(await rejected('s3://bucket', 'http://id:sEcReT@127.0.0.1')).toMatchObject({ problem: 'INVALID', message });
 });
 
-it('refuses an endpoint that is no URL', async () => {
+it('rejects an endpoint that is no URL', async () => {
   for (const endpoint of ['127.0.0.1:9000', 'localhost:9000', 'ftp://127.0.0.1'])
     expect(await rejected('s3://bucket', endpoint), endpoint).toMatchObject({
       problem: 'INVALID',

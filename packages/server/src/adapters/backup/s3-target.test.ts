@@ -15,7 +15,7 @@ afterEach(() => {
   server.close();
 });
 
-/** A target whose server answers like this. */
+/** A target whose server responds like this. */
 async function answering(respond: (request: IncomingMessage, response: ServerResponse) => void): Promise<S3Target> {
   server = createServer(respond).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -55,7 +55,7 @@ it('repeats a request after passing failures, with growing pauses', async () => 
   expect(times.slice(1).map((time, at) => time - times[at]! > 95 * 2 ** at)).toEqual([true, true, true]);
 });
 
-it('gives up after five tries, also with a server that is silent or stops in an answer', async () => {
+it('gives up after five tries, also with a server that is silent or stalls during a response', async () => {
   const tries = { slow: 0, silent: 0, stopping: 0 };
   const target = await answering((request, response) => {
     const name = request.url?.split(/[/?]/)[3] as keyof typeof tries;
@@ -86,7 +86,7 @@ it('reads an object with the largest possible record', async () => {
   expect((await target.read('b')).length).toBe(bytes);
 });
 
-it('refuses an endless answer', async () => {
+it('rejects an endless response', async () => {
   const target = await answering((_, response) => {
     const piece = Buffer.alloc(1024 * 1024);
     const more = (): void => {
@@ -166,7 +166,7 @@ it.each([400, 501])('writes to storage that rejects conditional writes with %i',
   expect(conditions).toEqual(['*', undefined, undefined]);
 });
 
-it('says why the storage refuses, without secrets', async () => {
+it('says why the storage rejects a request, without secrets', async () => {
   const responses = [
     [403, 'AccessDenied', 'DENIED'],
     [400, 'ExpiredToken', 'DENIED'],
@@ -217,7 +217,7 @@ it('tells an object that is missing from one that it may not see or remove', asy
   await expect(target.remove('403')).rejects.toMatchObject({ problem: 'DENIED' });
 });
 
-it.each(['read', 'has', 'write', 'remove'] as const)('%s refuses a name that leads out of the prefix', async (call) => {
+it.each(['read', 'has', 'write', 'remove'] as const)('%s rejects a name that leads out of the prefix', async (call) => {
   const target = await answering((_, response) => response.end());
   await expect(target[call]('../b', new Uint8Array())).rejects.toMatchObject({ problem: 'INVALID' });
 });

@@ -20,7 +20,7 @@ const KEYS = ['a', 'b', 'c'].map(keyOf);
 const ORIGIN = 'eu-1.abc' as StoreId;
 const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-/** A node's view of the shared store: its knowledge of the store may lag, and answers to its reads may be delayed. */
+/** A node's view of the shared store: its knowledge of the store may lag, and the results of its reads may be delayed. */
 class NodeView
   implements Pick<Store, 'getRow' | 'sequence' | 'positions'>, Pick<Shared, 'caughtUpAsOfMs' | 'onRegressed'>
 {

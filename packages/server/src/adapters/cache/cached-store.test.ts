@@ -27,7 +27,7 @@ function entryOf(store: StoreId, sequence: number, text: string | undefined, atM
 }
 
 describe('reading through the cache', () => {
-  it('reads the store once, and reports the age of the answer', () =>
+  it('reads the store once, and reports the age of the result', () =>
     onCachedStore(async ({ cached, store, time }) => {
       await putText(store, A, 'one');
       const first = await cached.getRecent(A);
@@ -466,8 +466,8 @@ describe('a commit that the cache has missed', () => {
     }));
 });
 
-describe('a cache that does not answer', () => {
-  it('delays a few reads up to the limit, and then none, until it answers a probe', () =>
+describe('a cache that does not reply', () => {
+  it('delays a few reads up to the limit, and then none, until it responds to a probe', () =>
     onCachedStore(async ({ cached, store, server, time, cache, logged }) => {
       await putText(store, A, 'one');
       await cached.getRecent(A);
@@ -496,7 +496,7 @@ describe('a cache that does not answer', () => {
       ]);
     }));
 
-  it('costs no time if it refuses at once', () =>
+  it('costs no time if it rejects requests at once', () =>
     onCachedStore(async ({ cached, store, server, time }) => {
       await putText(store, A, 'one');
       server.isAway = true;

@@ -15,7 +15,7 @@ export const TIMEOUT_MS = 20;
 
 export const keyOf = (name: string): RecordKey => recordKey('default.1' as NamespaceId, name);
 
-/** A store that can delay the answers to its reads, and whose database can lose commits. */
+/** A store that can delay the results of its reads, and whose database can lose commits. */
 export class HeldStore extends SimulatedStore {
   reads = 0;
   #held: (() => void)[] | undefined;

@@ -77,7 +77,7 @@ describe('a circuit breaker', () => {
     expect(breaker.isClosed).toBe(true);
   });
 
-  it('probes less and less often up to a limit, and closes at the first answer', async () => {
+  it('probes less and less often up to a limit, and closes at the first reply', async () => {
     const state = bed();
     const { breaker, pass, probedAtMs, told } = state;
     fail(breaker, FAILURES_TO_OPEN);

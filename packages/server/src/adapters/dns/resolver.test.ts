@@ -42,7 +42,7 @@ function resolving(names: Record<string, string>) {
   return { asked, begin, find: (host: string) => until(begin(host)), pass: (ms: number) => until(time.sleep(ms)) };
 }
 
-it('asks anew each time, and needs no other process while names answer', async () => {
+it('asks anew each time, and needs no other process while names resolve', async () => {
   const names = { db: '10.0.0.1' };
   const { asked, find } = resolving(names);
   expect(await find('db')).toEqual(['10.0.0.1', 1]);
@@ -59,7 +59,7 @@ it('finds a name behind names that hang, and asks for each of those once', async
   expect(asked.filter((one) => one.startsWith('a '))).toEqual(['a here', 'a there']);
 });
 
-it('keeps a name that has hung out of this process until it answers again', async () => {
+it('keeps a name that has hung out of this process until it resolves again', async () => {
   const names = { a: 'hangs' };
   const { asked, find } = resolving(names);
   expect(await find('a')).toEqual(['EAI_AGAIN', GIVES_UP_MS]);

@@ -107,7 +107,7 @@ describe('the keys of an issuer', () => {
   it.each([
     ['not JSON', '<html>', 'it is no JSON'],
     ['no key set', '{"error":"x"}', 'JSON Web Key Set malformed'],
-  ])('stay in use if the answer is %s', async (_what, text, reason) => {
+  ])('stay in use if the response is %s', async (_what, text, reason) => {
     const { server, find, passes, log } = open(async () => textOf(first));
     await passes(0);
     server.load = async () => text;

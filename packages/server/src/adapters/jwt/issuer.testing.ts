@@ -53,7 +53,7 @@ export class KeyServer {
   keys: readonly IssuerKey[];
   /** How many requests came. */
   asked = 0;
-  /** Answers this status instead of the keys. */
+  /** Responds with this status instead of the keys. */
   failing: number | undefined;
   readonly #server: Server;
 

@@ -58,8 +58,8 @@ describe('a JWT', () => {
     ['with a text as its expiry', { exp: 'never' }, 'wrong claim exp'],
     ['that has expired', { exp: Date.now() / 1_000 - 60 }, 'expired'],
     ['that is not valid yet', { nbf: Date.now() / 1_000 + 60 }, 'not valid yet'],
-  ])('%s is refused', async (_what, claims, problem) => {
-    // `SignJWT` refuses to make some of these tokens.
+  ])('%s is rejected', async (_what, claims, problem) => {
+    // `SignJWT` cannot create some of these tokens.
     expect(await check(await signAnything(claims))).toEqual({ problem });
   });
 
@@ -77,7 +77,7 @@ describe('a JWT', () => {
     expect(await check(await sign(key, { nbf: seconds + 20 }))).toHaveProperty('claims');
   });
 
-  it('is refused with anything changed', async () => {
+  it('is rejected with anything changed', async () => {
     const token = await sign(key);
     const [header = '', payload = '', signature = ''] = token.split('.');
     const admin = Buffer.from(
@@ -95,12 +95,12 @@ describe('a JWT', () => {
       expect(await verifier.verify(corrupt, Date.now()), corrupt).toHaveProperty('problem');
   });
 
-  it('is refused without a signature', async () => {
+  it('is rejected without a signature', async () => {
     const token = new UnsecuredJWT({ iss: ISSUER, aud: AUDIENCE, sub: 'alice' }).setExpirationTime('1h').encode();
     expect(await check(token)).toEqual({ problem: 'algorithm not allowed' });
   });
 
-  it('is refused if it was signed with the public key as if that were a secret', async () => {
+  it('is rejected if it was signed with the public key as if that were a secret', async () => {
     const { publicKey, privateKey } = await generateKeyPair('RS256', { extractable: true });
     const rsa: IssuerKey = {
       id: 'rsa',
@@ -121,12 +121,12 @@ describe('a JWT', () => {
     await ofRsa.close();
   });
 
-  it('is refused if its algorithm is not in the list, even if the key fits', async () => {
+  it('is rejected if its algorithm is not in the list, even if the key fits', async () => {
     const { verifier } = open(ruleWith({ url }, { algorithms: ['RS256', 'EdDSA'] }));
     expect(await verifier.verify(await sign(key), Date.now())).toEqual({ problem: 'algorithm not allowed' });
   });
 
-  it('is refused if another key signed it under the same name', async () => {
+  it('is rejected if another key signed it under the same name', async () => {
     expect(await check(await sign(await newKey('k1')))).toEqual({ problem: 'wrong signature' });
   });
 
@@ -167,7 +167,7 @@ describe('a JWT', () => {
 });
 
 describe('the server with the keys', () => {
-  it('is not needed for known keys, and its tokens are refused before it has answered once', async () => {
+  it('is not needed for known keys, and its tokens are rejected before its first response', async () => {
     const away = new KeyServer(key);
     const rule = ruleWith({ url: await away.listen() });
     const { verifier } = open(rule);
@@ -207,7 +207,7 @@ describe('the server with the keys', () => {
     await asked.close();
   });
 
-  it('decides about a token that no known key fits, so that one cannot be refused for good without it', async () => {
+  it('decides about a token that no known key fits, so that one cannot be rejected for good without it', async () => {
     const away = new KeyServer(key);
     const { verifier } = open(ruleWith({ url: await away.listen() }));
     expect(await verifier.verify(await sign(key), Date.now())).toHaveProperty('claims');

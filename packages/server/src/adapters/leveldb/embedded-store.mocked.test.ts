@@ -28,7 +28,7 @@ const writes = { failing: false };
 /** Free bytes that the disk claims; `undefined` where it tells the truth. */
 const disk: { free: number | undefined } = { free: undefined };
 
-/** Folders that were synced. */
+/** Directories that were synced. */
 const synced: unknown[] = [];
 
 vi.mock('node:fs/promises', async (original) => {
@@ -240,7 +240,7 @@ describe('an embedded store', () => {
     await store.close();
   });
 
-  it('fails writes as a store does where its folder was moved away, and takes them once it is back', async () => {
+  it('fails writes as a store does where its directory was moved away, and takes them once it is back', async () => {
     const store = await open();
     await rename(path, join(directory, 'elsewhere'));
     await sleep(ASKED_AGAIN_MS);
@@ -292,7 +292,7 @@ describe('an embedded store', () => {
     await again.close();
   });
 
-  it('syncs every folder that names one which was made for it', async () => {
+  it('syncs the parent of every directory that was created for it', async () => {
     path = join(directory, 'a', 'b', 'store');
     synced.length = 0;
     await (await open()).close();
@@ -512,7 +512,7 @@ describe('an embedded store', () => {
     await closed;
   });
 
-  it('shuts out earlier releases before it closes, or not at all', async () => {
+  it('fences earlier releases before it closes, or not at all', async () => {
     const store = await open();
     const required = store.requireVersion(12).then(() => 'required');
     await store.close();
@@ -609,7 +609,7 @@ describe('an embedded store', () => {
       });
   });
 
-  it.each(['CURRENT', /^MANIFEST/, /ldb$/])('refuses to open where LevelDB lacks its file %s', async (name) => {
+  it.each(['CURRENT', /^MANIFEST/, /ldb$/])('fails to open if LevelDB lacks its file %s', async (name) => {
     const store = await open({ limits: { ...SMALL, rowsMax: 2 } });
     for (let at = 0; at < 50; at++) await put(store, `k${at}`);
     await store.eraseRemoved?.();
@@ -621,7 +621,7 @@ describe('an embedded store', () => {
     await expect(open()).rejects.toMatchObject({ problem: 'UNREADABLE' });
   });
 
-  it.each([0, 512, SMALL.segmentBytes - 1])('refuses to open where %i bytes are left of its log', async (left) => {
+  it.each([0, 512, SMALL.segmentBytes - 1])('fails to open if %i bytes are left of its log', async (left) => {
     const store = await open();
     await put(store, 'a');
     await put(store, 'b');
@@ -646,7 +646,7 @@ describe('an embedded store', () => {
     await store.close();
   });
 
-  it('does not depend on the log of LevelDB, of which damage goes unnoticed', async () => {
+  it('does not depend on the log of LevelDB, in which corruption goes unnoticed', async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 100 } });
     for (let at = 0; at < 1_000; at++) await put(store, `k${at}`, 100);
     await store.close();

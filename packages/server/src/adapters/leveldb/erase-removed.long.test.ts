@@ -53,7 +53,7 @@ function write(store: Store, keys: readonly string[], record: (key: string) => U
 const bytesOf = (key: string) => Buffer.from(`${key} has this value`);
 const keysOf = (prefix: string) => Array.from({ length: 1_000 }, (_none, at) => `${prefix}-${at}`);
 
-/** Has 1,000 rows, as many removed ones, a position and a note. */
+/** Has 1,000 rows, as many removed ones, a position and a metadata entry. */
 async function filledStore(): Promise<Store> {
   const store = await open();
   for (const prefix of [REMOVED, KEPT]) await write(store, keysOf(prefix), bytesOf);
@@ -183,7 +183,7 @@ it('leaves nothing of removed records although the disk fails once meanwhile', a
 
 it('leaves nothing of records that were removed since the last time, although nothing was written', async () => {
   const store = await open();
-  // So many bytes that LevelDB has several files, each of which it notes with its first and last key.
+  // So many bytes that LevelDB has several files, each of which it records with its first and last key.
   const removed = keysOf(REMOVED).slice(0, 40);
   await write(store, removed, () => randomBytes(1024 * 1024));
   await erase(store);

@@ -44,7 +44,7 @@ it.each([
   },
 );
 
-it('refuses a database with a damaged change before others', async () => {
+it('rejects a database with a corrupt change before others', async () => {
   const bytes = await readFile(list);
   await writeFile(list, Buffer.from(bytes).fill(0, 10, 20));
   await expect(Database.open(path, LIMITS, false)).rejects.toThrow('checksum mismatch');
@@ -59,7 +59,7 @@ it('opens a database whose manifest goes on behind a failed write, if no file wa
   await database.close();
 });
 
-it('does not cut off a damaged flush, whose log is gone', async () => {
+it('does not cut off a corrupt flush, whose log is gone', async () => {
   const bytes = await readFile(list);
   await writeFile(list, Buffer.concat([bytes.fill(0xff, bytes.length - 3), change]));
   await expect(readFileList(path)).rejects.toThrow('is damaged or missing');

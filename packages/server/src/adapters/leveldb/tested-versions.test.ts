@@ -19,7 +19,7 @@ it.each([
   ['classic-level', /needs classic-level 3\.0\.0, but .* has version 3\.9\.0/],
   ['abstract-level', /needs abstract-level 3\.1\.1, but .* has version 3\.9\.0/],
   ['classic-level/node_modules/abstract-level', /"overrides": \{ "abstract-level": "3\.1\.1" \}/],
-])('refuses another version in %s', (path, message) => {
+])('rejects another version in %s', (path, message) => {
   expect(() => ensureTestedVersions(installed({ [path]: '3.9.0' }))).toThrow(message);
 });
 

@@ -88,7 +88,7 @@ describe('a store that an earlier release has kept in LMDB', () => {
     await expect(withStore(path, allChanges)).rejects.toThrow(/data\.mdb has \d+ bytes of the \d+ it should have/);
   });
 
-  it('is refused for another store or in an unknown format, which leaves no new files', async () => {
+  it('is rejected for another store or in an unknown format, which leaves no new files', async () => {
     await expect(withStore(path, allChanges, { storeName: 'eu-1' as StoreName })).rejects.toThrow('not to eu-1');
     await writeAsReleased([], { ...HEAD, format: 1 });
     await expect(withStore(path, allChanges)).rejects.toMatchObject({ problem: 'UNKNOWN_FORMAT' });

@@ -8,7 +8,7 @@ const REPLIES: Readonly<Record<string, string>> = {
   map: '%1\r\n+a\r\n:1\r\n',
 };
 
-/** Returns the reply with spaces for its line breaks. Unknown commands answer with their arguments. */
+/** Returns the reply with spaces for its line breaks. Unknown commands reply with their arguments. */
 function replyTo(source: string, protocol: 2 | 3): string {
   const end = interpreter.run(
     { sha: source, source, keys: [], args: [], protocol, seed: 1, replyBytesMax: 1e6, isOnlyCompiled: false },
@@ -43,13 +43,13 @@ describe('Lua, where the library alone differs from Valkey', () => {
     [`redis.setresp(3) return redis.call('none') == nil`, ':1'],
     ['local ring = {} ring[1] = ring return ring', '-ERR reached lua stack limit'],
     ['redis.call = nil', '-ERR user_script:1: Attempt to modify a readonly table script: on @user_script:1.'],
-  ])('answers "%s"', (source, reply) => expect(replyTo(source, 2)).toBe(reply));
+  ])('replies "%s"', (source, reply) => expect(replyTo(source, 2)).toBe(reply));
 
   it.each([
     ['return { { double = 0.1 }, { set = { a = 1 } } }', '*2 $3 0.1 *1 $1 a', '*2 ,0.1 ~1 $1 a'],
     [`redis.setresp(3) return { false, redis.call('map') }`, '*2 :0 *2 +a :1', '*2 #f %1 +a :1'],
     [`return { verbatim_string = { format = 'txt', string = 'a' } }`, '$1 a', '=5 txt:a'],
-  ])('answers "%s" in both versions of RESP', (source, ...replies) =>
+  ])('replies "%s" in both versions of RESP', (source, ...replies) =>
     expect([replyTo(source, 2), replyTo(source, 3)]).toEqual(replies),
   );
 });

@@ -13,7 +13,7 @@ function run(source: string) {
 
 it.each([
   ['ends', `redis.call('SET', 'a', 1) return redis.call('del', 'a')`, 2, 'replied'],
-  ['needs a reply that cannot be guessed', `redis.call('get', 'a') redis.call('del', 'a')`, 1, undefined],
+  ['needs a reply that cannot be predicted', `redis.call('get', 'a') redis.call('del', 'a')`, 1, undefined],
   ['has sent too many commands', `for at = 1, 40 do redis.call('del', at) end`, SHORT_COMMANDS_MAX, undefined],
   ['would send too many bytes', `redis.call('set', 'a', ('x'):rep(${SHORT_BYTES_MAX}))`, 0, undefined],
   ['has too long a reply', `redis.call('del', 'a') return ('x'):rep(${SHORT_BYTES_MAX})`, 1, undefined],

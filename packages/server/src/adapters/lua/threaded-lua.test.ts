@@ -132,7 +132,7 @@ describe('Lua in threads', () => {
     await engine.close();
   });
 
-  it('refuses a script that finds no thread in time', async () => {
+  it('rejects a script that finds no thread in time', async () => {
     const [owner, began, reply] = [{}, Promise.withResolvers<void>(), Promise.withResolvers<string>()];
     const call = () => {
       began.resolve();

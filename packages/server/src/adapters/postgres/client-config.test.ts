@@ -32,7 +32,7 @@ describe('a connection to PostgreSQL', () => {
     expect(await password()).toBe(' new ');
   });
 
-  it('waits for an answer longer than the server works on it', () => {
+  it('waits for a reply longer than the server works on it', () => {
     expect(configOf({ statementTimeoutMs: 7_000 }).query_timeout).toBeGreaterThan(7_000);
   });
 

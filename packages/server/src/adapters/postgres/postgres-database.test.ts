@@ -126,7 +126,7 @@ describe('opening a database', () => {
     await expect(open(denying().on('pg_extension', [[1]]))).rejects.toThrow('older than the extension');
   });
 
-  it('refuses a schema whose name needs quotes', async () => {
+  it('rejects a schema whose name needs quotes', async () => {
     await expect(open(usualServer(), { schema: 'a"b' })).rejects.toThrow(RangeError);
   });
 
@@ -197,7 +197,7 @@ describe('an open database', () => {
     },
   );
 
-  it('counts few records, estimates many, and does without figures that the engine lacks', async () => {
+  it('counts few records, estimates many, and does without stats that the engine lacks', async () => {
     const { server, database } = await open();
     server.on('AS counted', [[10_000]], [[10_001]]).on('reltuples', [[50_000]], { error: '42883' });
     server.on('pg_total_relation_size', [[8_192]], { error: '42883' });
@@ -256,7 +256,7 @@ describe('a transaction', () => {
     ['is rolled back', { tag: 'ROLLBACK' }, false],
     ['meets a conflict', { error: '40001' }, false],
     ['is lost on its way', 'cut', false],
-    ['gets no answer', 'cut', true],
+    ['gets no reply', 'cut', true],
   ])('takes effect once if its commit %s', async (_how, reply, isCommitted) => {
     const { server, write } = await open();
     const names = () => server.got(SQL.saveTransaction).map(([, name = '']) => name);

@@ -14,7 +14,7 @@ export const PROCESS_ID = 7;
 
 /**
  * Speaks the protocol of PostgreSQL, but runs no SQL: a statement gets the reply that a test has named, or no rows. So it shows what the
- * adapter sends, and what it makes of answers. Whether the SQL is right is tested on real databases, in test/conformance.
+ * adapter sends, and what it makes of replies. Whether the SQL is right is tested on real databases, in test/conformance.
  */
 export class ScriptedServer {
   /** `name` is empty unless the statement was prepared. Binary values are read as Latin-1. */

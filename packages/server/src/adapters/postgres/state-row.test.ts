@@ -2,7 +2,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { metadataTextOf, StateRow } from './state-row.ts';
 
-it('remembers the latest notes, so that the database need not send them again', () => {
+it('remembers the latest metadata entries, so that the database need not send them again', () => {
   const row = new StateRow();
   const seen = { id: 'us.a' as StoreId, version: 1, transaction: 'first' };
   const read = (tag: string, text: string | null) => {

@@ -90,7 +90,7 @@ describe('a cache in Redis', () => {
     expect(new Set([...(await filled()).values.keys()].map((name) => name.slice(0, 5)))).toEqual(new Set(['shop:']));
   });
 
-  it('drops an outdated entry if a full server refuses the new one', async () => {
+  it('drops an outdated entry if a full server rejects the new one', async () => {
     const { cache, rejections, look } = await filled();
     rejections.set('SET', 'OOM command not allowed');
     expect([await cache.write(STORE, [{ key, entry: row(2) }]), await look()]).toEqual([['dropped'], {}]);

@@ -61,7 +61,7 @@ describe('reads of one tick', () => {
     expect(Math.max(...(await tick(20)))).toBe(1);
   });
 
-  it('take fewer keys after a failure, because the answer may have been too large', async () => {
+  it('take fewer keys after a failure, because the result may have been too large', async () => {
     const { next, tick, warm } = setting();
     await warm();
     next.failure = new StoreFailedError('the statement was given up');

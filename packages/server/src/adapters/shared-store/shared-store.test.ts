@@ -84,7 +84,7 @@ async function loseCommits({ time, server, one, other }: Setting): Promise<void>
 }
 
 describe('a shared store whose database fails over to a standby that lagged', () => {
-  it('answers reads of the index while another node gives the store a new id', () =>
+  it('serves reads of the index while another node gives the store a new id', () =>
     onTwoNodes(async ({ one, other, time }) => {
       await put(one.store, 'written');
       const reads: Promise<unknown>[] = [];
@@ -99,7 +99,7 @@ describe('a shared store whose database fails over to a standby that lagged', ()
       for (const { status } of await Promise.allSettled(reads)) expect(status).toBe('fulfilled');
     }));
 
-  it('tells whether its database answers', () =>
+  it('tells whether its database responds', () =>
     onTwoNodes(async ({ one, other, time }) => {
       const pass = (ms: number) => new Promise<void>((resolve) => time.at(ms, resolve));
       const cutOff = vi.spyOn(one.database, 'readState').mockRejectedValue(new StoreFailedError('cut off'));
@@ -134,7 +134,7 @@ describe('a shared store whose database fails over to a standby that lagged', ()
       expect(setting.other.regressed).toHaveLength(1);
     }));
 
-  it('keeps its notes and positions in order while it waits for a new id', () =>
+  it('keeps its metadata entries and positions in order while it waits for a new id', () =>
     onTwoNodes(async (setting) => {
       await loseCommits(setting);
       const { one } = setting;
@@ -387,7 +387,7 @@ describe('a shared store', () => {
 
   it.each([
     ['does once what was asked for, though half of all connections break', {}, true],
-    ['would do it twice where a commit that nobody heard of were made again', { doubtTriedAgain: true }, false],
+    ['would do it twice where a commit that was never acknowledged were made again', { doubtTriedAgain: true }, false],
   ] as const)('%s', (_what, bugs, isOnce) =>
     onTwoNodes(async ({ server, one, other }) => {
       server.breakShare = 0.5;
@@ -487,7 +487,7 @@ describe('a shared store', () => {
     }));
 });
 
-it('refuses a key that the database cannot store, without failing the other updates of its transaction', () =>
+it('rejects a key that the database cannot store, without failing the other updates of its transaction', () =>
   onTwoNodes(async ({ one: { store, database } }) => {
     const longest = 'k'.repeat(database.keyBytesMax);
     const keys = ['', longest, `ä${longest.slice(1)}`] as RecordKey[];

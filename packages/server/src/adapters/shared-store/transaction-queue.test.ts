@@ -55,7 +55,7 @@ interface HeldTransaction {
   readonly end: (of: SharedState | Error) => void;
 }
 
-/** A database that answers a transaction when the test says so. Each key has a record of `recordBytes`. */
+/** A database that responds to a transaction when the test says so. Each key has a record of `recordBytes`. */
 class HeldDatabase {
   recordBytes = 0;
   readonly sizes: number[] = [];
@@ -209,7 +209,7 @@ describe('transactions while the database is unavailable', () => {
   });
 
   it.each([
-    ['is refused at once', 5, new StoreFailedError('a check constraint')],
+    ['is rejected at once', 5, new StoreFailedError('a check constraint')],
     ['finds the disk full, however long it takes', TIMEOUT_MS, new StoreFullError('full')],
     ['holds a decision that cannot be made', TIMEOUT_MS, new TypeError('a fault')],
   ])('do not fail the updates that wait if one %s', async (_what, tookMs, failure) => {
@@ -265,7 +265,7 @@ describe('a transaction that finds less than its node knows by now', () => {
   });
 });
 
-describe('clients that write again once they are answered', () => {
+describe('clients that write again once they get a response', () => {
   /** The sizes of the first transactions while so many clients write without a pause. */
   const sizesOf = async (clients: number, transactions: number): Promise<readonly number[]> => {
     const { clock, database, queue } = setting();
@@ -301,7 +301,7 @@ describe('clients that write again once they are answered', () => {
 });
 
 describe('a queue that is closed', () => {
-  it('still writes what waits if the database answers', async () => {
+  it('still writes what waits if the database responds', async () => {
     const { queue, outcomes, put, drain } = setting();
     put(2_000);
     const closed = queue.close();
@@ -312,7 +312,7 @@ describe('a queue that is closed', () => {
 });
 
 describe('a queue that grows while a transaction hangs', () => {
-  it('refuses at once what exceeds its limit, and says that nothing was written', { tags: 'ci' }, async () => {
+  it('rejects at once what exceeds its limit, and says that nothing was written', { tags: 'ci' }, async () => {
     const { outcomes, put, drain } = setting();
     put(TOO_MANY);
     await settled();
@@ -340,7 +340,7 @@ describe('a queue that grows while a transaction hangs', () => {
     expect(outcomes.failures.length).toBeGreaterThan(700);
   });
 
-  it('still accepts notes, ids and positions', { tags: 'ci' }, async () => {
+  it('still accepts metadata entries, ids and positions', { tags: 'ci' }, async () => {
     const { outcomes, put, note, claim, drain } = setting();
     put(TOO_MANY);
     await settled();
@@ -460,7 +460,7 @@ describe('the size of a transaction', () => {
     expect(outcomes.failures).toEqual([]);
   });
 
-  it('is halved after a failure, because the answer may have been too large', async () => {
+  it('is halved after a failure, because the result may have been too large', async () => {
     const { clock, database, put, warm, nextSize } = setting();
     await warm(200);
     for (let transaction = 0; transaction < 2; transaction++) {

@@ -39,7 +39,7 @@ describe('the seal', () => {
     );
   });
 
-  it('refuses a short key', () => {
+  it('rejects a short key', () => {
     expect(() => keyedSeal(new Uint8Array(16))).toThrow(RangeError);
   });
 
@@ -65,7 +65,7 @@ describe('the seal', () => {
     expect(seal.open('context', other.seal('context', Buffer.from('payload')))).toBeUndefined();
   });
 
-  it('refuses every change of one character', () => {
+  it('rejects every change of one character', () => {
     const text = seal.seal('context', Buffer.from('a payload of some length'));
     for (let at = 0; at < text.length; at++) {
       for (const letter of [...BASE64URL.split(''), '+', '/', '=', ' ', '\0', 'é', '\u0141', '\ud800']) {
@@ -75,7 +75,7 @@ describe('the seal', () => {
     }
   });
 
-  it('refuses texts that were shortened, extended or padded', () => {
+  it('rejects texts that were shortened, extended or padded', () => {
     const text = seal.seal('context', Buffer.from('a payload of some length'));
     for (let length = 0; length < text.length; length++) {
       expect(seal.open('context', text.slice(0, length))).toBeUndefined();

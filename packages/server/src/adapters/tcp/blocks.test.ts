@@ -61,7 +61,7 @@ it('compresses for nodes of other regions only, also for those that have joined'
   await until(() => send() && savedBytes() > 0);
 });
 
-it('closes the connection if a compressed message is damaged, or expands to more than a block', {
+it('closes the connection if a compressed message is corrupt, or expands to more than a block', {
   tags: 'ci',
 }, async () => {
   const b = await start(B);

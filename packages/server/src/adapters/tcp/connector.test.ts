@@ -54,9 +54,9 @@ async function detourWith(options: Partial<Record<NodeName, Partial<TcpOptions>>
 
 it.each([
   ['is made if all allow it', { [B]: { relayRegions: [C] }, [C]: { relayRegions: [C] } }, C],
-  ['is refused by a peer whose cluster file forbids it', { [B]: { relayRegions: [] } }, undefined],
-  ['is refused by a relay whose cluster file forbids it', { [C]: { relayRegions: [] } }, undefined],
-  ['is refused by a relay without room', { [C]: { limits: { ...LIMITS, relayedMax: 0 } } }, undefined],
+  ['is rejected by a peer whose cluster file forbids it', { [B]: { relayRegions: [] } }, undefined],
+  ['is rejected by a relay whose cluster file forbids it', { [C]: { relayRegions: [] } }, undefined],
+  ['is rejected by a relay without room', { [C]: { limits: { ...LIMITS, relayedMax: 0 } } }, undefined],
 ])('a connection through a third region %s', async (_what, options, detour) => {
   expect(await detourWith(options)).toBe(detour);
 });

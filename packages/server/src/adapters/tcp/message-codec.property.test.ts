@@ -77,7 +77,7 @@ describe('messages as bytes', () => {
 });
 
 describe('the scan before the decoder', () => {
-  it('refuses other than plain values, wherever they are', () => {
+  it('rejects other than plain values, wherever they are', () => {
     const others = [new Date(0), new Set([1]), new Map([[1, 2]]), /x/, new Error('x'), { a: 1 }, 2n ** 60n, undefined];
     for (const other of others) {
       expect(isPlain(typed.pack([1, other]))).toBe(false);
@@ -97,7 +97,7 @@ describe('the scan before the decoder', () => {
     expect(isPlain(Buffer.concat([packed, Buffer.from([0])]))).toBe(false);
   });
 
-  it('refuses lists that are nested too deep, however they are written, before they are decoded', {
+  it('rejects lists that are nested too deep, however they are written, before they are decoded', {
     tags: 'ci',
   }, () => {
     for (const opening of [[0x91], [0xdc, 0, 1], [0xdd, 0, 0, 0, 1]]) {
@@ -109,7 +109,7 @@ describe('the scan before the decoder', () => {
     expect(isPlain(nested(17))).toBe(false);
   });
 
-  it('refuses lists that announce more values than there are, and more values than any message has', () => {
+  it('rejects lists that announce more values than there are, and more values than any message has', () => {
     expect(isPlain(Buffer.from([0xdd, 0xff, 0xff, 0xff, 0xff, 0, 0]))).toBe(false);
     const many = Buffer.alloc(5 + 1_000_001);
     many[0] = 0xdd;

@@ -155,7 +155,7 @@ describe('the tcp transport', () => {
       expect(a.log.warnings()[0]).toMatch(/it belongs to another cluster/);
     });
 
-    it('disconnects and refuses a peer whose version is not sufficient any more, and keeps the others', async () => {
+    it('disconnects and rejects a peer whose version is not sufficient any more, and keeps the others', async () => {
       const { transport } = await start(B);
       const old = await provedStranger({ oldest: PROTOCOL_VERSION_MIN, newest: PROTOCOL_VERSION_MIN });
       await until(() => transport.isUp(A));
@@ -400,7 +400,7 @@ describe('the tcp transport', () => {
       'info peer cannot be reached: closed by the peer',
       'info peer cannot be reached: no proof within 50 ms',
     ]);
-    // No incoming connection was refused.
+    // No incoming connection was rejected.
     expect(a.transport.metrics().rejected.timeout).toBe(0);
   });
 
@@ -437,7 +437,7 @@ describe('the tcp transport', () => {
       return { port, swallow };
     }
 
-    it('reconnects if nothing answers what it sends', async () => {
+    it('reconnects if its messages get no response', async () => {
       const way = await wayToB();
       const b = await start(B);
       const peers = [{ node: B, host: '127.0.0.1', port: way.port }];
@@ -452,7 +452,7 @@ describe('the tcp transport', () => {
       expect(b.listener.events).toEqual(['up a', 'down a', 'up a']);
     });
 
-    it('keeps a connection that is idle, and one with answers', async () => {
+    it('keeps a connection that is idle, and one with responses', async () => {
       const b = await start(B);
       const a = await start(A, { limits: { silentMs: 120 } });
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));
@@ -482,7 +482,7 @@ describe('the tcp transport', () => {
       return { b, first, second };
     }
 
-    it('refuses it as long as the first one is alive', async () => {
+    it('rejects it as long as the first one is alive', async () => {
       const { b, first, second } = await namesakes();
       expect([b.listener.events, first.listener.events, second.listener.events]).toEqual([['up a'], ['up b'], []]);
       expect(b.log.warnings()[0]).toMatch(/another node \\?"a\\?" is connected from 127.0.0.1:\d+/);
@@ -542,7 +542,7 @@ describe('the tcp transport', () => {
       expect(b.listener.messages.map(({ message }) => idOf(message))).toEqual([1]);
     });
 
-    /** Starts a node that makes frequent passive dials, and collects what it is told of refusals. */
+    /** Starts a node that makes frequent passive dials, and collects the rejections reported to it. */
     async function startRejected(node: NodeName, change: Partial<TcpOptions> = {}) {
       const rejections: (ConnectionRejection | undefined)[] = [];
       const onRejected = (_node: NodeName, rejection: ConnectionRejection | undefined) => rejections.push(rejection);
@@ -563,7 +563,7 @@ describe('the tcp transport', () => {
         expect(rejections).toEqual([{ reason, isStranger: true, isOfSettings: false }, undefined]);
       });
 
-      it.each([{ secret: 'another secret' }, { cluster: 'another' }])('that it is refused for %o', async (change) => {
+      it.each([{ secret: 'another secret' }, { cluster: 'another' }])('that it is rejected for %o', async (change) => {
         await start(otherName);
         const { rejections } = await startRejected(name, change);
         await until(() => rejections.length > 0);
@@ -571,7 +571,7 @@ describe('the tcp transport', () => {
       });
     });
 
-    it('takes it for no refusal if a peer knows the node, and cannot reach it', async () => {
+    it('does not count it as a rejection if a peer knows the node, and cannot reach it', async () => {
       const nowhere = { node: B, host: '127.0.0.1', port: await freeBasePort(1) };
       const a = await start(A, { peers: [nowhere] });
       const b = await startRejected(B);
@@ -591,7 +591,7 @@ describe('the tcp transport', () => {
       });
     });
 
-    it('refuses a node that has left while it connected', async () => {
+    it('rejects a node that has left while it connected', async () => {
       const b = await start(B);
       const step = await lastStep(stranger(B), VERSIONS, () => b.transport.follow([at(B)]));
       expect(step).toMatchObject({ kind: 'failed', reason: 'unknown-node' });

@@ -52,7 +52,7 @@ describe('certificate files', () => {
     );
   });
 
-  it('are refused before and after the time in which they are valid', () => {
+  it('are rejected before and after the time in which they are valid', () => {
     expect(() => check(contents(own), false, Date.now() + 3 * DAY_MS)).toThrow(/certificate of CN=us-1 expired on \d/);
     expect(() => check(contents(own), false, Date.now() - 3 * DAY_MS)).toThrow(
       /is not valid before .* Check the clock/,
@@ -73,7 +73,7 @@ describe('certificate files', () => {
     ]);
   });
 
-  it('are refused if the certificate that signed the own one has expired, unless there is a newer one', () => {
+  it('are rejected if the certificate that signed the own one has expired, unless there is a newer one', () => {
     const middle = authority.intermediate('middle-3');
     const leaf = middle.issue('leaf-3', 'DNS:leaf');
     const [old, renewed] = [authority.renew('middle-3', -1), authority.renew('middle-3', 2)];
@@ -84,7 +84,7 @@ describe('certificate files', () => {
     expect(check({ certificate: file(old, renewed), key, ca }, true).expiries).toHaveLength(3);
   });
 
-  it('are refused with a key that belongs to another certificate, has a passphrase, or is no key', () => {
+  it('are rejected with a key that belongs to another certificate, has a passphrase, or is no key', () => {
     const { key } = contents(authority.issue('other'));
     expect(() => check(contents(own, { key }))).toThrow('the key does not belong to the certificate of CN=us-1');
     for (const type of ['pkcs8', 'sec1'] as const) {
@@ -95,7 +95,7 @@ describe('certificate files', () => {
     expect(() => check(contents(own, { key: Buffer.from('moon') }))).toThrow('it contains no private key');
   });
 
-  it('are refused without a certificate, and with a damaged one', () => {
+  it('are rejected without a certificate, and with a corrupt one', () => {
     expect(() => check(contents(own, { certificate: readFileSync(own.key) }))).toThrow('it contains no certificate');
     expect(() => check(contents(own, { ca: Buffer.alloc(0) }))).toThrow('it contains no certificate');
     const corrupt = Buffer.from(ca.toString().replace(/\n[\w+/]{20}/, '\n'));

@@ -25,7 +25,7 @@ interface Shown {
   readonly ca?: string;
 }
 
-/** A folder with the files of one node, so that tests can replace them. */
+/** A directory with the files of one node, so that tests can replace them. */
 function filesOf({ certificate = forBoth, ca = authority.rootCertificate }: Shown = {}) {
   const own = mkdtempSync(join(directory, 'node-'));
   const paths = { certificate: join(own, 'node.pem'), key: join(own, 'node.key'), ca: join(own, 'ca.pem') };
@@ -124,7 +124,7 @@ describe('the certificate of a node', () => {
       () => ({ certificate: new Authority(directory, 'foreign').issue('b', 'DNS:b') }),
       /UNABLE_TO_VERIFY_LEAF_SIGNATURE/,
     ],
-  ])('is refused if it %s, and they do not go on without TLS', async (_how, shown, reason) => {
+  ])('is rejected if it %s, and they do not go on without TLS', async (_how, shown, reason) => {
     const { a, b, logs } = await startBoth(accept({}), accept(shown()));
     await expect.poll(() => logs.a.warnings().join()).toMatch(reason);
     await expect.poll(() => a.metrics().rejected.tls).toBeGreaterThan(2);

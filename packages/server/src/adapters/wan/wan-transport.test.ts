@@ -144,7 +144,7 @@ describe('the wan transport', () => {
     expect(ids()).toEqual([1, 2]);
   });
 
-  it('goes around a cut link with the delay of the detour, but not around a split', () => {
+  it('goes around a cut link with the delay of the detour, but not around a network partition', () => {
     wan.apply({ cut: [['us', 'ap']] });
     send(AP, 1);
     clock.pass(160);
@@ -220,7 +220,7 @@ describe('the wan transport', () => {
     expect(told).toEqual([]);
   });
 
-  it('cuts both directions of a split, reports the peer as down, and as up when it is healed', () => {
+  it('cuts both directions of a network partition, reports the peer as down, and as up when it is healed', () => {
     send(EU, 1);
     send(AP, 2);
     expect(wan.apply({ split: [['eu', 'us']] })).toBeUndefined();
@@ -239,7 +239,7 @@ describe('the wan transport', () => {
     expect(told.at(-1)).toBe('6 from eu-1');
   });
 
-  it('reports a peer behind a split only if it is connected when the split is healed', () => {
+  it('reports a peer behind a network partition only if it is connected when the partition is healed', () => {
     wan.apply({
       split: [
         ['us', 'eu'],
@@ -257,7 +257,7 @@ describe('the wan transport', () => {
     expect(told).toEqual(['up eu-1', 'up ap-1']);
   });
 
-  it('ignores a split between two other regions', () => {
+  it('ignores a network partition between two other regions', () => {
     wan.apply({ split: [['eu', 'ap']] });
     expect(told).toEqual([]);
     expect([EU, AP, US2].map((node) => wan.isUp(node))).toEqual([true, true, true]);
@@ -290,7 +290,7 @@ describe('the wan transport', () => {
     expect(told).toEqual(['down eu-1: lowered', 'up eu-1']);
   });
 
-  it('reports a split once, however often it is requested, and heals before it splits', () => {
+  it('reports a network partition once, however often it is requested, and heals before it partitions again', () => {
     wan.apply({ split: [['us', 'eu']] });
     wan.apply({ split: [['eu', 'us']] });
     expect(told).toEqual(['down eu-1: split']);

@@ -80,7 +80,7 @@ describe('meridian token', () => {
     expect(JSON.parse(out)).toEqual({ id: expect.any(String), name: 'shop', roles: ['reader'], expiresAt: null });
   });
 
-  it('leaves no file if the token is refused, and the existing ones as they are', async () => {
+  it('leaves no file if the token is rejected, and the existing ones as they are', async () => {
     writeFileSync(join(directory, 'other'), 'mine');
     node.intercept = () => ({ status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } });
     const rejected = await meridian('token', 'create', 'shop', '--role', 'x', '--save', 'shop.token');
@@ -120,7 +120,7 @@ describe('meridian role', () => {
     expect(lastRequest()).toEqual(['PUT', '/admin/roles/carts', { grants: ROLE.grants }]);
   });
 
-  it.each(['read', 'read:', ':shop', ''])('refuses the grant %j', async (grant) => {
+  it.each(['read', 'read:', ':shop', ''])('rejects the grant %j', async (grant) => {
     const { code, err } = await meridian('role', 'set', 'carts', '--grant', grant);
     expect([code, err]).toEqual([2, expect.stringContaining('Expected VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX.')]);
     expect(node.requests).toEqual([]);

@@ -256,7 +256,7 @@ describe('meridian backup', () => {
     });
   });
 
-  it('takes a damaged header of an encrypted object for damage, and not for another key', async () => {
+  it('reports a corrupt header of an encrypted object as corruption, and not as a different key', async () => {
     const [first] = await writeBackup({ publicKey: await keyFile('right.key') });
     const bytes = readFileSync(first);
     const at = bytes.indexOf('X25519 ') + 10;
@@ -266,7 +266,7 @@ describe('meridian backup', () => {
     expect(outcome).toMatchObject({ out: 'value c', err: expect.stringContaining('missing or corrupt') });
   });
 
-  it('gives what is left of a damaged backup to those who allow it', async () => {
+  it('gives what is left of a corrupt backup to those who allow it', async () => {
     const [first] = await writeBackup();
     rmSync(first);
     expect(await backup('get', './backups', 'c')).toMatchObject({
@@ -322,7 +322,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     expect(changes()).toEqual([]);
   };
 
-  it('if there is no backup, or a foreign, damaged or newer one', async () => {
+  it('if there is no backup, or a foreign, corrupt or newer one', async () => {
     await rejected(backup('restore', './missing', '--all'), 3, /missing/);
     expect(existsSync(join(directory, 'missing'))).toBe(false);
     await rejected(restore('--all'), 3, /There is no backup in /);
@@ -336,7 +336,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     await rejected(restore('--all'), 1, /newer version/);
   });
 
-  it('if a part is missing, damaged or of a newer format', async () => {
+  it('if a part is missing, corrupt or of a newer format', async () => {
     const [first, second] = await writeBackup();
     const bytes = readFileSync(first);
     chmodSync(first, 0o600);

@@ -60,7 +60,7 @@ describe('meridian backup prune', () => {
     expect(await backup('prune')).toMatchObject({ code: 0, err: '' });
   });
 
-  it('prunes every cluster of the place, with the notes of each copy', async () => {
+  it('prunes every cluster of the place, with the metadata of each copy', async () => {
     const later = backupOfCluster(target, 2);
     await writeSettings(later.target, parseSegmentName(await writeSegment(later, { atMs: AT_MS - DAY_MS }))!, {
       region: 'us',
@@ -134,7 +134,7 @@ describe('meridian backup restore', () => {
     ['--all --cluster-number 0', 2, 'expected a number'],
     ['--all --cluster-number 2', 2, 'no cluster 2'],
     ['--access', 4, 'no access control'],
-  ])('refuses %s', async (flags, code, text) => {
+  ])('rejects %s', async (flags, code, text) => {
     expect(await backup(`restore ${flags} --yes`)).toMatchObject(said(code, text));
   });
 
@@ -254,7 +254,7 @@ describe('reading a backup', () => {
     expect(await backup('verify')).toMatchObject(said(3, 'no complete backup'));
   });
 
-  it('says which times are damaged, and asks for a new copy only until there is one', async () => {
+  it('says which times are affected by corruption, and asks for a new copy only until there is one', async () => {
     await writeSegment(target, { atMs: AT_MS });
     target.corrupt.add(await writeSegment(target, { copy: AT_MS, atMs: AT_MS + 10_000, ...range(1, 2) }));
     expect((await backup('verify')).err).toMatch(/us from 2026-01-02 00:00:10 UTC on.*meridian backup create/);
@@ -266,14 +266,14 @@ describe('reading a backup', () => {
     expect([code, err.includes('backup create')]).toEqual([1, false]);
   });
 
-  it('reports damage also to somebody who may not write', async () => {
+  it('reports corruption also to somebody who may not write', async () => {
     target.corrupt.add(await writeSegment(target, { atMs: AT_MS }));
     target.onWrite = () => Promise.reject(new BackupTargetError('DENIED', 'It refuses.'));
     expect(await backup('verify')).toMatchObject(said(1, 'with permission to write'));
   });
 
   it.each(['verify', 'get a --allow-missing'])(
-    'with %s warns of records that were damaged before they were copied',
+    'with %s warns of records that were corrupted before they were copied',
     async (line) => {
       await writeSegment(target, { atMs: AT_MS }, { a: textRecord('a') }, [
         { ...keyRow('default', 'a'), record: Uint8Array.of(255) },
@@ -283,12 +283,12 @@ describe('reading a backup', () => {
   );
 });
 
-describe('a refusal names its cause, and a time that works,', () => {
+describe('a rejection names its cause, and a time that works,', () => {
   const SHOP = [namespaceRow('shop'), keyRow('shop', 'a')];
   const LINES = ['restore --namespace shop --plan', 'get a --namespace shop'];
   const follow = (line: string, err: string) => backup(`${line} ${/"(--at [^"]+)"/.exec(err)?.[1] ?? '--no-advice'}`);
 
-  it.each(LINES)('if damage hides the namespace: %s', async (line) => {
+  it.each(LINES)('if corruption hides the namespace: %s', async (line) => {
     await writeSegment(target, { atMs: AT_MS }, {}, SHOP);
     for (let at = 1; at <= 10; at++)
       for (const [offset, store] of (['us.abc', 'eu.abc'] as StoreId[]).entries())

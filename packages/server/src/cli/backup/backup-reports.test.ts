@@ -18,7 +18,7 @@ it.each<[RestoreRejection, number, string]>([
   [{ kind: 'never-held', namespace: 'shop', region: 'us' }, 3, 'in us, so it never held shop'],
   [{ kind: 'two-clusters', numbers: [1, 2] }, 4, 'clusters 1 and 2'],
   [{ kind: 'no-such-role', token: 'app', role: 'cart' }, 4, '"app" has the role "cart"'],
-])('the refusal %j ends with code %i', (rejection, exitCode, text) => {
+])('the rejection %j ends with code %i', (rejection, exitCode, text) => {
   expect(rejecting(rejection)).toThrow(expect.objectContaining({ exitCode, message: expect.stringContaining(text) }));
 });
 

@@ -34,7 +34,7 @@ describe('the target of a backup', () => {
     expect(await addressOf('nightly')).toMatchObject({ url: 'file:///nightly' });
   });
 
-  it('is not taken for a folder if the name is unknown', () =>
+  it('is not taken for a directory if the name is unknown', () =>
     expect(addressOf('weekly')).rejects.toThrow("has no backup 'weekly'; for a directory, write ./weekly"));
 
   it.each([

@@ -23,7 +23,7 @@ async function order(name: string, orders: number): Promise<readonly (string | u
 it.each([
   ['--namespace shop', 0],
   ['--namespace shop --prefix so --replace', ORDERS],
-])('restore %s brings back all idempotency keys of a busy key, beside %i newer ones', async (flags, newer) => {
+])('restore %s brings back all idempotency keys of a hot key, beside %i newer ones', async (flags, newer) => {
   await node.putNamespace('shop', { mode: 'strong' });
   const numbers = await order('order', ORDERS);
   await node.simulated.service.backups.start({ target: 'file:///backups' }, optionsOf());

@@ -25,7 +25,7 @@ it('removes the data before a signal ends the process', async () => {
   expect(isLeft).toBe(false);
 });
 
-it('prefers a disk to memory, unless the user names a folder', () => {
+it('prefers a disk to memory, unless the user names a directory', () => {
   expect(scratchLocations({}, () => false)).toEqual(['/tmp', '/var/tmp']);
   expect(scratchLocations({}, (place) => place === '/tmp')).toEqual(['/var/tmp', '/tmp']);
   expect(scratchLocations({ TMPDIR: tmpdir() }, () => true)).toEqual([tmpdir()]);

@@ -49,7 +49,7 @@ async function makeMistake(): Promise<number> {
 }
 
 it.each(['--resume', '--resume --replace', '--resume --at 1m'])(
-  '%s does not take a backup that has gone on for the moment of a rollback',
+  '%s does not mistake a backup that has continued for the moment of a rollback',
   async (flags) => {
     await makeMistake();
     expect(await restore(`--all ${flags}`)).toMatchObject({ code: 4, err: expect.stringContaining('time with --at') });

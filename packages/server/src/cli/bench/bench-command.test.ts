@@ -118,7 +118,7 @@ it('removes the namespace after a failure, and says how to do so if it cannot', 
   expect(err).toContain(`meridian namespace drop ${namespaces().find((name) => name !== 'default')} --purge`);
 });
 
-it('says which rights it needs, and does without the right to see regions', async () => {
+it('says which permissions it needs, and does without permission to see regions', async () => {
   node.intercept = (method, { pathname }) =>
     method === 'PUT' ? rejection(403, 'FORBIDDEN', { verb: 'admin', namespace: OWN.exec(pathname)?.[1] }) : undefined;
   expect(await bench()).toMatchObject({ code: 1, err: expect.stringContaining("'admin,read,write,list:bench-*'") });
@@ -134,6 +134,6 @@ it('sends its token and the staleness that it allows, and does not count the war
   expect(node.requests.at(-2)).toMatchObject({ path: expect.stringContaining('?max-staleness=5000ms'), headers });
 });
 
-it.each(['--duration 0', '--rate 0', '--workload g', '--record-size 9'])('refuses %s', async (flags) => {
+it.each(['--duration 0', '--rate 0', '--workload g', '--record-size 9'])('rejects %s', async (flags) => {
   expect([(await bench(...flags.split(' '))).code, node.requests]).toEqual([2, []]);
 });

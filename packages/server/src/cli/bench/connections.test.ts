@@ -21,7 +21,7 @@ it('keeps its connection and the path of its endpoint, and carries no session un
 it.each<[string, RequestListener]>([
   ['a redirect', (_request, response) => response.writeHead(302).end()],
   ['a closed connection', (_request, response) => response.destroy()],
-  ['half an answer', (_request, response) => response.write('{', () => response.destroy())],
+  ['half a response', (_request, response) => response.write('{', () => response.destroy())],
 ])('counts %s as a failure', async (_what, response) => {
   const connections = new Connections(`http://${await listening(createServer(response))}`, OPTIONS);
   expect(await connections.send(READ, {})).toHaveProperty('code');

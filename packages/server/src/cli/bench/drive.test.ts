@@ -85,7 +85,7 @@ it('pauses between requests to a node that is down', async () => {
   expect(await reportFor({ msOf: () => 1, failureOf })).toMatchObject({ count: 0, failed: 10 });
 });
 
-it('has the figures up to an interruption', async () => {
+it('has the stats up to an interruption', async () => {
   const report = await reportFor({ rate: 10, durationMs: 60_000, msOf: () => 5, stopAtMs: 950 });
   expect(report).toMatchObject({ count: 10, seconds: 0.95, notSent: 0, interrupted: true });
 });

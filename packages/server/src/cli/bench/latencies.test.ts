@@ -28,6 +28,6 @@ it('has a histogram from the first latency to the last, with the empty bins betw
   ]);
 });
 
-it('has no figures without latencies', () => {
+it('has no stats without latencies', () => {
   expect([new Latencies().percentile(0.5), new Latencies().histogram()]).toEqual([null, []]);
 });

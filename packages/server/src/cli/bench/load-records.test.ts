@@ -21,7 +21,7 @@ it('loads in batches of a bounded size, and repeats only the records that failed
   expect(sizes).toEqual([2, 1, 1]);
 });
 
-it('waits a minute for the records to arrive, but not for a missing right', async () => {
+it('waits a minute for the records to arrive, but not for a missing permission', async () => {
   const arrived = (afterMs: number, status = 404) => {
     const atMs = Date.now() + afterMs;
     const batch = async (gets: readonly object[]) => gets.map(() => ({ status: Date.now() < atMs ? status : 200 }));

@@ -5,7 +5,7 @@ import { reportOf, type Setup } from './report.ts';
 import { reportLines } from './report-lines.ts';
 import { BenchTally } from './tally.ts';
 
-it('says what was measured, with the figures of each operation and all that went wrong', () => {
+it('says what was measured, with the stats of each operation and all that went wrong', () => {
   const [warmUp, tally] = [new BenchTally(), Object.assign(new BenchTally(), { measuredMs: 2_000, notSent: 4 })];
   for (const kind of ['read', 'update', 'update'] as const)
     warmUp.add({ kind, failure: { code: 'TIMEOUT', detail: '' } }, 1);

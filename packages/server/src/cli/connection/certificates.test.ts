@@ -28,6 +28,6 @@ it.each([
   [{ certificateFile: 'certificate' }, 'contains no private key'],
   [{ certificateKeyFile: 'key' }, '--certificate-key-file needs it'],
   [{ certificateFile: 'certificate', certificateKeyFile: 'other' }, 'belongs to another certificate'],
-])('a command refuses %j', (flags, why) => {
+])('a command rejects %j', (flags, why) => {
   expect(() => read(flags)).toThrow(why);
 });

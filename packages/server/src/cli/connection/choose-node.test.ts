@@ -10,7 +10,7 @@ import { ServedNode } from '../served-node.testing.ts';
 const node = ServedNode.forEachTest();
 const silentNode = () => listening(createServer((socket) => socket.on('data', () => socket.destroy())));
 
-/** Runs a command in the folder of a cluster of these nodes, whose settings name the first. */
+/** Runs a command in the directory of a cluster of these nodes, whose settings name the first. */
 function runAmong(addresses: readonly string[], line: string, { env = {}, settings = '' } = {}) {
   const directory = directoryWith({
     'cluster.yaml': clusterFileOf(...addresses),
@@ -19,7 +19,7 @@ function runAmong(addresses: readonly string[], line: string, { env = {}, settin
   return runCommand(line.split(' '), { folder: directory, env });
 }
 
-describe('in the folder of a cluster whose first node is down', () => {
+describe('in the directory of a cluster whose first node is down', () => {
   it.each(['namespace list', 'layout show', 'put k 1', 'export'])('%s goes to another, and says so', async (line) => {
     expect(await runAmong([await silentNode(), node.address], line)).toMatchObject({
       code: 0,
@@ -27,7 +27,7 @@ describe('in the folder of a cluster whose first node is down', () => {
     });
   });
 
-  it('status names the node that answers, or all that do not', async () => {
+  it('status names the node that responds, or all that do not', async () => {
     const silent = await silentNode();
     const out = expect.stringContaining(node.endpoint);
     expect(await runAmong([silent, node.address], 'status')).toEqual({ code: 0, out, err: '' });
@@ -50,7 +50,7 @@ describe('in the folder of a cluster whose first node is down', () => {
     },
   );
 
-  it('a node that a variable names, or whose own folder this is, has no substitute', async () => {
+  it('a node that a variable names, or whose own directory this is, has no substitute', async () => {
     const silent = await silentNode();
     for (const named of [
       { env: { MERIDIAN_ENDPOINT: silent } },
@@ -61,13 +61,13 @@ describe('in the folder of a cluster whose first node is down', () => {
     expect(node.requests).toEqual([]);
   });
 
-  it.each(['status', 'status --links'])('%s goes to another from the folder of a node too', async (line) => {
+  it.each(['status', 'status --links'])('%s goes to another from the directory of a node too', async (line) => {
     const named = { env: { MERIDIAN_CONFIG: 'meridian.yaml' }, settings: 'node: us-east-1' };
     expect((await runAmong([await silentNode(), node.address], line, named)).code).toBe(0);
   });
 });
 
-it('sends a write whose answer was lost to no other node', async () => {
+it('sends a write whose response was lost to no other node', async () => {
   const dying = createHttpServer(({ method }, response) => (method === 'GET' ? response.end() : response.destroy()));
   const { code } = await runAmong([await listening(dying), node.address], 'increment k');
   expect([code, node.requests]).toEqual([5, []]);
@@ -82,7 +82,7 @@ it.each([
   expect(failureText(error, false, hasClusterFile).includes('meridian demo')).toBe(isSuggested);
 });
 
-it('stays with the usual node if that answers, also with a refusal', async () => {
+it('stays with the usual node if that responds, also with a rejection', async () => {
   const rejection = JSON.stringify({ code: 'FORBIDDEN', detail: 'No.' });
   const headers = { 'content-type': 'application/problem+json', 'meridian-region': 'us-east' };
   const usual = await listening(
@@ -91,7 +91,7 @@ it('stays with the usual node if that answers, also with a refusal', async () =>
   expect([(await runAmong([usual, node.address], 'put k 1')).code, node.requests]).toEqual([1, []]);
 });
 
-it('never turns from the node of another cluster to one of this folder', async () => {
+it('never turns from the node of another cluster to one of this directory', async () => {
   const directory = directoryWith({
     'cluster.yaml': clusterFileOf(await silentNode(), node.address),
     'meridian.yaml': `endpoint: ${await silentNode()}`,

@@ -44,7 +44,7 @@ it('sends no write if it cannot find out whether the namespace exists', async ()
   expect(node.requests.map(({ method }) => method)).toEqual(['GET']);
 });
 
-it('refuses a setting that JSON would turn into null', async () => {
+it('rejects a setting that JSON would turn into null', async () => {
   await expect(client().createNamespace('acme', { defaultTtl: Number.NaN })).rejects.toThrow('defaultTtl');
   expect(node.requests).toEqual([]);
 });

@@ -33,7 +33,7 @@ it.each([
 });
 
 it.each(['if-match', 'meridian-context'])(
-  'a transaction refuses the header %s instead of writing without a condition',
+  'a transaction rejects the header %s instead of writing without a condition',
   async (name) => {
     await node.putNamespace('exact', { mode: 'strong' });
     const response = await fetch(`${node.endpoint}/namespaces/exact/transaction`, {

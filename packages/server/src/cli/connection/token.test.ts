@@ -58,7 +58,7 @@ describe('the token of client commands', () => {
   });
 
   it.each(['', `${TOKEN}\n${TOKEN}`, `token: ${TOKEN}`, `${TOKEN}ü`])(
-    'is refused without showing it if the file has %j',
+    'is rejected without showing it if the file has %j',
     async (content) => {
       write(content);
       const { code, err } = await meridian(['list', '--token-file', 'my.token']);

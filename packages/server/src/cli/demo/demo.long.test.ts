@@ -157,7 +157,7 @@ describe('demo', () => {
     expect(readFileSync(join(directory, 'notes.txt'), 'utf8')).toBe('mine');
   });
 
-  it('refuses --reset in the folder of another cluster', async () => {
+  it('rejects --reset in the directory of another cluster', async () => {
     const cluster = readFileSync(join(import.meta.dirname, '../../../../../deploy/compose/cluster.yaml'), 'utf8');
     writeFileSync(join(directory, 'cluster.yaml'), cluster);
     const demo = new DemoProcess(['--reset']);
@@ -166,7 +166,7 @@ describe('demo', () => {
     expect(readFileSync(join(directory, 'cluster.yaml'), 'utf8')).toBe(cluster);
   });
 
-  it('refuses a folder in use, missing regions and ports in use, with one line', async () => {
+  it('rejects a directory in use, missing regions and ports in use, with one line', async () => {
     const first = new DemoProcess(['--regions', 'us-east,eu-west']);
     await first.prints(/^ready$/m);
     const second = new DemoProcess(['--regions', 'us-east,eu-west']);
@@ -199,13 +199,13 @@ describe('demo', () => {
     taken.close();
   });
 
-  it('refuses a port that browsers block', async () => {
+  it('rejects a port that browsers block', async () => {
     const demo = new DemoProcess(['--regions', 'us-east,eu-west', '--base-port', '10079']);
     expect(await demo.ended).toBe(2);
     expect(demo.err).toMatch(/^meridian: Browsers refuse to connect to port 10080\.[^\n]*\n$/);
   });
 
-  it('refuses a database port that is in use', async () => {
+  it('rejects a database port that is in use', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(basePort + PORT_OFFSETS[1] + 1, '127.0.0.1', resolve));
     const demo = new DemoProcess(['--regions', 'us-east,eu-west', '--engine', 'postgres']);
@@ -216,7 +216,7 @@ describe('demo', () => {
   });
 
   it('ends if one database cannot start, after the others have started or failed', async () => {
-    // If this test runs as root, the servers run as another user, who must be able to enter this folder.
+    // If this test runs as root, the servers run as another user, who must be able to enter this directory.
     chmodSync(directory, 0o755);
     const places = ['us-east', 'eu-west'].map(placeOf);
     prepareDemo({ places, basePort, nodesPerRegion: 1, dataDir: directory, engine: 'postgres', isSecure: false });
@@ -243,7 +243,7 @@ describe('demo', () => {
   });
 
   it.runIf(process.getuid?.() === 0)(
-    'starts empty if its folder was deleted but a substitute folder has old databases',
+    'starts empty if its directory was deleted but a substitute directory has old databases',
     async () => {
       const substitute = directoryFor(join(directory, 'us-east-1.postgres'), serverUser());
       expect(substitute.startsWith(directory)).toBe(false);

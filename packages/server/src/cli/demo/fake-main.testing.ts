@@ -7,7 +7,7 @@ import { layoutOf } from '../../config/cluster-layout.ts';
 import { run } from '../program.ts';
 
 /**
- * The command line without nodes, to test how `demo` and `serve` handle processes. In place of a node, a server answers every
+ * The command line without nodes, to test how `demo` and `serve` handle processes. In place of a node, a server responds to every
  * request by saying that it is healthy, or with the layout of its cluster file.
  */
 const log = (level: number) => (figures: object, message: string) =>

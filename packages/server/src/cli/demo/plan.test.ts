@@ -31,7 +31,7 @@ const settings = (more?: Partial<DemoSettings>): DemoSettings => ({
 });
 const read = (name: string) => readFileSync(join(dataDir, name), 'utf8');
 
-/** Leaves the folder as a demo does that has run. */
+/** Leaves the directory as a demo does that has run. */
 function afterDemo(more?: Partial<DemoSettings>): void {
   prepareDemo(settings(more));
   const ending = more?.engine === 'postgres' ? '.postgres' : '';
@@ -39,7 +39,7 @@ function afterDemo(more?: Partial<DemoSettings>): void {
     mkdirSync(join(dataDir, name), { recursive: true });
 }
 
-describe('the folder of a demo', () => {
+describe('the directory of a demo', () => {
   it('gives the first ports to the first nodes of all regions, and spreads the stores over zones', () => {
     expect(prepareDemo(settings({ nodesPerRegion: 2 })).regions[1]?.nodes).toMatchObject([
       { name: 'eu-west-1', http: '127.0.0.1:7002', peer: '127.0.0.1:8002', zone: 'a' },
@@ -123,7 +123,7 @@ describe('the folder of a demo', () => {
 });
 
 describe('meridian demo leaves the data alone', () => {
-  /** The first port is taken, so no node starts even if the refusal is missing. */
+  /** The first port is taken, so no node starts even if the rejection is missing. */
   async function expectRejection(flags: string, why: string): Promise<void> {
     const [port, before] = [await freeBasePort(1), read('cluster.yaml')];
     await listening(createServer(), port);
@@ -150,9 +150,9 @@ describe('meridian demo leaves the data alone', () => {
     ['--reset --cache memcached', 'expected redis or off'],
     ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],
-  ])('and refuses %s', (flags, why) => expectRejection(flags, why));
+  ])('and rejects %s', (flags, why) => expectRejection(flags, why));
 
-  it('and refuses other ports after it has changed its layout', async () => {
+  it('and rejects other ports after it has changed its layout', async () => {
     pinPorts(dataDir);
     await expectRejection('--regions us-east,eu-west', 'use --base-port 7001');
   });

@@ -16,7 +16,7 @@ import { program } from '../program.ts';
 const ODD = ['', 'NaN', '1e999', '9'.repeat(400), '60},{"op":"delete","key":"b"', 'a\r\nb: c', 'a/../b?c=d&e#f%41'];
 const PIECES = ['"', '\\', '{', '}', ',', ':', '/', '?', '&', '#', '%', '+', '\n', 'é', '😀', 'null', '1'];
 const ODD_TEXT = fc.string({ unit: fc.constantFrom(...PIECES), minLength: 2 }).map((text) => `x${text}x`);
-/** Stands where the odd value will. It is no number, time or choice, so what takes those refuses it. */
+/** Stands where the odd value will. It is no number, time or choice, so options that take those reject it. */
 const PLAIN = 'plain';
 
 /** The words that a command needs after its name. Its arguments come first. */
@@ -139,7 +139,7 @@ async function sentFor(name: string, words: readonly string[]) {
 }
 
 describe.each(COMMANDS)('meridian $name', ({ name, inputs }) => {
-  it.each(inputs)('sends an odd $name as that one value, or refuses it', async (input) => {
+  it.each(inputs)('sends an odd $name as that one value, or rejects it', async (input) => {
     const plain = await sentFor(name, input.words(PLAIN));
     expect(plain.requests.length > 0 || /\bexpected\b|\bplain\b/.test(plain.err), plain.err).toBe(true);
     const seed = name.length + inputs.indexOf(input);
@@ -150,7 +150,7 @@ describe.each(COMMANDS)('meridian $name', ({ name, inputs }) => {
         JSON.stringify(plain.requests).replaceAll(PLAIN, () => JSON.stringify(value).slice(1, -1)),
       );
       if (odd.err.startsWith('The cursor is empty')) continue;
-      // A command that refuses the value ends early.
+      // A command that rejects the value ends early.
       expect(odd.requests, JSON.stringify(value)).toEqual(wanted.slice(0, odd.requests.length));
       expect([odd.code, odd.err]).toEqual([expect.toSatisfy((code) => code !== 0), expect.stringMatching(/\w/)]);
     }
@@ -175,6 +175,6 @@ it.each([
   ['increment', ['a', '--max', '9007199254740993']],
   ['merge', ['a', '{"n":1},"ttl":5']],
   ['put', ['a', '1,"ttl":5', '--type', 'application/json']],
-])('refuses %s %j', async (name, words) => {
+])('rejects %s %j', async (name, words) => {
   expect(await sentFor(name, words)).toMatchObject({ code: 2, requests: [] });
 });

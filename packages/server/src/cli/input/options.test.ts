@@ -5,6 +5,6 @@ it.each([
   ['cluster', '(default: cluster.yaml; MERIDIAN_CLUSTER)'],
   ['node', '(MERIDIAN_NODE)'],
   ['wanLab', '(MERIDIAN_WAN_LAB)'],
-] as const)('the help for the setting %s notes %s', (setting, notes) => {
+] as const)('the help for the setting %s mentions %s', (setting, notes) => {
   expect(settingOption(setting).description).toContain(notes);
 });

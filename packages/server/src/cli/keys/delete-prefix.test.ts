@@ -30,7 +30,7 @@ describe('delete --prefix', () => {
     expect((await meridian(['delete', '--prefix', 'cart:', '--yes'])).code).toBe(3);
   });
 
-  it.each([[['delete']], [['delete', 'a', '--prefix', 'b']]])('refuses %j', async (command) => {
+  it.each([[['delete']], [['delete', 'a', '--prefix', 'b']]])('rejects %j', async (command) => {
     expect((await meridian(command)).code).toBe(2);
     expect((await node.values()).size).toBe(3);
   });

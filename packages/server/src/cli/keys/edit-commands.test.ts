@@ -48,7 +48,7 @@ describe('meridian increment', () => {
   });
 
   it.each([['1,5'], ['.'], [''], ['[1]'], ['one'], ['1', '--min', 'x'], ['-1e3']])(
-    'refuses %j before it is sent',
+    'rejects %j before it is sent',
     async (...args) => {
       const rejected = await meridian(['increment', 'n', ...args]);
       expect([rejected.code, rejected.out, node.requests]).toEqual([2, '', []]);

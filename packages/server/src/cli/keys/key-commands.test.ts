@@ -34,7 +34,7 @@ afterEach(() => {
 const meridian = (args: readonly string[], options: CommandOptions = {}) =>
   runCommand(args, { folder: directory, ...options, env: { MERIDIAN_ENDPOINT: node.endpoint, ...options.env } });
 
-/** The session token of the answer to the request with this index. */
+/** The session token of the response to the request with this index. */
 const sessionOf = (at: number) => node.requests[at]?.answerHeaders?.['meridian-session'] as string;
 
 /** Three regions, so that a request at the level `quorum` has other replicas to wait for. */
@@ -231,7 +231,7 @@ describe('put and get', () => {
     expect(node.requests[0]?.path).toContain('consistency=session');
     expect(node.requests[1]?.headers['meridian-session']).toBe(sessionOf(0));
     expect(readFileSync(join(directory, 's.token'), 'utf8')).toBe(`${sessionOf(1)}\n`);
-    // A refused write updates the session too, because it showed that the key exists.
+    // A rejected write updates the session too, because it showed that the key exists.
     await node.put('other', '1');
     expect((await meridian(['put', 'other', '1', '--create', '--session', 's.token'])).code).toBe(4);
     expect(sessionOf(2)).not.toBe(sessionOf(1));
@@ -489,7 +489,7 @@ describe('list', () => {
     expect((await meridian(['list'])).err).toBe('');
   });
 
-  it('has --receipt, but import and export refuse it, because batches have no receipts', async () => {
+  it('has --receipt, but import and export reject it, because batches have no receipts', async () => {
     for (const command of ['import', 'export']) {
       expect(await meridian([command, '--receipt'])).toEqual({
         code: 2,

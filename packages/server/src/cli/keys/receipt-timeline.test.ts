@@ -33,7 +33,7 @@ describe('the timeline of a receipt', () => {
     hops: [hop('ap-northeast', 1, 0, 170), hop('eu-central', 2, 100, 100), hop('eu-central', 1, 0, 100)],
   });
 
-  it('has one line for each answer, sorted by round, all on one scale', () => {
+  it('has one line for each response, sorted by round, all on one scale', () => {
     expect(timelineLines(twoRounds, 73, plain)).toEqual([
       'strong at us-east-1 in us-east',
       'round 1  eu-central-1    eu-central    ━━━━━━━━━━━━━               100 ms',
@@ -82,7 +82,7 @@ describe('the timeline of a receipt', () => {
     );
   });
 
-  it('shows a store that answered alone, and how stale its answer may be', () => {
+  it('shows a store that responded alone, and how stale its response may be', () => {
     const alone = receipt({ level: 'eventual', rounds: 0, replicasAsked: 1, replicasAnswered: 1, stalenessMs: 366 });
     expect(timelineLines(alone, 80, plain).slice(1)).toEqual([
       'no other node was waited for',

@@ -37,7 +37,7 @@ describe('the input of meridian transaction', () => {
     [`{"operations":[${PUT}],"dryRun":true}`, 'unknown field "dryRun"'],
     ['{"operations":{}}', 'expected an array'],
     [Buffer.from('{"op":"get","key":"ä"}', 'latin1'), 'UTF-8'],
-  ])('is refused as a whole: %s', async (input, problem) => {
+  ])('is rejected as a whole: %s', async (input, problem) => {
     expect(await transaction(input)).toEqual({ code: 2, out: '', err: expect.stringContaining(problem) });
     expect(node.requests).toEqual([]);
   });

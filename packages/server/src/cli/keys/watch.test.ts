@@ -10,7 +10,7 @@ const change = (type: string, version: number, more: string) =>
 const READY = event('ready', '{"stalenessMs":0,"elapsedMs":0}');
 const PUT = change('put', 1, '"value":12345678901234567891');
 
-/** The first connection gets these events. The next one is refused, which ends the command. */
+/** The first connection gets these events. The next one is rejected, which ends the command. */
 function sends(...events: readonly string[]): void {
   const stream = { status: 200, raw: Buffer.from(events.join('')), headers: { 'content-type': 'text/event-stream' } };
   node.intercept = () => (node.requests.length === 1 ? stream : { status: 403, body: { code: 'FORBIDDEN' } });
@@ -44,7 +44,7 @@ describe('meridian watch', () => {
     expect(Object.fromEntries(new URLSearchParams(node.requests[0]?.path.split('?')[1]))).toMatchObject(query);
   });
 
-  it('refuses a prefix beside a key', async () => {
+  it('rejects a prefix beside a key', async () => {
     sends();
     expect([(await node.run('watch a --key b')).code, node.requests]).toEqual([2, []]);
   });

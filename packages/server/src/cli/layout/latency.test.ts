@@ -14,7 +14,7 @@ sa    205 ms       410 ms           205 ms                  205 ms`;
 
 const node = ServedNode.forEachTest({ regions: Object.fromEntries(REGIONS.map((region) => [region, 1])) });
 
-/** All nodes have one address, so they answer in turn. `change` is about the links of sa. */
+/** All nodes have one address, so they respond in turn. `change` is about the links of sa. */
 function respondToHealth(change: object = {}, answering = REGIONS): void {
   let count = 0;
   node.intercept = (_method, { pathname }) => {

@@ -13,7 +13,7 @@ describe.each([
   });
 });
 
-describe('a refusal of --local-reads', () => {
+describe('a rejection of --local-reads', () => {
   const node = ServedNode.forEachTest();
   const errorFor = async (word: string) =>
     (await node.run(`namespace create users --mode strong --local-reads ${word}`)).err;

@@ -76,7 +76,7 @@ describe('meridian namespace', () => {
     const rejected = await meridian('create', 'shop', '--default-ttl', 'null', '--json');
     expect([rejected.code, JSON.parse(rejected.err).code]).toEqual([4, 'NAMESPACE_CONFLICT']);
     expect(node.requests.filter(({ method }) => method !== 'GET')).toEqual([]);
-    // Someone who got no answer to the first command sends it again.
+    // Someone who got no response to the first command sends it again.
     const repeated = await meridian('create', 'shop', '--mode', SHOP.mode);
     expect([repeated.code, repeated.err]).toEqual([
       4,
@@ -109,7 +109,7 @@ describe('meridian namespace', () => {
     [['create', 'shop', '--ledger-keep', 'null']],
     [['create', 'shop', '--quota', '20GB']],
     [['drop']],
-  ])('refuses wrong usage: %j', async (args) => {
+  ])('rejects wrong usage: %j', async (args) => {
     expect((await meridian(...args)).code).toBe(2);
     expect(node.requests).toEqual([]);
   });
@@ -190,7 +190,7 @@ describe('meridian namespace', () => {
   });
 });
 
-it('doctor names commands that were not atomic, until their namespace refuses them', async () => {
+it('doctor names commands that were not atomic, until their namespace rejects them', async () => {
   const run = async (...args: string[]) => (await runCommand(args, { env: { MERIDIAN_ENDPOINT: node.endpoint } })).out;
   await createShop();
   expect(await run('doctor')).not.toContain('atomicity');

@@ -30,7 +30,7 @@ describe('meridian doctor', () => {
     ['/admin/machine', 404, 0, 'cannot measure its machine'],
     ['/admin/machine', 403, 1, 'us-east-1 was not checked'],
     ['/admin/layout', 403, 1, 'the layout cannot be read'],
-  ])('goes on if %s answers %i', async (path, status, code, text) => {
+  ])('goes on if %s returns %i', async (path, status, code, text) => {
     responseAt(path, { status, body: { code: 'REFUSED' } });
     expect(await node.run('doctor')).toMatchObject({ code, out: expect.stringContaining(text) });
   });
@@ -56,7 +56,7 @@ describe('meridian doctor', () => {
     });
   });
 
-  it('compares the nodes with the files in the folder of their own cluster', async () => {
+  it('compares the nodes with the files in the directory of their own cluster', async () => {
     const text = clusterFileOf(node.address);
     const files = { ...parseClusterFile('cluster.yaml', text).digests, secret: digestOfSecrets([Buffer.from(SECRET)]) };
     responseAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });

@@ -17,7 +17,7 @@ const ENDED: ErasureStatus = {
 const REJECTED: Reply = { status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } };
 const ended = (more: Partial<ErasureStatus> = {}): Reply => ({ status: 200, body: { ...ENDED, ...more } });
 
-/** Makes a cluster of two nodes, of which the second answers the steps like this. Returns the steps that begin, in their order. */
+/** Makes a cluster of two nodes, of which the second responds to the steps like this. Returns the steps that begin, in their order. */
 function secondNodeResponses(remove = ended(), erase = ended()): readonly string[] {
   const steps: string[] = [];
   const nodes = [
@@ -55,7 +55,7 @@ describe('meridian erase', () => {
   it.each([
     ['at its own address, because the endpoint may be a load balancer', 'us-east-1', 0],
     ['at the endpoint, if its address leads elsewhere', 'stranger', 2],
-  ])('asks the node that has answered %s', async (_where, found, stepsAtEndpoint) => {
+  ])('asks the node that has returned %s', async (_where, found, stepsAtEndpoint) => {
     const nodes = ['us-east-1', 'second'].map((name) => ({ name, http: other.address }));
     node.intercept = (_method, { pathname }) => {
       if (pathname === '/admin/regions') return { status: 200, body: { regions: [{ nodes }] } };

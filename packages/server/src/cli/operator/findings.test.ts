@@ -55,7 +55,7 @@ it('finds nothing in a cluster that is just within all bounds', () => {
   expect(complaintsAbout({ machine, health, aheadMs: [249, 5_000] })).toBe('');
 });
 
-it('blames no link for a node that is down, and no secret that the folder lacks', () => {
+it('blames no link for a node that is down, and no secret that the directory lacks', () => {
   const cluster = { folder: { ...FILES, secret: undefined, isApplied: true } };
   expect(complaintsAbout({ health: { peers: [{ node: 'us-3', reachable: false }] }, cluster })).toBe('');
 });

@@ -36,7 +36,7 @@ function nodeStatus(name: string, http: string, more: Partial<NodeStatus> = {}):
   };
 }
 
-/** A region with the figures of its first node. */
+/** A region with the metrics of its first node. */
 function regionStatus(name: string, ...its: readonly [NodeStatus, ...NodeStatus[]]): RegionStatus {
   const [{ reachable, rttMs, lagMs, keys, bytes }] = its;
   return { name: name as RegionName, latitude: -33, longitude: 151, nodes: its, reachable, rttMs, lagMs, keys, bytes };
@@ -52,7 +52,7 @@ const MARS = regionStatus(
   nodeStatus('m', '127.0.0.1:9', { reachable: false, rttMs: null, lagMs: 86_000_000, keys: null, bytes: null }),
 );
 
-/** Makes the first node report these regions, with figures and addresses that a simulated cluster does not have. */
+/** Makes the first node report these regions, with metrics and addresses that a simulated cluster does not have. */
 function reportRegions(...regions: readonly RegionStatus[]): void {
   us.simulated.service.status.regions = async () => regions;
 }
@@ -81,7 +81,7 @@ const meridian = (...args: readonly string[]) => runCommand(args, { env: { MERID
 const wanChanges = (node: ServedNode) =>
   node.requests.filter(({ path }) => path === '/admin/wan').map(({ body }) => JSON.parse(body) as unknown);
 
-/** Waits until the node got so many requests that two answers were printed. */
+/** Waits until the node got so many requests that two responses were printed. */
 const twoResponsesPrinted = () =>
   expect.poll(() => us.requests.filter(({ path }) => path.startsWith('/admin/regions')).length).toBeGreaterThan(2);
 
@@ -143,7 +143,7 @@ describe('status', () => {
     expect(out).not.toContain('\u001b');
   });
 
-  it('marks a region whose store does not answer', async () => {
+  it('marks a region whose store does not respond', async () => {
     reportRegions(usEast(), euCentral({ keys: null, bytes: null }));
     await us.reportHealth({ access: 'enforce' });
     const { out } = await meridian('status', '--nodes');
@@ -154,7 +154,7 @@ describe('status', () => {
     expect(out).toContain('\neu-central-1: its store does not respond\nall 2 regions respond · ');
   });
 
-  it('says what is wrong with a node that answers, also if it is in no region', async () => {
+  it('says what is wrong with a node that responds, also if it is in no region', async () => {
     reportRegions(euCentral({ problems: ['its disk is full', 'its clock is slow'] }));
     await us.reportHealth({ problems: ['it has left the cluster'] });
     const { out } = await meridian('status');
@@ -255,7 +255,7 @@ describe('wan', () => {
     ]);
   });
 
-  it('sends a change to every node, and shows which nodes did not answer', async () => {
+  it('sends a change to every node, and shows which nodes did not respond', async () => {
     const { code, out, err } = await meridian('wan', 'split', 'us-east', 'eu-central');
     expect(code).toBe(1);
     for (const node of nodes) expect(wanChanges(node)).toEqual([{ split: [['us-east', 'eu-central']] }]);
@@ -291,7 +291,7 @@ describe('wan', () => {
     ]);
   });
 
-  it('shows the links in a table that fits into 80 columns, and which nodes did not answer', async () => {
+  it('shows the links in a table that fits into 80 columns, and which nodes did not respond', async () => {
     reportLinks(us, { split: [['eu-central', 'us-east']], loss: 0.05 });
     reportLinks(eu, { split: [['eu-central', 'us-east']], oneWay: [['ap-northeast', 'eu-central']], loss: 0.05 });
     const { code, out, err } = await meridian('wan', 'status');
@@ -335,7 +335,7 @@ describe('wan', () => {
     ]);
   });
 
-  it('refuses an unknown region, and suggests a known one', async () => {
+  it('rejects an unknown region, and suggests a known one', async () => {
     expect(await meridian('wan', 'split', 'us-est', 'mars')).toEqual({
       code: 2,
       out: '',

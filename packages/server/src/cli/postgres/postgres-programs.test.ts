@@ -22,7 +22,7 @@ it('links the libraries of a package whose install script did not run', () => {
   }
 });
 
-it("gives each data folder a substitute of its own, but only if the server's user may not enter it", () => {
+it("gives each data directory a substitute of its own, but only if the server's user may not enter it", () => {
   const [closed, user] = [join(directoryWith(), 'demo/us'), { uid: 1, gid: 1 }];
   expect([directoryFor(closed, undefined), directoryFor('/nonexistent/us', user)]).toEqual([closed, '/nonexistent/us']);
   expect(directoryFor(closed, user)).toMatch(/^\/var\/tmp\/meridian-postgres-/);

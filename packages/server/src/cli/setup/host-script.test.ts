@@ -32,7 +32,7 @@ let top: string;
 const run = (line: string) => runCommand(line.split(' '), { folder: top });
 const commandsIn = ({ err }: { readonly err: string }) => err.split('\n').filter((line) => line.includes('scp '));
 
-/** Runs a printed command, and returns what systemd was told meanwhile. */
+/** Runs a printed command, and returns the commands that systemd received meanwhile. */
 function paste(command: string | undefined, broken = '') {
   writeFileSync(join(top, 'log'), '');
   const env = { PATH: `${top}/bin:/usr/bin:/bin`, TOP: top, BROKEN: broken };

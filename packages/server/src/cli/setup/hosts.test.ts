@@ -22,7 +22,7 @@ describe('the nodes of --host', () => {
     [['US=10.0.0.1'], 'a-z'],
     [['us=0.0.0.0'], 'at which others reach'],
     [['us=localhost', 'eu=10.0.0.1'], 'cannot reach localhost'],
-  ])('are refused for %j', (host, cause) => {
+  ])('are rejected for %j', (host, cause) => {
     expect(() => nodesOn({ host }, NONE)).toThrow(cause);
   });
 });

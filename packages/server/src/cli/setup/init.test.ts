@@ -85,7 +85,7 @@ describe('meridian init', () => {
     expect(readFileSync(join(directory, file), 'utf8')).toBe('mine');
   });
 
-  it('gives a cluster another name if the folder has one that it cannot have', async () => {
+  it('gives a cluster another name if the directory has one that it cannot have', async () => {
     mkdirSync(join(directory, 'My shop'));
     const { err } = await runCommand(['init', 'My shop'], { folder: directory });
     expect(err).toContain("  meridian serve --cluster 'My shop/cluster.yaml'\n");
@@ -115,7 +115,7 @@ describe('meridian secret --token', () => {
   });
 });
 
-it('meridian init makes the folders above its own, and keeps what git ignored before', async () => {
+it('meridian init makes the directories above its own, and keeps what git ignored before', async () => {
   expect((await runCommand(['init', 'a/b/c'], { folder: directory })).code).toBe(0);
   writeFileSync(join(directory, '.gitignore'), 'notes.txt');
   await runCommand(['init'], { folder: directory });

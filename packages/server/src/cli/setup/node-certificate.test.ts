@@ -15,7 +15,7 @@ it('keeps a certificate that lasts for more than 90 days', async () => {
 it.each([
   ['ends within 90 days', () => lasting(90)],
   ['comes from a former root', () => lasting(91, former)],
-  ['has a damaged key', async () => ({ ...(await lasting(91)), key: 'damaged' })],
+  ['has a corrupt key', async () => ({ ...(await lasting(91)), key: 'damaged' })],
 ])('renews one that %s, also for clocks that are behind', async (_why, present) => {
   const renewed = new X509Certificate(
     (await certificateFor('us-1', 'us.example', await present(), signer)).certificate,

@@ -23,7 +23,7 @@ beforeEach(async () => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 describe('meridian render', () => {
-  it('changes nothing in a folder that is up to date, and needs no key of the root for that', async () => {
+  it('changes nothing in a directory that is up to date, and needs no key of the root for that', async () => {
     rmSync(join(directory, 'ca.key'));
     expect(await render()).toEqual({ written: [], notes: [], installFlags: [] });
     edit(/us\.example/g, 'new.example');
@@ -57,7 +57,7 @@ describe('meridian render', () => {
     expect((await run('render')).err.match(/^ {2}scp .*install\.sh --restart /gm)).toHaveLength(3);
   });
 
-  it('lets install.sh create the folders of backups, if the service can write there', async () => {
+  it('lets install.sh create the directories of backups, if the service can write there', async () => {
     expect(read('nodes/us-1/install.sh')).not.toContain('for folder in');
     const urls = ['file:///srv/our%20backups', '/mnt/b', 's3://bucket/b', 'file:///home/b'];
     const targets = urls.map((url, at) => ({ name: `b${at}`, url }));
@@ -133,8 +133,11 @@ describe('meridian init --host', () => {
     ]);
   });
 
-  it.each(['file:///home/ada/backups', '/tmp/backups', 'file:///etc'])('refuses the backup folder %s', async (url) => {
-    const { code, err } = await run('init', 'other', '--host', 'us=us.example', '--backup', url);
-    expect([code, err]).toEqual([2, expect.stringContaining('the systemd unit keeps a node from writing below')]);
-  });
+  it.each(['file:///home/ada/backups', '/tmp/backups', 'file:///etc'])(
+    'rejects the backup directory %s',
+    async (url) => {
+      const { code, err } = await run('init', 'other', '--host', 'us=us.example', '--backup', url);
+      expect([code, err]).toEqual([2, expect.stringContaining('the systemd unit keeps a node from writing below')]);
+    },
+  );
 });

@@ -9,7 +9,7 @@ import { sendChunk } from './send-chunk.ts';
 const rowsOf = (sizes: readonly number[]) =>
   sizes.map((size, line) => ({ line, key: `k${line}`, operation: 'x'.repeat(size) }));
 
-/** Sends two rows to a node that gives these answers, and the last one from then on. */
+/** Sends two rows to a node that gives these responses, and the last one from then on. */
 async function sent(...responses: (readonly BatchResult[])[]) {
   const client = { batchTexts: async () => (responses.length > 1 ? responses.shift() : responses[0]) };
   const sending = { written: 0, replaced: 0, expired: 0, inFlightMax: 1, pause: async () => {}, onLimit: () => {} };
@@ -49,7 +49,7 @@ it('knows an expired row by the words of an earlier release too', async () => {
   expect(await sent(rejections)).toMatchObject({ written: 0, expired: 1, failed: [{ detail: 'No.' }] });
 });
 
-it('trusts no answer that lacks results', async () => {
+it('does not trust a response that lacks results', async () => {
   await expect(sent([{ status: 201 }])).rejects.toThrow('NOT_MERIDIAN');
 });
 

@@ -304,7 +304,7 @@ describe('import of JSON', () => {
   });
 });
 
-describe('import refuses', () => {
+describe('import rejects', () => {
   it('a table without a key, and lists its columns', async () => {
     const { code, err } = await importing('id,name\n1,Tea');
     expect(code).toBe(2);

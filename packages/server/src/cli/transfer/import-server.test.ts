@@ -55,7 +55,7 @@ describe('an import from a server', () => {
     expect(readdirSync(directory).filter((name) => name.endsWith('.json'))).toEqual([]);
   });
 
-  it('names the keys that a node refuses', async () => {
+  it('names the keys that a node rejects', async () => {
     node.intercept = (_method, _url, body) => (body.includes('"put"') ? rowRejected(403, 'FORBIDDEN') : undefined);
     expect(await importing()).toMatchObject(failure('rejected with FORBIDDEN: 1 ("a")'));
   });
@@ -77,7 +77,7 @@ describe('an import from a server', () => {
     expect((await importing('--namespace home')).code).toBe(0);
   });
 
-  it('refuses the flags for files, as an import of a file refuses those for servers', async () => {
+  it('rejects the flags for files, as an import of a file rejects those for servers', async () => {
     expect((await importing('--key id')).code).toBe(2);
     for (const flag of ['--dry-run', '--prune', '--replace', '--skip-unmovable'])
       expect((await node.run(`import ${flag}`, { stdin: '{"key":"a","value":1}' })).code).toBe(2);

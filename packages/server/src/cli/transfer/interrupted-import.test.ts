@@ -41,7 +41,7 @@ describe('an import under a limit on requests', () => {
     ]);
   });
 
-  it('writes the rows beside one that makes the node refuse its whole batch', { tags: 'ci' }, async () => {
+  it('writes the rows beside one that makes the node reject its whole batch', { tags: 'ci' }, async () => {
     writeFileSync(join(directory, 'in.ndjson'), ROWS.replace('"value":7}', '"value":"poison"}'));
     let calls = 0;
     node.intercept = (_method, url, body) => {

@@ -25,7 +25,7 @@ it.each([
   ['{"key":null,"value":1}', 'a text or a number'],
   ['{"key":7,"name":1}', 'has no "value"'],
   ['{"key":7,"value":1,"ttl":"soon"}', 'The "ttl" must be'],
-])('refuses the row %s', (text, problem) => {
+])('rejects the row %s', (text, problem) => {
   expect(parseRow(text, '')).toEqual({ problem: expect.stringContaining(problem) });
 });
 

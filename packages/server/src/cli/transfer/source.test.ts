@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** The files in the folder that this process has open. */
+/** The files in the directory that this process has open. */
 const openFiles = () =>
   readdirSync('/proc/self/fd').flatMap((descriptor) => {
     try {

@@ -99,7 +99,7 @@ describe('import and export', () => {
     expect([...(await node.values()).values()]).toEqual(kept);
     await meridian('export', 'new.ndjson');
     expect(file('new.ndjson')).toBe(`${rows.map(forEver).join('\n')}\n`);
-    // Nodes of an earlier release answer text as base64.
+    // Nodes of an earlier release return text as base64.
     const items = kept.map(({ bytes, contentType }, at) => {
       return { key: `k${at}`, value: bytes.toString('base64'), encoding: 'base64', contentType, expiresAt: null };
     });
@@ -199,7 +199,7 @@ describe('import and export', () => {
     expect((await node.values()).get('k')?.bytes.toString()).toBe('49');
   });
 
-  it('find the row that caused the refusal of a whole batch', async () => {
+  it('find the row that caused the rejection of a whole batch', async () => {
     node.intercept = (_method, url, body) =>
       url.pathname.endsWith('batch') && body.includes('poison')
         ? { status: 400, body: { code: 'INVALID_BODY', detail: 'no' } }
@@ -317,7 +317,7 @@ describe('import and export', () => {
     expect([code, readFileSync(join(directory, 'other'), 'utf8')]).toEqual([0, 'kept']);
   });
 
-  it('refuse an --errors file that is the imported file', async () => {
+  it('reject an --errors file that is the imported file', async () => {
     writeFileSync(join(directory, 'in.ndjson'), '{"key":"a","value":1}\n');
     linkSync(join(directory, 'in.ndjson'), join(directory, 'same.ndjson'));
     for (const name of ['in.ndjson', 'same.ndjson'])

@@ -18,7 +18,7 @@ afterEach(async () => {
   await opened.http.stop(0);
 });
 
-/** Sends a write without the last byte of its value. Returns the answer. */
+/** Sends a write without the last byte of its value. Returns the response. */
 function sendUnfinished(key: string, from = '10.0.0.1'): { readonly socket: Socket; readonly answer: () => string } {
   const socket = connect(port, '127.0.0.1');
   sockets.push(socket);
@@ -33,7 +33,7 @@ function sendUnfinished(key: string, from = '10.0.0.1'): { readonly socket: Sock
   return { socket, answer: () => response };
 }
 
-it('incomplete bodies beyond the limit are refused, but small requests still work', async () => {
+it('incomplete bodies beyond the limit are rejected, but small requests still work', async () => {
   const unfinished = ['a', 'b', 'c'].map((key) => sendUnfinished(key));
   const rejected = () => unfinished.filter(({ answer: response }) => response() === 'HTTP/1.1 429');
   await expect.poll(() => rejected().length).toBe(1);

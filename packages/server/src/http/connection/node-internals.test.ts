@@ -103,7 +103,7 @@ it('the parser names the request whose body is still arriving', async () => {
   expect(incompleteRequest(socket)).toBeUndefined();
 });
 
-it('a client that has closed its side gets its answer only where half-open connections are allowed', async () => {
+it('a client that has closed its side gets its response only where half-open connections are allowed', async () => {
   for (const isAllowed of [false, true]) {
     const { server, responses } = holding();
     expect(server).toHaveProperty('httpAllowHalfOpen', false);

@@ -49,7 +49,7 @@ function send(text: string): Wire {
   return {
     socket,
     text: () => received,
-    // Continues after the last match, because some tests get thousands of answers.
+    // Continues after the last match, because some tests get thousands of responses.
     statuses: () => {
       const found = [...received.slice(readTo).matchAll(/HTTP\/1\.1 (\d+) /g)];
       const last = found.at(-1);
@@ -83,7 +83,7 @@ describe('pipelined requests', () => {
     expect(begun()).toEqual(['put k', 'put k', 'get k', 'delete k', 'get k']);
   });
 
-  it('begin when the request before is answered', async () => {
+  it('begin when the previous request has its response', async () => {
     await listen();
     const open = shut();
     const wire = send(put('a', '1') + get('a') + put('b', '1'));
@@ -169,7 +169,7 @@ describe('pipelined requests', () => {
     expect(begun().length).toBeLessThan(50);
   });
 
-  it('are read from the socket while earlier ones are answered, even thousands of them', async () => {
+  it('are read from the socket while earlier ones are being served, even thousands of them', async () => {
     await listen();
     const open = shut();
     const wire = send(LARGE_REMOVE.repeat(15_000));
@@ -180,7 +180,7 @@ describe('pipelined requests', () => {
     await expect.poll(() => begun().length).toBeGreaterThan(1000);
   });
 
-  it('are all answered, with and without bodies', async () => {
+  it('all get a response, with and without bodies', async () => {
     await listen();
     const large = 'x'.repeat(100_000);
     const round = (at: number) =>

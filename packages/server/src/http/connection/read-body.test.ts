@@ -10,7 +10,7 @@ import { readBody } from './read-body.ts';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-/** A request that keeps its listeners, like one that is not answered yet. */
+/** A request that keeps its listeners, like one that has no response yet. */
 function requestOf(): PassThrough & IncomingMessage {
   return Object.assign(new PassThrough(), { headers: {}, socket: { destroyed: false } }) as unknown as PassThrough &
     IncomingMessage;

@@ -97,7 +97,7 @@ describe('an HTTP port with TLS', () => {
     });
   });
 
-  it('refuses TLS older than 1.2, and logs and counts it', async () => {
+  it('rejects TLS older than 1.2, and logs and counts it', async () => {
     const tls = await listen();
     const old = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' } as const;
     const { error } = await client(old).closed();

@@ -22,7 +22,7 @@ afterEach(async () => {
   await opened.http.stop(0);
 });
 
-/** Sends this many requests on one connection, and reads no answers. */
+/** Sends this many requests on one connection, and reads no responses. */
 function askAndReadNothing(times: number): Socket {
   const socket = connect(port, '127.0.0.1').pause();
   sockets.push(socket);
@@ -31,7 +31,7 @@ function askAndReadNothing(times: number): Socket {
   return socket;
 }
 
-/** The statuses of all answers on a connection, after waiting for `count` of them. */
+/** The statuses of all responses on a connection, after waiting for `count` of them. */
 async function statusesOn(socket: Socket, count: number): Promise<readonly number[]> {
   let text = '';
   socket.setEncoding('latin1').on('data', (chunk: string) => {
@@ -50,8 +50,8 @@ const status = async (path = '/kv/large?raw') => {
 };
 const asked = (count: number) => expect.poll(() => opened.node.calls.length).toBe(count + 1);
 
-describe('large answers that clients do not receive', () => {
-  it('are limited, and further reads are refused until they are sent', async () => {
+describe('large responses that clients do not receive', () => {
+  it('are limited, and further reads are rejected until they are sent', async () => {
     const reader = askAndReadNothing(4);
     await asked(4);
     expect(await statusesOn(reader, 4)).toEqual([200, 200, 429, 429]);
@@ -66,7 +66,7 @@ describe('large answers that clients do not receive', () => {
     await expect.poll(() => status('/kv/')).toBe(200);
   });
 
-  it('do not prevent small reads or writes, also in a batch whose large read is refused', async () => {
+  it('do not prevent small reads or writes, also in a batch whose large read is rejected', async () => {
     askAndReadNothing(5);
     await asked(5);
     expect(await status()).toBe(429);
@@ -85,7 +85,7 @@ describe('large answers that clients do not receive', () => {
     expect(results.map((result) => result.status)).toEqual([200, 429]);
   });
 
-  it('are refused before their values are unpacked', async () => {
+  it('are rejected before their values are unpacked', async () => {
     askAndReadNothing(5);
     await asked(5);
     let unpacked = 0;
@@ -99,7 +99,7 @@ describe('large answers that clients do not receive', () => {
     expect([await status(), unpacked]).toEqual([429, 0]);
   });
 
-  it('allow a single answer of any size', { tags: 'ci' }, async () => {
+  it('allow a single response of any size', { tags: 'ci' }, async () => {
     await opened.call('PUT', '/kv/larger', {
       headers: { 'content-type': 'a/b' },
       payload: Buffer.alloc(5 * VALUE_BYTES),

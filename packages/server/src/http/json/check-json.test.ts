@@ -62,7 +62,7 @@ describe('checkJson', () => {
     '\ufeff1',
     '/**/1',
     '[1}',
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(fits(text)).toBe(false);
   });
 
@@ -71,7 +71,7 @@ describe('checkJson', () => {
     [[0x22, 0xc0, 0xaf, 0x22]],
     [[0x22, 0xed, 0xa0, 0x80, 0x22]],
     [[0x22, 0xe2, 0x82, 0x22]],
-  ])('refuses bytes that are not UTF-8: %j', (bytes) => {
+  ])('rejects bytes that are not UTF-8: %j', (bytes) => {
     expect(() => checkJson(Buffer.from(bytes))).toThrow(/UTF-8/);
   });
 

@@ -21,7 +21,7 @@ describe('readJson', () => {
     expect(() => read('{"constructor":1}', ENVELOPE)).toThrow('unknown field "constructor"');
   });
 
-  it('refuses repeated names at any depth, also if written with escapes', () => {
+  it('rejects repeated names at any depth, also if written with escapes', () => {
     expect(() => read('{"a":1,"a":2}')).toThrow('name "a" twice');
     expect(() => read('[{"b":{"a":1,"\\u0061":2}}]')).toThrow('name "a" twice');
     expect(() => read('{"value":1,"value":2}', ENVELOPE)).toThrow('name "value" twice');

@@ -38,7 +38,7 @@ describe('an envelope without the header for JSON', () => {
       PARTS,
       form(['name="note"', 'x'], ['name="file"; filename="a.json"\r\nContent-Type: application/json', '{"value":1}']),
     ],
-  ])('is refused with the name of the header: %s %s', async (type, body) => {
+  ])('is rejected with the name of the header: %s %s', async (type, body) => {
     const response = await put(type, body);
     expect([response.statusCode, response.json().code]).toEqual([415, 'UNSUPPORTED_MEDIA_TYPE']);
     expect(response.json().detail).toContain('"Content-Type: application/json"');
@@ -72,7 +72,7 @@ describe('an envelope without the header for JSON', () => {
 
 describe('JSON without an envelope', () => {
   it.each(['{"items":3}', '5', '"hello"', '[1]', 'null'])(
-    'is refused, and the envelope is shown: %s',
+    'is rejected, and the envelope is shown: %s',
     async (payload) => {
       const response = await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload });
       expect(response.json()).toMatchObject({

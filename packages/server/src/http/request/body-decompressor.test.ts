@@ -12,7 +12,7 @@ describe('compressed bodies', () => {
   it.each([
     ['short', 100 * KIB],
     ['large', 400 * KIB],
-  ])('count as what they contain until they are answered: %s ones', async (_size, bytes) => {
+  ])('count as what they contain until they get a response: %s ones', async (_size, bytes) => {
     // A client may use half of it: enough for two bodies, but not for three.
     const opened = await openHttp({ limits: { arrivingBytesMax: 4.5 * bytes } });
     const headers = { 'content-type': 'text/plain', 'content-encoding': 'gzip' };

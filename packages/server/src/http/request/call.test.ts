@@ -39,7 +39,7 @@ describe('keys in paths', () => {
   });
 
   it.each(['%FF', '%C3', '%ED%A0%80', '%zz', '%', '%C0%AF', `${'x'.repeat(1025)}`, '%E2%82%AC'.repeat(342)])(
-    'refuses %s',
+    'rejects %s',
     async (path) => {
       for (const base of ['/kv/', '/namespaces/default/kv/']) {
         const response = await call('GET', base + path);
@@ -75,7 +75,7 @@ describe('options of an operation', () => {
     expect(second).toMatchObject({ level: 'quorum', timeoutMs: 5000, session: undefined });
   });
 
-  it('are refused if they are not valid', async () => {
+  it('are rejected if they are not valid', async () => {
     const codeOf = async (url: string, headers: Record<string, string> = {}) =>
       (await call('GET', url, headers)).json().code;
     for (const timeout of ['0', '30001', '-1', 'soon', '1.5', '0x10', ''])

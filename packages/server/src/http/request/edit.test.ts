@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { editOf } from './edit.ts';
 
-it('refuses "removeWith" without a merge', () => {
+it('rejects "removeWith" without a merge', () => {
   expect(() => editOf({ ttl: 1, removeWith: '-' }, 100)).toThrow('can only be used with a "merge"');
 });
 

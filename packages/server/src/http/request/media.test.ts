@@ -21,7 +21,7 @@ describe('wantedForm', () => {
     expect(wantedForm(accept, 'image/png; a=b')).toBe(form);
   });
 
-  it.each(['image/gif', '*/*;q=0', 'application/octet-stream;q=0', 'application/json;q=x'])('refuses %s', (accept) => {
+  it.each(['image/gif', '*/*;q=0', 'application/octet-stream;q=0', 'application/json;q=x'])('rejects %s', (accept) => {
     expect(() => wantedForm(accept, 'image/png')).toThrow(/"Accept" must allow/);
   });
 });

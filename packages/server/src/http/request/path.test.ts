@@ -54,7 +54,7 @@ describe('a key in a path', () => {
     '/kv/a/./b',
     '/kv/a/%2e%2E/b',
     '/kv/..',
-  ])('is refused if clients and proxies would rewrite it: %s', async (path) => {
+  ])('is rejected if clients and proxies would rewrite it: %s', async (path) => {
     await opened.put('/kv/a', { value: 1 });
     for (const method of ['GET', 'PUT', 'DELETE'])
       expect(await codeOf(method, path, { 'content-type': 'text/plain' })).toEqual([400, 'INVALID_KEY']);

@@ -41,7 +41,7 @@ afterAll(async () => {
   opened.access.stop();
 });
 
-/** The calls whose body the server asks for. It must refuse all others as forbidden. */
+/** The calls whose body the server asks for. It must reject all others as forbidden. */
 async function invited(token: string): Promise<readonly string[]> {
   const headers = `Host: a\r\nAuthorization: Bearer ${token}\r\nExpect: 100-continue\r\nContent-Type: application/json\r\nContent-Length: 9`;
   const statusOf = (call: string) =>
@@ -59,7 +59,7 @@ async function invited(token: string): Promise<readonly string[]> {
 }
 
 describe('the body of a request', () => {
-  it('is not read for a client without the right', async () => {
+  it('is not read for a client without permission', async () => {
     expect(calls.length).toBeGreaterThan(20);
     expect(await invited('stranger')).toEqual([]);
     expect(await invited('reader')).toEqual(['POST /namespaces/shop/kv/batch', 'POST /namespaces/shop/transaction']);
@@ -69,7 +69,7 @@ describe('the body of a request', () => {
     expect(await invited('owner')).toEqual(calls.filter((call) => call.includes(' /namespaces/shop')));
   });
 
-  it('of a DELETE needs the right to delete, and not the right to write', async () => {
+  it('of a DELETE needs delete permission, and not write permission', async () => {
     const value = { body: Buffer.from('1'), contentType: 'application/json' };
     const { head } = await opened.service.keyValues.put('default', 'a', value, undefined, optionsOf());
     const headers = { ...JSON_HEADERS, authorization: 'Bearer cleaner' };
@@ -80,7 +80,7 @@ describe('the body of a request', () => {
     expect([response.statusCode, response.payload]).toEqual([204, '']);
   });
 
-  it('does not make a dry run need the right to write', async () => {
+  it('does not make a dry run need write permission', async () => {
     await opened.service.namespaces.put('shop', {}, optionsOf());
     const headers = { ...JSON_HEADERS, authorization: 'Bearer reader' };
     const response = await opened.call('DELETE', '/namespaces/shop/kv/?prefix=a&dryRun=true', {
@@ -90,7 +90,7 @@ describe('the body of a request', () => {
     expect(response.json()).toEqual({ deleted: 0, more: false });
   });
 
-  it('is not decompressed for a client without the right', async () => {
+  it('is not decompressed for a client without permission', async () => {
     const headers = { authorization: 'Bearer reader', 'content-type': 'text/plain', 'content-encoding': 'gzip' };
     const response = await fetch(`http://127.0.0.1:${port}/namespaces/shop/kv/a`, {
       method: 'PUT',

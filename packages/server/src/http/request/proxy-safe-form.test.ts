@@ -47,13 +47,13 @@ describe.each([{}, { 'meridian-unknown': '1' }])('with the headers %j', (more) =
     ['DELETE /kv/-?key=', 400],
     ['DELETE /kv/-?key=%FF', 400],
     ['POST /kv/-?key=batch', 405],
-  ])('refuses %s', async (line, status) => {
+  ])('rejects %s', async (line, status) => {
     await opened.put('/kv/a', { value: 1 });
     expect(await statusOf(line)).toBe(status);
     expect(await statusOf('GET /kv/a')).toBe(200);
   });
 
-  it('refuses such a POST from the form of another site', async () => {
+  it('rejects such a POST from the form of another site', async () => {
     const ofForm = { origin: 'https://other.example', 'content-type': 'text/plain' };
     expect(await statusOf('POST /kv/a?method=PUT', {}, ofForm)).toBe(403);
   });

@@ -29,7 +29,7 @@ const ask = (method: string, path: string, headers: Record<string, string>) =>
   );
 
 describe('pages of other origins', () => {
-  it('may read answers with their headers if they are allowed', async () => {
+  it('may read responses with their headers if they are allowed', async () => {
     await opened.put('/kv/a', { value: 1 });
     const { status, headers } = await ask('GET', '/kv/a', { origin: PAGE });
     expect(status).toBe(200);
@@ -40,7 +40,7 @@ describe('pages of other origins', () => {
     expect((await ask('GET', '/docs/', { origin: PAGE })).headers['access-control-allow-origin']).toBe(PAGE);
   });
 
-  it('get an answer to the preflight of a write', async () => {
+  it('get a response to the preflight of a write', async () => {
     const asked = { 'access-control-request-method': 'PUT', 'access-control-request-headers': 'content-type,if-match' };
     const { status, headers } = await ask('OPTIONS', '/kv/a', { origin: PAGE, ...asked });
     expect(status).toBe(204);

@@ -7,7 +7,7 @@ beforeAll(async () => {
 });
 
 describe('unknown paths', () => {
-  it.each(['/nope', '/namespaces/a/b', '/health/x', '/admin', '/KV/a'])('answer 404: %s', async (url) => {
+  it.each(['/nope', '/namespaces/a/b', '/health/x', '/admin', '/KV/a'])('return 404: %s', async (url) => {
     for (const method of ['GET', 'POST', 'PUT']) {
       const response = await opened.call(method, url, { payload: 'x' });
       expect([response.statusCode, response.json().code]).toEqual([404, 'NO_SUCH_PATH']);
@@ -15,7 +15,7 @@ describe('unknown paths', () => {
     }
   });
 
-  it('answer 400 if the path cannot be decoded', async () => {
+  it('return 400 if the path cannot be decoded', async () => {
     expect((await opened.call('GET', '/namespaces/%FF')).json().code).toBe('INVALID_REQUEST');
   });
 });
@@ -35,7 +35,7 @@ describe('methods that a path does not support', () => {
     ['DELETE', '/openapi.json', 'GET, HEAD'],
     ['PROPFIND', '/kv/a', 'DELETE, GET, HEAD, PATCH, PUT'],
     ['QUERY', '/kv/a', 'DELETE, GET, HEAD, PATCH, PUT'],
-  ])('answer 405: %s %s', async (method, url, allow) => {
+  ])('return 405: %s %s', async (method, url, allow) => {
     const response = await opened.call(method, url);
     expect([response.statusCode, response.json().code, response.headers.allow]).toEqual([
       405,

@@ -5,9 +5,9 @@ import { JSON_HEADERS, openHttp } from '../http.testing.ts';
 import type { HttpContext } from '../http-context.ts';
 import { routeHandler } from './handler.ts';
 
-it('logs a slow request with the status of its answer', async () => {
+it('logs a slow request with the status of its response', async () => {
   const opened = await openHttp({ limits: { slowMs: -1 } });
-  // Only a request that waits is timed, and the node answers a read from its own store without waiting.
+  // Only a request that waits is timed, and the node serves a read from its own store without waiting.
   opened.node.gate = Promise.resolve();
   const statusOf = async (method: string, url: string, payload?: string) => {
     opened.logged.length = 0;

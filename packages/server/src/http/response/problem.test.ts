@@ -12,7 +12,7 @@ const call = (method: string, url: string, headers: Record<string, string> = {},
   opened.call(method, url, { headers, ...(payload === undefined ? {} : { payload }) });
 
 describe('errors', () => {
-  it('have their figures, and say when to try again', async () => {
+  it('have their details, and say when to try again', async () => {
     opened.node.failure = new MeridianError('QUORUM_UNAVAILABLE', 'Required 2, reached 1.', {
       required: 2,
       reached: 1,

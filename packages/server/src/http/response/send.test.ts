@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { PlainResponse } from '../connection/plain/plain-response.ts';
 import { openHttp } from '../http.testing.ts';
 
-it('a failure while an answer is written ends only its connection', async () => {
+it('a failure while a response is written ends only its connection', async () => {
   const { http, logged } = await openHttp();
   const { port } = await http.listen('127.0.0.1', 0);
   const broken = vi.spyOn(PlainResponse.prototype, 'writeWhole').mockImplementationOnce(() => {

@@ -104,7 +104,7 @@ describe('the value in an envelope', () => {
     [{ value: 'x', contentType: 'text/plain; charset=latin1' }, 'must be sent as base64'],
     [{ value: 'AAAA', contentType: 'image/png' }, 'must be sent as base64'],
     [{ value: 'x', contentType: 'text' }, 'type/subtype'],
-  ])('is refused if it does not match the type: %j', async (envelope, reason) => {
+  ])('is rejected if it does not match the type: %j', async (envelope, reason) => {
     const response = await opened.put('/kv/a', envelope);
     expect(response.json()).toMatchObject({
       status: 400,

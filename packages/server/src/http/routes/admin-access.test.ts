@@ -28,7 +28,7 @@ describe('/admin/tokens', () => {
   });
 
   it.each([{}, { name: 'A', roles: [] }, { name: 'a' }, { name: 'a', roles: [], ttl: 0 }, { name: 'a', roles: [''] }])(
-    'refuses %j',
+    'rejects %j',
     async (body) => {
       expect((await send('POST', '/admin/tokens', body)).json().code).toBe('INVALID_BODY');
     },
@@ -62,7 +62,7 @@ describe('/admin/roles', () => {
     { grants: [{ verbs: ['read'], namespace: '' }] },
     { grants: [{ verbs: ['read'], namespace: 'a', prefix: 'ü'.repeat(513) }] },
     { grants: [{ verbs: ['read'], namespace: 'a', prefix: '\ud800' }] },
-  ])('refuses %j', async (body) => {
+  ])('rejects %j', async (body) => {
     expect((await send('PUT', '/admin/roles/shop', body)).json().code).toBe('INVALID_BODY');
   });
 });

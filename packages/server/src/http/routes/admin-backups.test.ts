@@ -33,7 +33,7 @@ describe('/admin/backups', () => {
   });
 
   it.each([undefined, {}, { target: '' }, { target: 7 }, { target: 'file:///a', secretKey: 'AGE-SECRET-KEY-1' }])(
-    'refuses %j',
+    'rejects %j',
     async (body) => {
       const { statusCode, payload } = await post('/admin/backups', body);
       expect([400, 415]).toContain(statusCode);
@@ -63,7 +63,7 @@ describe('/admin/restore', () => {
     [{ into: 'shop', records: [{ key: 'k', values: [{ ...VALUE, body: base64('{') }] }] }, 'INVALID_BODY'],
     [{ into: 'shop', records: [{ key: 'k', values: [{ ...VALUE, expiresAtMs: -1 }] }] }, 'INVALID_BODY'],
     [{ into: 'shop', records: [{ key: 'k', values: [{ ...VALUE, contentType: 'a\nb' }] }] }, 'INVALID_BODY'],
-  ])('refuses %j', async (body, code) => {
+  ])('rejects %j', async (body, code) => {
     const rejected = await post('/admin/restore', body);
     expect([rejected.statusCode, rejected.json().code]).toEqual([400, code]);
     expect(opened.node.namesOfCalls).toEqual([]);

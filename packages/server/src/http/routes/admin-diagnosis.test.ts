@@ -18,7 +18,7 @@ afterAll(() => opened.http.stop(0));
 const get = (path: string, token: string) =>
   opened.call('GET', path, { headers: { authorization: `Bearer ${token}` } });
 
-it('shows the busiest keys first, and only to those who may list them', async () => {
+it('shows the hottest keys first, and only to those who may list them', async () => {
   for (let at = 0; at < 200; at++)
     for (const key of ['login:ada', 'cart:7', 'login:ada', 'login:ada', `rare:${at}`])
       await get(`/kv/${key}`, 'mrd_operator');

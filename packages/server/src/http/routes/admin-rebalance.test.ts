@@ -96,7 +96,7 @@ describe('a change of the layout', () => {
     expect((await opened.call('GET', '/admin/rebalance')).json()).toMatchObject({ phase: 'stable' });
   });
 
-  it('is refused without a plan, or if the layout is another one by now', async () => {
+  it('is rejected without a plan, or if the layout is another one by now', async () => {
     for (const body of [
       { dryRun: false },
       { dryRun: false, layout: LAYOUT },
@@ -109,7 +109,7 @@ describe('a change of the layout', () => {
     expect((await opened.call('GET', '/admin/layout')).json()).toMatchObject({ version: 1, phase: 'stable' });
   });
 
-  it.each(['ü', 'x y', 'US-1', ''])('is refused with a name that no cluster file could have: %j', async (name) => {
+  it.each(['ü', 'x y', 'US-1', ''])('is rejected with a name that no cluster file could have: %j', async (name) => {
     const [region] = LAYOUT.regions;
     for (const regions of [[{ ...region, name }], [{ ...region, stores: [{ name }] }]])
       expect((await post({ dryRun: false, version: 1, layout: { regions } })).json().code).toBe('INVALID_BODY');
@@ -123,7 +123,7 @@ describe('a change of the layout', () => {
   });
 
   it.each(['us-east-2', 'http://us-east-2:1', 'us-east-2:x', 'us 2:9002', ''])(
-    'is refused for a node at %j',
+    'is rejected for a node at %j',
     async (peer) => {
       const nodes = [{ name: 'us-east-1', store: 'us-east-1', http: 'us-east-1:8001', peer }];
       const layout = { regions: [{ name: 'us-east', stores: [{ name: 'us-east-1' }], nodes }] };
@@ -141,7 +141,7 @@ describe('PUT /admin/layout', () => {
     expect(wanted()[0]).toMatchObject([{ name: 'us-east' }]);
   });
 
-  it('accepts what GET answers', async () => {
+  it('accepts what GET returns', async () => {
     const read = await opened.call('GET', '/admin/layout');
     expect((await put({ 'if-match': '"1"' }, read.json())).statusCode).toBe(202);
   });

@@ -25,7 +25,7 @@ describe('/health', () => {
     expect((await get('/health')).statusCode).toBe(200);
   });
 
-  it('answers 503 with the same body if the node should not get requests', async () => {
+  it('returns 503 with the same body if the node should not get requests', async () => {
     const { status } = opened.service;
     status.isReady = () => false;
     expect((await get('/health/')).statusCode).toBe(503);
@@ -112,7 +112,7 @@ describe('/admin/wan', () => {
     '{"loss":2}',
     '{"loss":1}',
     '{"join":true}',
-  ])('refuses %s', async (body) => {
+  ])('rejects %s', async (body) => {
     const response = await post(body);
     expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
     expect(opened.wanChanges).toEqual([]);
@@ -157,7 +157,7 @@ describe('/admin/upgrade', () => {
     expect((await post('{"action":"finish"}')).json()).toMatchObject({ isFinished: true });
   });
 
-  it.each(['{}', '{"action":"start"}', '{"action":"finish","force":true}'])('refuses %s', async (body) => {
+  it.each(['{}', '{"action":"start"}', '{"action":"finish","force":true}'])('rejects %s', async (body) => {
     expect((await post(body)).json().code).toBe('INVALID_BODY');
   });
 });
@@ -196,7 +196,7 @@ describe('the plan of a layout', () => {
     '{"dryRun":true,"layout":{}}',
     '{"dryRun":true,"layout":{"regions":[{"name":"us-east","stores":[]}]}}',
     '{"dryRun":true,"layout":{"regions":[{"name":"us-east","stores":[{"name":"us-east-1","capacity":0}]}]}}',
-  ])('refuses %s', async (payload) => {
+  ])('rejects %s', async (payload) => {
     expect((await plan(payload)).json().code).toBe('INVALID_BODY');
   });
 });

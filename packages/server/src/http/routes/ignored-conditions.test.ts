@@ -54,7 +54,7 @@ async function respondTo(method: string, url: string, headers: Record<string, st
 }
 
 describe.each(WRITES)('$id', ({ id, method, url, payload }) => {
-  it('refuses a dry run in a header, and each condition that it does not take', async () => {
+  it('rejects a dry run in a header, and each condition that it does not take', async () => {
     const taken: string[] = [];
     for (const [name, value] of Object.entries(CONDITIONS)) {
       // The dry run is checked last, and keeps the call from running.

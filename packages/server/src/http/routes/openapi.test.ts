@@ -194,7 +194,7 @@ describe('/openapi.json', () => {
 
   it('has a valid schema for every parameter and JSON body', () => {
     const ajv = new Ajv2020({ strictTypes: false, validateFormats: false });
-    // Ajv's own `discriminator` refuses a mapping.
+    // Ajv's own `discriminator` rejects a mapping.
     ajv.addVocabulary(['components', 'discriminator']);
     const operations = Object.values(document.paths).flatMap((path) => Object.values(path));
     const parameters = operations.flatMap(({ parameters: all = [] }) => all.map(({ schema }) => schema));
@@ -287,7 +287,7 @@ describe('for generators of clients', () => {
   });
 });
 
-describe('answers', () => {
+describe('responses', () => {
   const ajv = new Ajv2020({ strict: false, validateFormats: false });
   const checkOf = (path: string, method: string, status: number, type: string): ValidateFunction => {
     const schema = document.paths[path]?.[method]?.responses[status]?.content?.[type]?.schema;
@@ -401,7 +401,7 @@ describe('/docs', () => {
   });
 });
 
-it('describes `Meridian-Warning` for every answer', () => {
+it('describes `Meridian-Warning` for every response', () => {
   for (const { responses } of Object.values(document.paths).flatMap((path) => Object.values(path)))
     for (const { headers } of Object.values(responses))
       expect(headers).toHaveProperty('Meridian-Warning', { $ref: '#/components/headers/Warning' });

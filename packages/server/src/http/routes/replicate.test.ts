@@ -76,7 +76,7 @@ describe('POST /replicate/', () => {
     [withSibling({ contentType: 'a\nb' }), 'INVALID_BODY'],
     [withSibling({ store: '__proto__' }), 'INVALID_BODY'],
     ['record', 'INVALID_BODY'],
-  ])('refuses %j', async (bad, code) => {
+  ])('rejects %j', async (bad, code) => {
     expect((await post('/replicate/', { records: [record, bad] })).json().code).toBe(code);
     expect(opened.node.namesOfCalls).toEqual([]);
   });
@@ -106,14 +106,14 @@ describe('POST /replicate/', () => {
     [{ records: ['a'] }],
     [{ records: [{ key: 'a' }] }],
     [{ records: [{ key: 'a', value: 1 }] }],
-  ])('gives the guessed body %j the advice that an empty one gets', async (guessed) => {
+  ])('gives the made-up body %j the advice that an empty one gets', async (guessed) => {
     const { detail: advice } = (await post('/replicate/', {})).json();
     expect(advice).toContain('POST /kv/batch');
     const problem = { status: 400, code: 'INVALID_BODY', detail: expect.stringContaining(advice) };
     expect((await post('/replicate/', guessed)).json()).toMatchObject(problem);
   });
 
-  it('accepts a record that was changed in place, unless it is damaged', async () => {
+  it('accepts a record that was changed in place, unless it is corrupt', async () => {
     const { upTo: since } = (await opened.call('GET', '/replicate/changes')).json();
     await opened.call('PATCH', '/kv/cart', { headers: JSON_HEADERS, payload: '{"increment":{"tea":2}}' });
     const { changes } = (await opened.call('GET', `/replicate/changes?since=${since}`)).json();
@@ -147,7 +147,7 @@ describe('POST /replicate/sync', () => {
     ]);
   });
 
-  it('refuses an unknown region', async () => {
+  it('rejects an unknown region', async () => {
     expect((await post('/replicate/sync', { region: 'moon' })).json()).toMatchObject({
       code: 'INVALID_BODY',
       regions: ['us-east', 'eu-central'],
@@ -158,13 +158,13 @@ describe('POST /replicate/sync', () => {
 
 describe('GET /replicate/changes', () => {
   it.each(['since=-1', 'since=x', 'limit=0', 'limit=1001', 'since=9007199254740992', 'after=1'])(
-    'refuses %s',
+    'rejects %s',
     async (query) => {
       expect((await opened.call('GET', `/replicate/changes?${query}`)).json().code).toBe('INVALID_PARAMETER');
     },
   );
 
-  it('refuses an unknown namespace', async () => {
+  it('rejects an unknown namespace', async () => {
     expect((await opened.call('GET', '/replicate/changes?namespace=none')).json().code).toBe('NAMESPACE_NOT_FOUND');
   });
 });

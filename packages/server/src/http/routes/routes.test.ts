@@ -161,7 +161,7 @@ it.each<[string, Asked]>([
   ['has no "step"', { request: 'POST /admin/erasure', body: {} }],
   ['has no "action"', { request: 'POST /admin/loss', body: {} }],
   ['must be one of retire', { request: 'POST /admin/layout', body: { action: 'plan', store: 'us-east-1' } }],
-])('refuses a request before the node hears of it: %s (%#)', async (reason, asked) => {
+])('rejects a request before it reaches the node: %s (%#)', async (reason, asked) => {
   expect((await send(asked)).json()).toMatchObject({ status: 400, detail: expect.stringContaining(reason) });
   expect(opened.node.namesOfCalls).toEqual([]);
 });
@@ -176,7 +176,7 @@ it('tells clients which partitions a node holds', async () => {
   });
 });
 
-it('answers each operation of a transaction with its own status, and marks a repetition', async () => {
+it('returns a separate status for each operation of a transaction, and marks a repetition', async () => {
   await send({ request: 'PUT /namespaces/shop', body: { mode: 'strong' } });
   const operations = [
     { op: 'get' },

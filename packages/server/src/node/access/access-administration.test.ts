@@ -163,7 +163,7 @@ describe('a token that a node does not know', () => {
   };
   const UNKNOWN = `mrd_${'x'.repeat(43)}`;
 
-  it('is looked up in other stores while its own is empty, and not refused for good if they cannot be reached', () =>
+  it('is looked up in other stores while its own is empty, and not rejected for good if they cannot be reached', () =>
     onClosed(async (cluster) => {
       const { secret } = await admin(cluster).access.createToken('shop', ['writer'], null, optionsOf());
       cluster.wipe('ap-1');
@@ -205,7 +205,7 @@ describe('a token that a node does not know', () => {
 describe('a role', () => {
   const grants = [{ verbs: ['read'], namespace: 'default', prefix: 'shop/' }] as const;
 
-  it('gives its tokens other rights at once when it changes, and stays while one has it', () =>
+  it('gives its tokens other permissions at once when it changes, and stays while one has it', () =>
     onClosed(async (cluster) => {
       expect(await admin(cluster).access.putRole('shop', grants, optionsOf())).toEqual({ isNew: true });
       const { token, secret } = await admin(cluster).access.createToken('shop', ['shop'], null, optionsOf());
@@ -255,7 +255,7 @@ describe('a new cluster', () => {
   it.each<[string, Regions, readonly string[]]>([
     ['of one node', { us: 1 }, ['us-1']],
     ['of three regions', THREE_REGIONS, NODES],
-  ])('%s answers its first requests for a token, a quota and a layout', (_what, regions, nodes) =>
+  ])('%s serves its first requests for a token, a quota and a layout', (_what, regions, nodes) =>
     onClosed(async (cluster) => {
       const first: readonly ((service: Service) => Promise<unknown>)[] = [
         (service) => service.access.createToken('first', ['writer'], null, optionsOf()),
@@ -282,7 +282,7 @@ describe('tokens cannot be created', () => {
       );
     }));
 
-  it('without the right in mode "log", for the same reason', () =>
+  it('without permission in mode "log", for the same reason', () =>
     onClosed(
       async (cluster) => {
         const anybody = (cluster.node('us-1').access.identify(undefined) as Identity).service as Service;

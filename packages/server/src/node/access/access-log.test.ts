@@ -21,7 +21,7 @@ function open() {
   return { lines, time, log };
 }
 
-describe('the log of refusals', () => {
+describe('the log of rejections', () => {
   it('counts those of a client after the first lines', async () => {
     const { lines, time, log } = open();
     for (let at = 0; at < 1_000; at++) log.rejected('unknown', { requestId: `r${at}`, address: '10.0.0.1' });

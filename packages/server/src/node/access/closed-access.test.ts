@@ -32,7 +32,7 @@ it('prefers a role of the cluster file to a created one of the same name', async
   expect(['shop', 'bank'].map((name) => service?.mayChange(name, 'key'))).toEqual([true, false]);
 });
 
-it('takes a right from a connection with a certificate when its role loses it', async () => {
+it('revokes a permission from a connection with a certificate when its role loses it', async () => {
   const access = accessWith({ certificates: [{ subject: 'CN=till', roles: ['clerk'] }] });
   const certificate = { names: ['CN=till'], expiresAtMs: Infinity };
   for (const namespace of ['shop', 'bank']) {
@@ -43,7 +43,7 @@ it('takes a right from a connection with a certificate when its role loses it', 
   }
 });
 
-it('gives the anonymous rights to an unknown certificate, but not to an unknown token', async () => {
+it('gives the anonymous permissions to an unknown certificate, but not to an unknown token', async () => {
   const access = accessWith({ anonymous: ['writer'] });
   const stranger = await access.identify(undefined, { names: ['CN=stranger'], expiresAtMs: Infinity });
   expect(stranger.service?.mayChange('shop', 'key')).toBe(true);

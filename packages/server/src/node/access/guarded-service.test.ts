@@ -10,7 +10,7 @@ import { guardedService } from './guarded-service.ts';
 
 const node = await SimulatedNode.start();
 
-/** `http/denial.test.ts` shows what clients without any right get. These have some of the rights that a call needs. */
+/** `http/denial.test.ts` shows what clients without any permission get. These have some of the permissions that a call needs. */
 function serviceWith(...verbs: readonly Verb[]): Service {
   const ignore = (): void => undefined;
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -20,10 +20,10 @@ function serviceWith(...verbs: readonly Verb[]): Service {
   return guardedService(node.service, client, 'enforce', accessLog);
 }
 
-/** Refusals are thrown at once, others come with the promise. */
+/** Rejections are thrown at once, others come with the promise. */
 const outcomeOf = (act: () => Promise<unknown>) => codeOf((async () => act())());
 
-describe('a client with some of the rights that a call needs', () => {
+describe('a client with some of the permissions that a call needs', () => {
   it('lists keys without their values if it may not read', async () => {
     const list = (service: Service, withBodies?: boolean) =>
       outcomeOf(() => service.listing.list('default', { prefix: 'a/', limit: 1, withBodies }, optionsOf()));
@@ -43,7 +43,7 @@ describe('a client with some of the rights that a call needs', () => {
     expect(await remove(serviceWith('list', 'delete'), 'a')).toBe('FORBIDDEN');
   });
 
-  it('is refused ahead what it would be refused later', async () => {
+  it('is rejected up front for whatever would be rejected later', async () => {
     const asked = [
       { verb: 'read', namespace: 'default', key: 'a/1' },
       { somewhereIn: 'default' },
@@ -58,7 +58,7 @@ describe('a client with some of the rights that a call needs', () => {
     expect(await Promise.all(outcomes)).toEqual([...Array(3).fill('no error'), ...Array(4).fill('FORBIDDEN')]);
   });
 
-  it('is told what it may do', () => {
+  it('learns what it may do', () => {
     const allowed = [{ verbs: ['read'], namespace: 'default', prefix: 'a/' }];
     expect(serviceWith('read').access.grants(optionsOf())).toEqual(allowed);
   });

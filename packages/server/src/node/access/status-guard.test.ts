@@ -14,7 +14,7 @@ async function startEmpty(cluster: TestCluster): Promise<() => void> {
 }
 
 describe('a node that is outside the cluster', () => {
-  it('refuses every call about data before it looks at the arguments, and still tells its health', () =>
+  it('rejects every call about data before it looks at the arguments, and still reports its health', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       (await startEmpty(cluster))();
       const { service } = cluster.node('eu-1');
@@ -48,7 +48,7 @@ describe('a node that is outside the cluster', () => {
       'listing',
       (cluster) => cluster.node('eu-1').service.listing.list('default', { prefix: '', limit: 1 }, optionsOf()),
     ],
-  ])('refuses a %s that had begun before it knew', (_name, ask) =>
+  ])('rejects a %s that had begun before it knew', (_name, ask) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const tell = await startEmpty(cluster);
       const asked = ask(cluster);

@@ -63,12 +63,12 @@ describe('the change feed', () => {
     expect(noticed).toHaveBeenCalledWith(7);
   });
 
-  it('fails at a damaged record, and has it repaired', async () => {
+  it('fails at a corrupt record, and has it repaired', async () => {
     const { read, onCorrupt } = feedOf([{ ...row(1), record: BYTES.subarray(0, 3) }]);
     await expect(read()).rejects.toThrow('corrupt');
     expect(onCorrupt).toHaveBeenCalledWith(row(1).key);
   });
 
-  it('is refused until the node knows the default namespace', () =>
+  it('is rejected until the node knows the default namespace', () =>
     expect(feedOf([], [], true).read()).rejects.toThrow(defaultUnknown().message));
 });

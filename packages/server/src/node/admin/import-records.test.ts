@@ -56,7 +56,7 @@ describe('an import of records', () => {
       );
     }));
 
-  it('refuses writes that a store of this cluster has not made', () =>
+  it('rejects writes that a store of this cluster has not made', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const node of ['us-1', 'eu-1']) {
         const future = record('key', cluster.storeId(node), 1_000_000);
@@ -77,7 +77,7 @@ describe('an import of records', () => {
       }
     }));
 
-  it('refuses writes of a store until that store has been heard since the start', () =>
+  it('rejects writes of a store until that store has sent a message since the start', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('eu-1', 'key', 'one');
       await cluster.settle();
@@ -165,7 +165,7 @@ describe('an import of records', () => {
       for (const key of ['key-0', 'a']) expect(await cluster.get('eu-1', key)).toEqual(['x']);
     }));
 
-  it('refuses values whose write was made for a dropped namespace or for another key', () =>
+  it('rejects values whose write was made for a dropped namespace or for another key', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const node = cluster.node('us-1');
       await node.service.namespaces.put('shop', {}, optionsOf());
@@ -196,7 +196,7 @@ describe('an import of records', () => {
 
   it.each(['eu-1', 'us-1'])('takes at %s a write that only one node of a shared store knows of', (at) =>
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
-      // Other nodes do not hear of what eu-2 writes, even if eu-1 finds some of it in the database.
+      // Other nodes do not receive what eu-2 writes, even if eu-1 finds some of it in the database.
       cluster.passes = (from, _to, message) =>
         from === 'eu-2' ? message[KIND] === RESPONSE : message[KIND] !== REPLICATION_BATCH;
       for (const key of keys) await cluster.put('eu-2', key, 'x');

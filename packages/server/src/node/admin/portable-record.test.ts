@@ -44,7 +44,7 @@ describe('a portable record', () => {
     );
   });
 
-  it('is refused if it breaks an invariant', async () => {
+  it('is rejected if it breaks an invariant', async () => {
     const good = { store: 'us-1.abcd', sequence: 1, timeMs: 1, body: '', contentType: 'x/y', expiresAtMs: null };
     const rejected = (siblings: readonly object[], vector: object = { 'us-1.abcd': 1 }) =>
       codeOf(Promise.resolve().then(() => fromPortable({ namespace: 'n', key: 'k', vector, siblings } as never)));
@@ -127,7 +127,7 @@ describe('the stored form in a portable record', () => {
   });
 
   it.each([
-    ['damaged bytes', { ...plain, stored: '/w==' }],
+    ['corrupt bytes', { ...plain, stored: '/w==' }],
     ['another vector', withStored({}, { [GONE]: 2 })],
     ['JSON that is none', withStored({ contentType: 'application/json' })],
     ['a time far in the future', withStored({ timeMs: 2 ** 47 + 1 })],
@@ -136,10 +136,10 @@ describe('the stored form in a portable record', () => {
       'a compressed value, which may expand to any size',
       withStored(compressedValue({ contentType: 'a/b', plainBytes: 9, frame: Uint8Array.of(1) })),
     ],
-    ['notes with further bytes', withValue({ notes: 'AAA=' })],
+    ['metadata with further bytes', withValue({ notes: 'AAA=' })],
     ['an unknown kind', withValue({ kind: 'other' })],
     ['a body that is not of its kind', withValue({ kind: 'part' })],
-  ])('is refused with %s', (_name, given) => {
+  ])('is rejected with %s', (_name, given) => {
     expect(() => fromPortable(given)).toThrow(expect.objectContaining({ code: 'INVALID_BODY' }));
   });
 });

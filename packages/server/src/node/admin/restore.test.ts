@@ -119,7 +119,7 @@ it.each(['eventual', 'strong'] as const)('a restore gives no value the default T
   }),
 );
 
-it('a restore refuses a key that is named twice', () =>
+it('a restore rejects a key that is named twice', () =>
   onCluster({ us: 1 }, async (cluster) => {
     expect(await codeOf(restore(cluster, [recordOf('key', 'x'), recordOf('key', 'y')]))).toBe('INVALID_BODY');
   }));
@@ -155,7 +155,7 @@ it('a restore leaves out a value until the writes that it includes have arrived'
     expect(await restore(cluster, records, { replace: true })).toEqual({ written: 1, kept: 0, expired: 0 });
   }));
 
-it('a restore refuses an invalid name, an unknown region, and a namespace that nobody has prepared', () =>
+it('a restore rejects an invalid name, an unknown region, and a namespace that nobody has prepared', () =>
   onCluster({ us: 1 }, async (cluster) => {
     const { backupRestore } = cluster.node('us-1').service;
     await expect(backupRestore.prepare('_layout', {}, { generation: 1 }, optionsOf())).rejects.toThrow(/name/);

@@ -228,7 +228,7 @@ describe('regions', () => {
       expect(us?.lagMs).toBeGreaterThan(7_500);
     }));
 
-  it('are answered in time if a connected node does not report what it holds', () =>
+  it('are returned in time if a connected node does not report what it holds', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       cluster.passes = (_from, to, message) => !(to === 'us-2' && carries(message, STATUS));
       const askedAtMs = cluster.time.nowMs;

@@ -91,7 +91,7 @@ it('begins again if its database has gone back unnoticed', () =>
     },
   ));
 
-it('makes one new full copy of a store that has put wrong rows right', () =>
+it('makes one new full copy of a store that has repaired wrong rows', () =>
   onCluster({ us: 1 }, async (cluster) => {
     const copiesAfterRestart = async () => {
       cluster.crash('us-1');
@@ -106,7 +106,7 @@ it('makes one new full copy of a store that has put wrong rows right', () =>
     expect([await copiesAfterRestart(), await copiesAfterRestart()]).toEqual([2, 2]);
   }));
 
-it('tells the client why a place is refused, and takes no place of another cluster unasked', async () => {
+it('tells the client why a place is rejected, and takes no place of another cluster unasked', async () => {
   const writers: BackupWriter[] = [];
   const store = { id: 'us.new', positions: { has: (id: string) => id === 'us.old' } };
   const lostKeys = { salvage: { formerIds: ['us.damaged'] } };

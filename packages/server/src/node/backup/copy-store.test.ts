@@ -250,7 +250,7 @@ describe('a target that ends otherwise than the store remembers', () => {
       expect(await keys()).toEqual(['key999']);
     }));
 
-  it('gets no note of a fork if failed attempts have made the store forget its end', () =>
+  it('gets no fork record if failed attempts have made the store forget its end', () =>
     onScene(async ({ copy, interrupt, layout, clock, store, target }) => {
       await copy();
       layout.epoch = 1;

@@ -86,7 +86,7 @@ describe('a missed copy', () => {
     ['hangs', 120, (cluster) => slowTarget(cluster, 200_000)],
     ['fails', 120, failingTarget],
     ['is too slow', 10, (cluster) => slowTarget(cluster, 25_000)],
-  ])('is told within a minute if the target %s, with a copy every %i s', (_how, seconds, harm) =>
+  ])('is reported within a minute if the target %s, with a copy every %i s', (_how, seconds, harm) =>
     onCluster(
       { us: 1 },
       async (cluster) => {

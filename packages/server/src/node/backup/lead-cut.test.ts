@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { BUSY, leadCut, PREPARE_MS } from './lead-cut.ts';
 
-/** Leads a cut of two nodes. The calls in `lost` get no answer, once for each time that they are listed. */
+/** Leads a cut of two nodes. The calls in `lost` get no response, once for each time that they are listed. */
 async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs = 0) {
   const calls: string[] = [];
   const members = await leadCut(

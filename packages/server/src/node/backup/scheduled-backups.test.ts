@@ -47,7 +47,7 @@ async function restart(cluster: TestCluster): Promise<void> {
   await sleep(cluster, 2_000);
 }
 
-/** Runs a story on virtual time, and returns its target, which is then read with a real folder. */
+/** Runs a story on virtual time, and returns its target, which is then read with a real directory. */
 async function targetAfter(regions: typeof THREE_REGIONS, story: (cluster: TestCluster) => Promise<void>, given = {}) {
   let target!: TestCluster['simulated']['backups'];
   const run = (cluster: TestCluster) => {
@@ -129,7 +129,7 @@ describe('a scheduled backup', () => {
   it.each<[string, (cluster: TestCluster) => unknown]>([
     ['an object is lost', (cluster) => cluster.simulated.backups.objects.delete(namesIn(cluster)[0]!)],
     [
-      'verify has found damage',
+      'verify has found corruption',
       async (cluster) => {
         const { backups } = cluster.simulated;
         backups.corrupt.add(namesIn(cluster).findLast(parseSegmentName)!);
@@ -161,7 +161,7 @@ describe('a scheduled backup', () => {
   it.each<[string, (cluster: TestCluster) => unknown]>([
     ['its beginning is gone', (cluster) => cluster.simulated.backups.objects.delete(namesIn(cluster)[0]!)],
     [
-      'verify has found damage',
+      'verify has found corruption',
       (cluster) => {
         cluster.simulated.backups.corrupt.add(namesIn(cluster)[0]!);
         return verifyBackup(cluster.simulated.backups, SILENT);
@@ -237,7 +237,7 @@ describe('packs', () => {
     expect(await keysIn(target)).toHaveLength(60);
   });
 
-  it('stay apart if one of them is damaged, so that the others can still be read', () =>
+  it('stay apart if one of them is corrupt, so that the others can still be read', () =>
     onCluster(
       { us: 1 },
       async (cluster) => {
@@ -301,7 +301,7 @@ describe('a restore', () => {
     });
   });
 
-  it('refuses a namespace that the target never got', async () => {
+  it('rejects a namespace that the target never got', async () => {
     const story = async (cluster: TestCluster) => {
       await cluster.node('us-1').service.namespaces.put('private', { placement: { eu: 1 } }, optionsOf());
       await sleep(cluster, 3_000);
@@ -310,7 +310,7 @@ describe('a restore', () => {
     await expect(keysIn(target, {}, 'private')).rejects.toMatchObject({ rejection: { kind: 'never-held' } });
   });
 
-  it('leaves out a retired store, which has not heard of a deletion', async () => {
+  it('leaves out a retired store, which has not received a deletion', async () => {
     const target = await targetAfter(THREE_REGIONS, async (cluster) => {
       await cluster.put('ap-1', 'only-here', 'a value');
       await sleep(cluster, 3_000);

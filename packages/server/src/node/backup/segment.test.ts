@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { storedKey } from '../store/context.testing.ts';
 import { SegmentWriter, segmentRows, UnknownSegmentFormat } from './segment.ts';
 
-it('reads segments of every known format, and refuses others', () => {
+it('reads segments of every known format, and rejects others', () => {
   const row = { key: storedKey('größe'), record: Uint8Array.of(1, 2) };
   const writer = new SegmentWriter();
   writer.add(row);
@@ -13,6 +13,6 @@ it('reads segments of every known format, and refuses others', () => {
     expect(() => [...segmentRows(writer.take(format))]).toThrow(UnknownSegmentFormat);
 });
 
-it('restores no damaged key under another name', () => {
+it('restores no corrupt key under another name', () => {
   expect(() => [...segmentRows(Uint8Array.of(BACKUP_FORMAT, 1, 0xff, 0))]).toThrow('not UTF-8');
 });

@@ -114,7 +114,7 @@ it('reports a requested backup whose cut has too few stores', async () => {
   await targetAfter(THREE_REGIONS, story, () => undefined);
 });
 
-it('refuses the keys that have changed since an old cut, unless the user accepts that', { tags: 'ci' }, async () => {
+it('rejects the keys that have changed since an old cut, unless the user accepts that', { tags: 'ci' }, async () => {
   const story = async (cluster: TestCluster) => {
     const { backups } = cluster.node('eu-1').service;
     const backUp = async () => {

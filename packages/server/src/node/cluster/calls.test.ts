@@ -38,7 +38,7 @@ const outcome = (work: Promise<unknown>) =>
   );
 
 describe('a call', () => {
-  it('ends once, with the answer of the node that was called', async () => {
+  it('ends once, with the response of the node that was called', async () => {
     const { calls, call, sent } = setUp();
     const answered = outcome(call());
     expect(sent[0]?.[REQUEST_FIELD.id]).toBe(101);
@@ -68,7 +68,7 @@ describe('a call', () => {
     expect(calls.pendingCount).toBe(0);
   });
 
-  it('fails with the error and figures that the peer names, if the error is known', async () => {
+  it('fails with the error and details that the peer names, if the error is known', async () => {
     const { calls, call } = setUp();
     const rejected = call();
     calls.onResponse(PEER, [RESPONSE, 101, ['STORE_FULL', 'full', '{"free":1}'], null]);
@@ -81,7 +81,7 @@ describe('a call', () => {
     await expect(malformed).rejects.toThrow();
   });
 
-  it('is refused at once if too many are pending', async () => {
+  it('is rejected at once if too many are pending', async () => {
     const { calls, call } = setUp();
     const waiting = Array.from({ length: CALLS_PENDING_MAX }, () => outcome(call()));
     expect(await outcome(call())).toEqual({ wasSent: false });
@@ -124,7 +124,7 @@ describe('a call', () => {
     }
   });
 
-  it('fails at once if its answer with values has no room, and gets the answer to a change later', async () => {
+  it('fails at once if its response with values has no room, and gets the response to a change later', async () => {
     const { calls, sent, state, time } = setUp();
     state.takes = ([kind, , failure]) => kind === RESPONSE && failure !== null;
     const fetch: Call = [FETCH, []];

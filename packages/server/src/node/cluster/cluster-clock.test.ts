@@ -16,7 +16,7 @@ function clockOf(regions: Record<string, number>, ownOffsetMs: number) {
   const nodes = layoutOf(regions).regions.flatMap((region) => region.nodes);
   const peers = new Peers(nodes, 'us-1' as NodeName, clock, () => false);
   const clusterClock = new ClusterClock(clock, peers);
-  /** A ping of this node comes, which was sent so long ago; the peer has answered one just now. */
+  /** A ping of this node comes, which was sent so long ago; the peer has responded to one just now. */
   const ping = (node: string, offsetMs: number, agoMs = 0, answeredAgoMs = 0): void => {
     const peer = peers.get(node as NodeName) as Peer;
     peer.ackedPingSentAtMs = clock.monotonicMs() - answeredAgoMs;

@@ -11,7 +11,7 @@ const PEER = 'eu-1' as NodeName;
 it.each([
   ['before the verdict', false, 1],
   ['only after the verdict if its store has another cluster name', true, 0],
-])('a node hears of a new connection once, and %s', async (_name, hasOtherName, timesBeforeVerdict) => {
+])('a node is notified of a new connection once, and %s', async (_name, hasOtherName, timesBeforeVerdict) => {
   const [start, onUp] = [vi.fn(), vi.fn()];
   const gate = new ClusterGate(stub({ start, isUp: () => true, send: () => true }));
   gate.setMembership(stub({ hasOtherName, origin: {}, update: () => false, meet: () => {}, verdictOn: () => 'same' }));

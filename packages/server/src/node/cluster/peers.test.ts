@@ -85,7 +85,7 @@ describe('the peers of a node', () => {
     expect(peers.isResponding(peer('eu-1'))).toBe(false);
   });
 
-  it('know whether any node has sent a greeting, and whether all have sent a greeting and a ping', () => {
+  it('know whether any node has sent a hello, and whether all have sent a hello and a ping', () => {
     const { peers, peer, meet } = peersOfUs();
     const known = () => [peers.hasAnyHello, peers.areAllMet];
     expect(known()).toEqual([false, false]);
@@ -99,7 +99,7 @@ describe('the peers of a node', () => {
 });
 
 describe('a peer', () => {
-  it('is live while it is connected, has sent a greeting, and sent something lately', async () => {
+  it('is live while it is connected, has sent a hello, and sent something lately', async () => {
     const { peers, peer, meet, passMs } = peersOfUs();
     const eu = peer('eu-1');
     eu.isUp = true;
@@ -125,7 +125,7 @@ describe('a peer', () => {
     expect(meet('eu-1', OTHER)).toBeUndefined();
   });
 
-  it('is as far as its last greeting or ping says', () => {
+  it('is as far as its last hello or ping says', () => {
     const { peers, peer, meet } = peersOfUs();
     const eu = peer('eu-1');
     meet('eu-1', STORE, 3);
@@ -145,7 +145,7 @@ describe('a store that several nodes serve', () => {
     expect([peers.ofStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
     meet('eu-2');
     expect(peers.ofStore(store)?.node).toBe('eu-2');
-    // Its database does not answer it, but the other one.
+    // Its database responds to the other node, but not to this one.
     peers.recordPing(peer('eu-2'), [PING, 1, peer('eu-2').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
     expect(peers.ofStore(store)?.node).toBe('eu-3');
     peers.recordPing(peer('eu-3'), [PING, 1, peer('eu-3').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
@@ -183,7 +183,7 @@ describe('the distance to a region', () => {
 });
 
 describe('the age of what this store has of a peer', () => {
-  it('counts from the last ping that the peer had answered before its report, once all of that is merged', async () => {
+  it('counts from the last ping that the peer had responded to before its report, once all of that is merged', async () => {
     const { peers, peer, meet, passMs } = peersOfUs();
     const eu = peer('eu-1');
     const appliedUpTo = (applied: number) => (store: StoreId) => (store === STORE ? applied : 0) as Sequence;

@@ -7,7 +7,7 @@ const UNKNOWN: ConnectionRejection = { reason: 'no such node', isStranger: true 
 const SECRET: ConnectionRejection = { reason: 'wrong secret', isStranger: false, isOfSettings: true };
 const SILENT: ConnectionRejection = { reason: 'it sends nothing', isStranger: false };
 
-/** Splits `node` from the `peers`, and tells it why, as its transport would. */
+/** Partitions `node` from the `peers`, and tells it why, as its transport would. */
 function reject(
   cluster: TestCluster,
   node: string,
@@ -35,7 +35,7 @@ async function isReady(cluster: TestCluster, node: string): Promise<boolean> {
 
 describe('a node that never had the data', () => {
   it.each([UNKNOWN, SECRET])(
-    'serves nothing while it is refused ($reason), whichever empty nodes it meets',
+    'serves nothing while it is rejected ($reason), whichever empty nodes it meets',
     (rejection) =>
       onCluster(THREE_REGIONS, async (cluster) => {
         await cluster.put('us-1', 'k', 'exists');
@@ -44,7 +44,7 @@ describe('a node that never had the data', () => {
         const seen = async () => [await isReady(cluster, 'eu-1'), await codeOf(cluster.get('eu-1', 'k'))];
         reject(cluster, 'eu-1', ['us-1'], rejection);
         expect(await seen()).toEqual([false, 'REPLICA_UNAVAILABLE']);
-        // The node that has refused it is away for a while.
+        // The node that has rejected it is away for a while.
         reject(cluster, 'eu-1', ['us-1'], undefined);
         expect(await seen()).toEqual([false, 'REPLICA_UNAVAILABLE']);
         cluster.heal();
@@ -70,7 +70,7 @@ describe('a node that never had the data', () => {
 });
 
 describe('a node with data', () => {
-  it('is not ready while most nodes refuse it', () =>
+  it('is not ready while most nodes reject it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       reject(cluster, 'us-1', ['eu-1', 'ap-1'], SECRET);
       expect(await isReady(cluster, 'us-1')).toBe(false);
@@ -78,7 +78,7 @@ describe('a node with data', () => {
       expect(await isReady(cluster, 'us-1')).toBe(true);
     }));
 
-  it('is not ready if it was restarted with wrong settings, while the node that refuses it stays ready', () =>
+  it('is not ready if it was restarted with wrong settings, while the node that rejects it stays ready', () =>
     onCluster({ us: 1, eu: 1 }, async (cluster) => {
       await restart(cluster, ['eu-1'], ['us-1']);
       reject(cluster, 'eu-1', ['us-1'], SECRET);

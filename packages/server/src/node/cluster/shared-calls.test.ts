@@ -19,7 +19,7 @@ const NAMES = {
   [WRITE_MANY]: 'writes',
 } as Record<number, string>;
 
-/** Notes the calls about keys, as "reads to eu-1". */
+/** Records the calls about keys, as "reads to eu-1". */
 function watchCalls(cluster: TestCluster, passes: TestCluster['passes'] = () => true): string[] {
   const calls: string[] = [];
   cluster.passes = (from, to, message) => {
@@ -34,7 +34,7 @@ const putAll = (cluster: TestCluster, more = {}) => Promise.all(KEYS.map((key) =
 const getAll = (cluster: TestCluster, more = {}) => Promise.all(KEYS.map((key) => cluster.get('us-1', key, more)));
 const VALUES = KEYS.map((key) => [key]);
 
-describe('quorum reads of one turn', () => {
+describe('quorum reads of one event loop turn', () => {
   it('are one call, to the nearest replica', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await putAll(cluster);
@@ -44,7 +44,7 @@ describe('quorum reads of one turn', () => {
       expect(calls).toEqual(['reads to eu-1']);
     }));
 
-  it('go on to the next replica if that one does not answer', () =>
+  it('go on to the next replica if that one does not reply', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await putAll(cluster);
       await cluster.settle();
@@ -61,7 +61,7 @@ describe('quorum reads of one turn', () => {
       expect(await Promise.all(reads.slice(1))).toEqual([[], []]);
     }));
 
-  it('get values that are too large for one answer', { tags: 'ci' }, () =>
+  it('get values that are too large for one reply', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const large = Array.from({ length: 100_000 }, (_none, at) => (at * at).toString(36)).join();
       for (const key of KEYS.slice(0, 12)) await cluster.put('eu-1', key, large, { level: 'quorum', timeoutMs: 5_000 });
@@ -103,8 +103,8 @@ describe('quorum writes', () => {
   );
 });
 
-describe('forwarded writes of one turn', () => {
-  it('are one call, and one that is refused fails alone', () =>
+describe('forwarded writes of one event loop turn', () => {
+  it('are one call, and one that is rejected fails alone', () =>
     onCluster({ us: 2 }, async (cluster) => {
       await cluster.settle();
       const calls = watchCalls(cluster);

@@ -27,7 +27,7 @@ it.each<[string, Peer[], Grade, Grade]>([
     VERY_SLOW,
   ],
   ['takes none for one large region', [peerIn('eu', SLOW), peerIn('eu', SLOW), peerIn('ap', WELL)], WELL, WELL],
-  ['takes the blame for its processor', [peerIn('eu', WELL)], SLOW, SLOW],
+  ['takes the blame for its CPU', [peerIn('eu', WELL)], SLOW, SLOW],
 ])('%s', (_title, peers, processor, grade) => {
   const standing = new Standing();
   standing.gradeLinks(peers, 0, processor);

@@ -55,7 +55,7 @@ describe('an upgrade from the previous release', () => {
     });
   });
 
-  it('names the nodes that it waits for, and is refused until they are upgraded', async () => {
+  it('names the nodes that it waits for, and is rejected until they are upgraded', async () => {
     await onFormer(async (cluster) => {
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
       await cluster.settle();
@@ -92,7 +92,7 @@ describe('an upgrade from the previous release', () => {
     });
   });
 
-  it('turns nothing on before every store is known to refuse the release', async () => {
+  it('turns nothing on before every store is known to reject the release', async () => {
     await onFormer(async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();

@@ -45,7 +45,7 @@ describe.each([
     expect(leftAfter(100)).toBe(690);
   });
 
-  it('ends if the machine has slept, until a later ping is answered', () => {
+  it('ends if the machine has slept, until a later ping gets a response', () => {
     const { time, receiver, ping, leftAfter } = connect();
     const pong = () => withExtras<Pong>([PONG, 0], ping(0));
     const held = pong();

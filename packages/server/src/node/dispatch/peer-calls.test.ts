@@ -123,7 +123,7 @@ it.each(['another cluster file', 'another phase of a change'])(
     }),
 );
 
-it('refuses rows of which it is no replica', () =>
+it('rejects rows of which it is no replica', () =>
   onCluster(TWO_NODES, async (cluster) => {
     await cluster.node('us-1').service.namespaces.put('far', { placement: { ap: 1 } }, optionsOf());
     await cluster.put('ap-1', 'key', 'value', { in: 'far' });
@@ -132,7 +132,7 @@ it('refuses rows of which it is no replica', () =>
     expect(cluster.disk('us-1').durableRecord(key)).toBeUndefined();
   }));
 
-it.each(['was paused', 'slept'])('refuses a write without a permit that has waited while it %s', (how) =>
+it.each(['was paused', 'slept'])('rejects a write without a permit that has waited while it %s', (how) =>
   onCluster(TWO_NODES, async (cluster) => {
     const { simulated, time } = cluster;
     const member = cluster.member('us-1');
@@ -149,7 +149,7 @@ it.each(['was paused', 'slept'])('refuses a write without a permit that has wait
   }),
 );
 
-it('refuses calls while it stops', () =>
+it('rejects calls while it stops', () =>
   onCluster(TWO_NODES, async (cluster) => {
     const lastWrite = holdBack(cluster, 'us-1', 'update', () => true);
     const stopping = cluster.node('us-1').stop();

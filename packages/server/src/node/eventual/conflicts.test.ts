@@ -19,7 +19,7 @@ const merge = (cluster: TestCluster, node: string, patch: object) =>
 const count = (cluster: TestCluster, node: string, steps: object) =>
   keysAt(cluster, node).edit('default', 'k', { kind: 'increment-fields', steps: bytesOf(steps) }, optionsOf());
 
-describe('a write that refuses overlaps', () => {
+describe('a write that rejects overlaps', () => {
   it.each([
     ['one node', 1, 1],
     ['two nodes on one database', { sharing: 2 }, 1],
@@ -43,7 +43,7 @@ describe('a write that refuses overlaps', () => {
     }),
   );
 
-  it('is refused after a delete, and not after a merge or a write of another region', () =>
+  it('is rejected after a delete, and not after a merge or a write of another region', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // Keeps the tombstone from being removed.
       cluster.crash('ap-1');
@@ -69,7 +69,7 @@ describe('a write that refuses overlaps', () => {
     ['is absent', undefined, 'no error', '100'],
     ['was created again here', 'us-1', 'CONDITION_FAILED', '1'],
     ['was created again elsewhere', 'eu-1', 'CONDITION_FAILED', '1'],
-  ])('of a value that has expired is refused only if there is a new key: it %s', (_how, node, code, shown) =>
+  ])('of a value that has expired is rejected only if there is a new key: it %s', (_how, node, code, shown) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const count = (at: string, by: number) =>
         keysAt(cluster, at).edit('default', 'k', { kind: 'increment', by, ttlMs: 2_000 }, optionsOf());
@@ -134,7 +134,7 @@ it('ends a counter that is deleted between its first increment and its TTL, whil
     expect(await cluster.get('ap-1', 'k')).toEqual([]);
   }));
 
-it('refuses a delete that would take unseen increments of many counters', () =>
+it('rejects a delete that would take unseen increments of many counters', () =>
   onCluster({ us: 1 }, async (cluster) => {
     const names = Array.from({ length: CONTEXT_TALLIES_MAX + 1 }, (_none, at) => `page${at}`);
     await count(cluster, 'us-1', Object.fromEntries(names.map((name) => [name, 1])));

@@ -10,7 +10,7 @@ import { begin } from '../runtime/deadline.ts';
 import { manualClock, storedKey, stub } from '../store/context.testing.ts';
 import { DecidedReads } from './decided-reads.ts';
 
-/** A node without a replica. The decider answers after 10 ms, and a read at the level of the request finds another write. */
+/** A node without a replica. The decider responds after 10 ms, and a read at the level of the request finds another write. */
 function besideDecider() {
   const clock = { ...manualClock(), monotonicMs: () => 10 * call.mock.calls.length, timer: () => () => {} };
   const call = vi.fn().mockResolvedValue(['eu.a', 5, [encodeRecord(record([sibling(dot('eu.a', 1))]))]]);
@@ -36,14 +36,14 @@ function besideDecider() {
   return { reads, call, end, request: { ...begin(clock, optionsOf()), turn: 'mine' } };
 }
 
-it('an answer of the decider ages on its way, and a higher level adds to it', async () => {
+it('a result of the decider ages on its way, and a higher level adds to it', async () => {
   const { reads, request } = besideDecider();
   expect((await reads.read(storedKey('a'), vector({}), request)).stalenessMs).toBe(15);
   const both = await reads.read(storedKey('a'), vector({}), { ...request, level: 'quorum' });
   expect(both.record?.vector).toEqual(vector({ 'eu.a': 1, 'ap.a': 1 }));
 });
 
-it('ends an unused turn here and at the decider', () => {
+it('ends an unused reservation here and at the decider', () => {
   const { reads, request, call, end } = besideDecider();
   reads.endReservation([storedKey('a')], 'mine', request);
   expect([end.mock.lastCall, call.mock.lastCall?.[3]]).toEqual([['mine'], [READ_STEP, [], 'mine']]);

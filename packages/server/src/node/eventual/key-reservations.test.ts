@@ -20,7 +20,7 @@ function turnsAt({ clock }: StoreAlone, isVerified = true) {
   };
 }
 
-describe('a turn on a key', () => {
+describe('a reservation on a key', () => {
   it.each([
     [0, 1_000],
     [1, 1_700],

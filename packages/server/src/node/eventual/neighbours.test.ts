@@ -14,7 +14,7 @@ it.each([
   ['is asked while the layout changes', { isChanging: true }, 2],
   ['is asked if the other one is not bootstrapped', { isBootstrapped: false }, 2],
   ['is asked if the other one does not serve', { isServing: false }, 2],
-])('a neighbour that answers late %s', (_title, changes, asked) => {
+])('a neighbour that replies late %s', (_title, changes, asked) => {
   const { lateUntilMs, isChanging, ...facts } = { ...USUAL, ...changes };
   const all = [WELL, SLOW].map((links, at) =>
     stub<Peer>({ ...facts, storeName: `us-${at}`, reportedGrades: { links } }),
@@ -49,7 +49,7 @@ it.each([true, false])(
   },
 );
 
-it('counts only the answers of bootstrapped neighbours, and waits for no more than it needs', async () => {
+it('counts only the replies of bootstrapped neighbours, and waits for no more than it needs', async () => {
   const all = ['empty', 'away', 'silent', 'well'].map((node) => stub<Peer>({ node, isBootstrapped: node !== 'empty' }));
   const context = stub<Parameters<typeof fetchFrom>[0]>({
     peers: { gradeOf: (peer) => (peer === all[1] ? AWAY : WELL) },

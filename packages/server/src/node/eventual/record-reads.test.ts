@@ -24,7 +24,7 @@ describe('a quorum read', () => {
       await cluster.time.sleep(500);
       cluster.wipe('ap-1');
       let mayFill = false;
-      // By us-1 itself eu-1 would be told of the value.
+      // Otherwise us-1 itself would send the value to eu-1.
       cluster.passes = (from, to, message) =>
         message[KIND] === REPLICATION_BATCH
           ? to === 'ap-1' && mayFill
@@ -63,7 +63,7 @@ describe('a quorum read', () => {
         await cluster.time.sleep(500);
         cluster.crash('us-1');
         cluster.member('us-1').disk = backup;
-        // Only eu-1 knows that there was more, and it is not heard at first.
+        // Only eu-1 knows that there was more, and its messages are lost at first.
         cluster.passes = (from, to, message) => from !== 'eu-1' && noChangesTo('ap-1')(from, to, message);
         cluster.heal();
         await cluster.start('us-1');
@@ -88,7 +88,7 @@ describe('a quorum read', () => {
       expect(await cluster.get('ap-1', 'key', { level: 'strong' })).toEqual(['value']);
     }));
 
-  it('repairs replicas that answered with less, once', () =>
+  it('repairs replicas that replied with less, once', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       let merges = 0;
       const stale = noChangesTo('eu-1');
@@ -103,7 +103,7 @@ describe('a quorum read', () => {
       expect(await cluster.get('eu-1', 'other')).toEqual(['value']);
     }));
 
-  it('returns what one replica of a majority has, and counts the answers', () =>
+  it('returns what one replica of a majority has, and counts the replies', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = noChangesTo('ap-1');
       await cluster.put('us-1', 'key', 'value');
@@ -119,7 +119,7 @@ describe('a quorum read', () => {
       expect(await codeOf(cluster.get('ap-1', 'key', { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
     }));
 
-  it('fails if too few replicas answer, and ignores late answers', () =>
+  it('fails if too few replicas reply, and ignores late replies', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = (_from, to, message) => !(to === 'us-1' && message[KIND] === RESPONSE);
       expect(await codeOf(cluster.get('us-1', 'key', { level: 'quorum', timeoutMs: 300 }))).toBe('QUORUM_UNAVAILABLE');
@@ -132,7 +132,7 @@ describe('a quorum read', () => {
 });
 
 describe('an eventual read without a local replica', () => {
-  it('is sent to the next replica well before its timeout if the first does not answer', () =>
+  it('is sent to the next replica well before its timeout if the first does not reply', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('ap-1').service.namespaces.put('west', { placement: { us: 1, eu: 1 } }, optionsOf());
       await cluster.put('us-1', 'key', 'value', { in: 'west' });
@@ -175,7 +175,7 @@ describe('a session', () => {
 
   it('sees everything that the writer of a value had seen', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      // ap hears from eu, and not from us.
+      // ap receives messages from eu, and not from us.
       cluster.passes = (from, to, message) =>
         !(from === 'us-1' && to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
       const first = await cluster.put('us-1', 'cause', '1', { level: 'session' });
@@ -205,7 +205,7 @@ describe('a session', () => {
       expect(await codeOf(cluster.get('us-1', 'one', { session: forged }))).toBe('INVALID_SESSION');
     }));
 
-  it('refuses tokens and contexts that were forged, truncated or issued for another key', () =>
+  it('rejects tokens and contexts that were forged, truncated or issued for another key', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const { head } = await cluster.put('us-1', 'key', 'value', { level: 'session' });
       for (const session of ['x', head.session.slice(0, -1), `${head.session}A`, head.context])

@@ -6,7 +6,7 @@ import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '.
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 
-/** The context of an answer that said that the key has no value. It has seen no write. */
+/** The context of a result that said that the key has no value. It has seen no write. */
 async function oldContext(cluster: TestCluster, node: string, namespace = 'default'): Promise<string> {
   return (await cluster.node(node).service.keyValues.get(namespace, 'key', optionsOf())).head.context;
 }
@@ -17,7 +17,7 @@ async function fill(cluster: TestCluster, node: string, context: string, namespa
 }
 
 describe('a client that sends an old context with every write', () => {
-  it('is refused once the key has too many siblings, and told what to do', () =>
+  it('is rejected once the key has too many siblings, with advice on what to do', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const context = await oldContext(cluster, 'us-1');
       await fill(cluster, 'us-1', context);
@@ -38,7 +38,7 @@ describe('a client that sends an old context with every write', () => {
       expect(await codeOf(cluster.put('us-1', 'key', 'one too many', { context }))).toBe('VALUE_TOO_LARGE');
     }));
 
-  it('is refused through a node that forwards its writes too', () =>
+  it('is rejected through a node that forwards its writes too', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('far', { placement: { eu: 1 } }, optionsOf());
       await cluster.settle();
@@ -47,7 +47,7 @@ describe('a client that sends an old context with every write', () => {
       expect(await codeOf(cluster.put('us-1', 'key', 'more', { context, in: 'far' }))).toBe('VALUE_TOO_LARGE');
     }));
 
-  it('is never refused where the last writer wins: the ledger keeps the latest hidden values', () =>
+  it('is never rejected where the last writer wins: the ledger keeps the latest hidden values', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('last', { conflict: 'lww' }, optionsOf());
       await cluster.settle();

@@ -19,7 +19,7 @@ describe('the level strong in an eventual namespace', () => {
       }
     }));
 
-  it('a read writes back a value that not all replicas have before it answers', () =>
+  it('a read writes back a value that not all replicas have before it responds', () =>
     onStrongCluster(THREE_REGIONS, {}, async (_clients, cluster) => {
       await cluster.put('us-1', 'key', 'old', { level: 'quorum' });
       await cluster.settle();
@@ -37,7 +37,7 @@ describe('the level strong in an eventual namespace', () => {
       expect(await cluster.get('ap-1', 'key', strong)).toEqual(['new']);
     }));
 
-  it.each(['create', 'delete'] as const)('a refused %s writes back what it has read', { tags: 'ci' }, (rejected) =>
+  it.each(['create', 'delete'] as const)('a rejected %s writes back what it has read', { tags: 'ci' }, (rejected) =>
     onStrongCluster({ ...THREE_REGIONS, sa: 1, af: 1 }, {}, async (_clients, cluster) => {
       if (rejected === 'delete') await cluster.put('us-1', 'key', 'old', strong);
       await cluster.settle();
@@ -68,7 +68,7 @@ describe('the level strong in an eventual namespace', () => {
   );
 
   it.each(['create', 'delete'] as const)(
-    'a %s that is refused for a concurrent local write replicates that write first',
+    'a %s that is rejected for a concurrent local write replicates that write first',
     (rejected) =>
       onStrongCluster(THREE_REGIONS, {}, async (_clients, cluster) => {
         if (rejected === 'delete') await cluster.put('us-1', 'key', 'old', strong);
@@ -104,7 +104,7 @@ describe('the level strong in an eventual namespace', () => {
       }
     }));
 
-  it('refuses conditions and idempotency keys, which need a strong namespace', () =>
+  it('rejects conditions and idempotency keys, which need a strong namespace', () =>
     onStrongCluster(THREE_REGIONS, {}, async (_clients, cluster) => {
       for (const conditions of [{ ifMatch: '*' }, { ifNoneMatch: '*' }, { idempotencyKey: 'order-7' }])
         expect(await codeOf(cluster.put('us-1', 'key', 'value', { ...strong, conditions }))).toBe(

@@ -62,7 +62,7 @@ async function restartAloneWithSlowClock(cluster: TestCluster, node: string) {
 }
 
 describe('a value that a cut-off region prolongs while it expires elsewhere', () => {
-  it('is alive everywhere after the split, and a delete in any region ends it', { tags: 'ci' }, () =>
+  it('is alive everywhere after the network partition, and a delete in any region ends it', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(2_000);
@@ -106,7 +106,7 @@ describe('the promise not to prolong expired values', () => {
     }),
   );
 
-  it('refuses an update of a value that shows again after the clock was set back, instead of repeating it', () =>
+  it('rejects an update of a value that shows again after the clock was set back, instead of repeating it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
       await put(cluster, 'us-1', 'session', 5);

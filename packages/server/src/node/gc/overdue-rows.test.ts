@@ -21,7 +21,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
   ['goes', 'has the same, and has promised not to prolong it', {}],
   ['goes', 'has removed it', { fetch: async () => [] }],
   ['stays', 'has prolonged it', { fetch: async () => [[key, expiredAt(99_000, 2)]] }],
-  ['stays', 'does not answer', { fetch: () => Promise.reject(new Error('late')) }],
+  ['stays', 'does not respond', { fetch: () => Promise.reject(new Error('late')) }],
   ['stays', 'has not promised', { promisedPastMs: 999 }],
   ['stays', 'has not got it yet', { claimed: 0 }],
   ['stays', 'has another disk now', { storeId: 'eu.b' }],

@@ -69,7 +69,7 @@ describe('deleted and expired registers', () => {
     }),
   );
 
-  it('can be written again by a node that was not told of the delete', { tags: 'ci' }, () =>
+  it('can be written again by a node that was not notified of the delete', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'lock', 'x');
       cluster.passes = (_from, to, message) => to !== 'us-1' || !isChosenNotice(message);
@@ -170,7 +170,7 @@ describe('a tombstone of a strong key', () => {
 
   it.each<[string, string, Partial<typeof WELL>, Partial<typeof WELL>]>([
     ['goes', 'its replicas agree', {}, {}],
-    ['stays', 'one refuses', { agrees: false }, {}],
+    ['stays', 'one rejects', { agrees: false }, {}],
     ['goes', 'its idempotency key is old', { row: remembering(1) }, {}],
     ['stays', 'its idempotency key is recent', { row: remembering(Date.UTC(2026, 0, 1)) }, {}],
     ['stays', 'its idempotency key may only seem old', { row: remembering(1), isAgreed: false }, {}],
@@ -213,7 +213,7 @@ describe('a tombstone of a strong key', () => {
       );
       await putRow(store, key, encodeRegister(facts.row));
       const pass = async () => (await gc.removeFrom([(await store.getRow(key))!], () => facts.mayRemove)).removed;
-      // The first pass only notes the age of the row.
+      // The first pass only records the age of the row.
       expect([await pass(), await pass()]).toEqual([0, expected === 'goes' ? 1 : 0]);
       const isListed = removedRegisters.of(namespaceIdOf(key))?.keys.includes(key) ?? false;
       expect(isListed).toBe(expected === 'goes' && facts.row.accepted !== undefined);

@@ -128,7 +128,7 @@ describe('a store at the end of its bootstrap', () => {
   it.each([
     [false, 'cannot reach ap'],
     [true, 'until it reaches ap'],
-  ])('waits for an absent replica whose answer decides (may do without its floor: %s)', (mayLack, reason) =>
+  ])('waits for an absent replica whose reply decides (may do without its floor: %s)', (mayLack, reason) =>
     onStore(({ store }) => expect(learn(store, { ap: 'is away', mayLack })).rejects.toThrow(reason)),
   );
 });

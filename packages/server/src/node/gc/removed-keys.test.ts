@@ -13,7 +13,7 @@ const listed = (keys: RemovedKeys, after: number, readSince = 0) =>
   keys.after(after as Sequence, readSince)?.map(({ sequence }) => sequence);
 
 describe('removed keys', () => {
-  it('are listed in order for an hour, and then only readers that may have missed one are refused', () => {
+  it('are listed in order for an hour, and then only readers that may have missed one are rejected', () => {
     const clock = manualClock();
     const keys = new RemovedKeys(clock);
     keys.add([removed(3), removed(1), removed(2)]);

@@ -23,7 +23,7 @@ const WELL = {
 it.each<[string, string, Partial<typeof WELL>]>([
   ['agrees', 'it has no row', {}],
   ['refuses', 'it still has the deleted value', { row: encodeRegister(state(ballot(1), proposal(1))) }],
-  ['refuses', 'its row is damaged', { row: encodeRegister(state(ballot(1), proposal(1))).subarray(0, -1) }],
+  ['refuses', 'its row is corrupt', { row: encodeRegister(state(ballot(1), proposal(1))).subarray(0, -1) }],
   ['refuses', 'the layout is changing', { isChanging: true }],
   ['refuses', 'it is being bootstrapped', { isBootstrapped: false }],
   ['refuses', 'it does not hold the key', { isHeld: false }],

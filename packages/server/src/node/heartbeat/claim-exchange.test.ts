@@ -22,7 +22,7 @@ function pingOf(sender: ClaimExchange, claimed: number): Ping {
 
 const pongOf = (receiver: ClaimExchange): Pong => withExtras<Pong>([PONG, 0], receiver.confirmation(PEER));
 
-/** A receiver that has heard three updates from an earlier process of the sender. */
+/** A receiver that has received three updates from an earlier process of the sender. */
 function receiverOfEarlierProcess(): ClaimExchange {
   const [earlier, receiver] = [new ClaimExchange(), new ClaimExchange()];
   for (const claimed of [101, 102, 103]) receiver.onPing(PEER, pingOf(earlier, claimed));
@@ -41,14 +41,14 @@ describe('a node that has restarted, and gets the confirmation of an update of i
     expect(receiver.onPing(PEER, pingOf(sender, 3))).toEqual(claimsUpTo(3));
   });
 
-  it('is heard by a node that still has the updates of that process', () => {
+  it('is received by a node that still has the updates of that process', () => {
     const [sender, receiver] = [new ClaimExchange(), receiverOfEarlierProcess()];
     pingOf(sender, 1);
     sender.onPong(PEER, pongOf(receiver));
     expect(receiver.onPing(PEER, pingOf(sender, 1))).toEqual(claimsUpTo(1));
   });
 
-  it('is heard by a peer that was paused meanwhile, and has missed its first pings', () =>
+  it('is received by a peer that was paused meanwhile, and has missed its first pings', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const { simulated, time } = cluster;
       for (let written = 0; written < 10; written++) {

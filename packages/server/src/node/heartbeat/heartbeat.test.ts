@@ -7,8 +7,8 @@ import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { UNANSWERED_MS } from '../runtime/limits.ts';
 
-describe('greetings and pings', () => {
-  it('introduce a node by its ping if its greeting was lost', () =>
+describe('hellos and pings', () => {
+  it('introduce a node by its ping if its hello was lost', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('eu-1');
       cluster.passes = (_from, _to, message) => message[KIND] !== HELLO;
@@ -19,7 +19,7 @@ describe('greetings and pings', () => {
       expect(await cluster.get('us-1', 'key')).toEqual(['value']);
     }));
 
-  it('are both refused if the peer names another store than the cluster file', () =>
+  it('are both rejected if the peer names another store than the cluster file', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = (from, to) => !(from === 'eu-1' && to === 'us-1');
       cluster.crash('us-1');

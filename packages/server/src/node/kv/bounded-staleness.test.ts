@@ -43,7 +43,7 @@ async function list(cluster: TestCluster, node: string) {
 }
 
 describe.each(['eventual', 'strong'] as const)('a read with a bound on its staleness, in mode %s', (mode) => {
-  it('is answered in its own region', () =>
+  it('is served in its own region', () =>
     onNamespace(mode, async (cluster) => {
       for (const reading of mode === 'strong' ? [read] : [read, list])
         expect(await reading(cluster, 'ap-1')).toMatchObject({
@@ -204,7 +204,7 @@ it('sees a strong write of a node that is out of reach, while another node of th
     { ...THREE_REGIONS, us: { sharing: 2 } },
   ));
 
-it('refuses a bound with a majority in an eventual namespace, which may lack writes of any age', () =>
+it('rejects a bound with a majority in an eventual namespace, which may lack writes of any age', () =>
   onNamespace('eventual', async (cluster) => {
     expect(await codeOf(read(cluster, 'us-1', { level: 'quorum', isDefaultLevel: false }))).toBe('INVALID_PARAMETER');
   }));

@@ -11,7 +11,7 @@ function newDemand() {
   return { demand, now, catalog, use, busiest: () => demand.hottestKeys().map(({ key }) => key) };
 }
 
-it('keeps figures only for namespaces that exist', () => {
+it('keeps stats only for namespaces that exist', () => {
   const { demand, catalog, use, busiest } = newDemand();
   for (const name of ['shop', 'shop', 'later']) demand.count(name, 'write', 2);
   catalog.set('later', {});
@@ -21,7 +21,7 @@ it('keeps figures only for namespaces that exist', () => {
   expect([demand.byNamespace(), busiest()]).toEqual([[], []]);
 });
 
-it('finds the busy keys and their rates among many rare ones', () => {
+it('finds the hot keys and their rates among many rare ones', () => {
   const { demand, now, use, busiest } = newDemand();
   use('warm', 1_000);
   for (let at = 0; at < 20_000; at++) use(`rare-${at}`, 1);

@@ -62,7 +62,7 @@ describe('a counter in an eventual namespace', () => {
     }),
   );
 
-  it('has the TTL that it was given last, also in the answers', () =>
+  it('has the TTL that it was given last, also in the results', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const first = await edit(cluster, 'us-1', { kind: 'increment', by: 1, ttlMs: 60_000 });
       expect(first.expiresAtMs).toBe(first.timeMs + 60_000);
@@ -115,7 +115,7 @@ describe('a counter in an eventual namespace', () => {
       expect(await cluster.get('ap-1', 'key', { in: 'near' })).toEqual(['4']);
     }));
 
-  it('is refused for other values, and for bounds that no region could keep', () =>
+  it('is rejected for other values, and for bounds that no region could keep', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'text');
       expect(await codeOf(add(cluster, 'us-1'))).toBe('WRONG_TYPE');

@@ -53,7 +53,7 @@ function nowMs(cluster: TestCluster): number {
 }
 
 describe('a delete of an expired value', () => {
-  it('removes its bytes from all replicas, and answers that there was no value', () =>
+  it('removes its bytes from all replicas, and reports that there was no value', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await put(cluster, 'us-1', 'secret', 1);
       await cluster.time.sleep(1_500);

@@ -14,7 +14,7 @@ import {
 describe('a change under an idempotency key', () => {
   const ORDER = { idempotencyKey: 'order-7' } as const;
 
-  it('is applied once, though its answer was lost, its node died, and others were asked again', () =>
+  it('is applied once, though its response was lost, its node died, and others were asked again', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'before');
       let isProposed = false;
@@ -49,7 +49,7 @@ describe('a change under an idempotency key', () => {
       expect((await clients.read('us-1', 'key')).head.etag).toBe(responses[0]?.head.etag);
     }));
 
-  it('repeats the answer of a create and of a delete', () =>
+  it('repeats the result of a create and of a delete', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
       const made = await clients.create('us-1', 'key', 'value', ORDER);
       const madeAgain = await clients.create('eu-1', 'key', 'value', ORDER);
@@ -61,7 +61,7 @@ describe('a change under an idempotency key', () => {
       expect(await clients.get('eu-1', 'key')).toBe('new');
     }));
 
-  it('refuses every other change with the same key at every node', () =>
+  it('rejects every other change with the same key at every node', () =>
     onStrongCluster({ ...THREE_REGIONS, sa: 1 }, { placement: { us: 1, eu: 1, ap: 1 } }, async (clients) => {
       await clients.put('us-1', 'key', 'before');
       const made = await clients.put('eu-1', 'key', 'ordered', ORDER);
@@ -95,7 +95,7 @@ describe('a change under an idempotency key', () => {
       expect(ERRORS.IDEMPOTENCY_KEY_REUSED.retry).toBe('check');
     }));
 
-  it('refuses a put with the key of a delete', () =>
+  it('rejects a put with the key of a delete', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
       await clients.put('us-1', 'key', 'before');
       await clients.delete('us-1', 'key', ORDER);
@@ -104,11 +104,11 @@ describe('a change under an idempotency key', () => {
       expect((await clients.delete('eu-1', 'key', ORDER)).existed).toBe(true);
     }));
 
-  it('shows every later reader the value that it has seen when it is refused', () =>
+  it('shows every later reader the value that it has seen when it is rejected', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one', ORDER);
       await acceptedAtUsOnly(clients, cluster, 'key', 'two');
-      // eu-1 hears us-1, and not ap-1: it finds what us-1 alone has accepted.
+      // eu-1 receives messages from us-1, and not from ap-1: it finds what us-1 alone has accepted.
       cluster.split('eu-1', 'ap-1');
       expect(await codeOf(clients.put('eu-1', 'key', 'three', ORDER))).toBe('IDEMPOTENCY_KEY_REUSED');
       cluster.heal();
@@ -117,7 +117,7 @@ describe('a change under an idempotency key', () => {
       expect(await clients.get('ap-1', 'key')).toBe('two');
     }));
 
-  it('repeats the region that wrote, whichever node answers and whoever has written since', () =>
+  it('repeats the region that wrote, whichever node responds and whoever has written since', () =>
     onStrongCluster({ ...THREE_REGIONS, sa: 1 }, { placement: { us: 1, eu: 1, ap: 1 } }, async (clients) => {
       expect((await clients.put('eu-1', 'key', 'ordered', ORDER)).region).toBe('eu');
       for (const node of [...NODES, 'sa-1'])

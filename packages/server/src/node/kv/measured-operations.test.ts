@@ -29,7 +29,7 @@ async function measured(operate: (cluster: TestCluster) => Promise<unknown>) {
   return { code, operations };
 }
 
-describe('an operation that is refused before anything is read or written', () => {
+describe('an operation that is rejected before anything is read or written', () => {
   const put = (namespace: string, options: RequestOptions) => (cluster: TestCluster) =>
     cluster.node('us-1').service.keyValues.put(namespace, 'key', value, undefined, options);
 

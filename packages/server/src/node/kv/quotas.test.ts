@@ -14,7 +14,7 @@ async function create(cluster: TestCluster, change: NamespaceChange): Promise<vo
   await cluster.node('us-1').service.namespaces.put('small', { quotaBytes: 100 * KIB, ...change }, optionsOf());
 }
 
-/** Writes keys of 10 KiB until one is refused. Returns how many were written. */
+/** Writes keys of 10 KiB until one is rejected. Returns how many were written. */
 async function fill(cluster: TestCluster, node: string): Promise<number> {
   for (let at = 0; at < 100; at++) {
     const code = await codeOf(cluster.put(node, `key-${at}`, text(10 * KIB), { in: 'small' }));
@@ -40,7 +40,7 @@ describe.each(['eventual', 'strong'] as const)('a full namespace of mode %s', (m
       expect([await change('{"a":null}'), await change('{"c":"3"}')]).toEqual(['no error', 'QUOTA_EXCEEDED']);
     }));
 
-  it('refuses writes in every region, but no deletes and no values that are not larger', () =>
+  it('rejects writes in every region, but no deletes and no values that are not larger', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await create(cluster, { mode });
       expect(await fill(cluster, 'us-1')).toBe(9);
@@ -61,7 +61,7 @@ describe.each(['eventual', 'strong'] as const)('a full namespace of mode %s', (m
       expect(await codeOf(cluster.put('us-1', 'new', text(10 * KIB), { in: 'small' }))).toBe('no error');
     }));
 
-  it('refuses changes in place only if they make values larger', () =>
+  it('rejects changes in place only if they make values larger', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await create(cluster, { mode });
       const edit = (key: string, change: Edit) =>
@@ -147,7 +147,7 @@ describe('the quota of a namespace', () => {
       expect((await cluster.node('ap-1').service.namespaces.find('small', optionsOf())).quotaBytes).toBe(100 * KIB);
     }));
 
-  it('answers a repeated request that was applied before the namespace was full', () =>
+  it('returns the result of a repeated request that was applied before the namespace was full', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await create(cluster, { mode: 'strong' });
       const once = { in: 'small', conditions: { idempotencyKey: 'once' } };
@@ -180,7 +180,7 @@ describe('the quota of a namespace', () => {
     }));
 });
 
-it('a write with two faults is refused for its session before the quota, and for its expiry before its context', () =>
+it('a write with two faults is rejected for its session before the quota, and for its expiry before its context', () =>
   onCluster({ us: 1 }, async (cluster) => {
     await create(cluster, {});
     expect(await codeOf(cluster.put('us-1', 'key', text(200 * KIB), { in: 'small', session: 'forged' }))).toBe(

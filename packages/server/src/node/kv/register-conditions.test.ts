@@ -89,7 +89,7 @@ describe('the condition of a change', () => {
     expect(condition('*', undefined, new Map(EMPTY_VECTOR))).toEqual(versions());
   });
 
-  it('is refused where it contradicts itself, or is none that a change can have', async () => {
+  it('is rejected where it contradicts itself, or is none that a change can have', async () => {
     expect(await codeOfCondition('"v3.1"', '*')).toBe('INVALID_PARAMETER');
     expect(await codeOfCondition('"v3.1"', undefined, undefined, true)).toBe('INVALID_PARAMETER');
     for (const header of ['"v3.1"', '', '"*"', '*, "v1.1"'])
@@ -102,7 +102,7 @@ describe('the condition of a change', () => {
     expect(await codeOfCondition(tags(65))).toBe('INVALID_PARAMETER');
   });
 
-  it('is made of whatever a client sends, or refused', () => {
+  it('is made of whatever a client sends, or rejected', () => {
     fc.assert(
       fc.property(fc.string(), (header) => {
         const made = condition(header);
@@ -224,7 +224,7 @@ describe('the id of a request', () => {
     ]);
   });
 
-  it('is refused for an idempotency key of no bytes, or of too many', async () => {
+  it('is rejected for an idempotency key of no bytes, or of too many', async () => {
     for (const text of ['', 'x'.repeat(257), 'é'.repeat(129)])
       expect(await codeOf(Promise.resolve().then(() => idOf(text)))).toBe('INVALID_PARAMETER');
   });

@@ -7,7 +7,7 @@ import type { RequestOptions } from '../service/request.ts';
 
 const value: PutValue = { body: new TextEncoder().encode('told'), contentType: 'text/plain' };
 
-/** The session of who is told why nothing was written. */
+/** The session of a client that learns why nothing was written. */
 async function sessionOf(rejected: Promise<unknown>): Promise<string> {
   const error = await rejected.then(
     () => undefined,
@@ -17,7 +17,7 @@ async function sessionOf(rejected: Promise<unknown>): Promise<string> {
   return error.head.session;
 }
 
-/** A question from eu, which ap has not heard of, and its answer from us. */
+/** A question from eu, which ap has not received, and its reply from us. */
 async function askAndResponse(cluster: TestCluster, splitBatchResponse: string): Promise<void> {
   cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
   const question = await cluster.put('eu-1', 'question', 'asked', { level: 'session' });
@@ -27,7 +27,7 @@ async function askAndResponse(cluster: TestCluster, splitBatchResponse: string):
   expect(await cluster.get('ap-1', 'question', { level: 'eventual' })).toEqual([]);
 }
 
-describe('a client whose write was refused', () => {
+describe('a client whose write was rejected', () => {
   it.each([
     ['holds', 'us-1'],
     ['passes on', 'sa-1'],

@@ -38,7 +38,7 @@ describe('a session that changes its region with every request', () => {
       const cause = await cluster.put('us-1', 'cause', 'seen', { level: 'session' });
       await clients.put('us-1', 'effect', 'done', undefined, { level: 'session', session: cause.head.session });
       const { head } = await clients.read('ap-1', 'effect', { level: 'session' });
-      // ap-1 has not got it; a session that has seen the effect is not told that there is no cause.
+      // ap-1 has not got it; a session that has seen the effect must not find the cause missing.
       expect(await cluster.get('ap-1', 'cause')).toEqual([]);
       expect(await cluster.get('ap-1', 'cause', { level: 'session', session: head.session })).toEqual(['seen']);
     }));

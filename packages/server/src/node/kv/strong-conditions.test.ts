@@ -49,7 +49,7 @@ describe('a strong namespace', () => {
       expect(await clients.get('us-1', 'key')).toBe('two');
     }));
 
-  it('refuses a write with a context if the key has changed since', () =>
+  it('rejects a write with a context if the key has changed since', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients) => {
       const { head } = await clients.read('us-1', 'key');
       const first = await clients.put('eu-1', 'key', 'one', undefined, { context: head.context });
@@ -130,11 +130,11 @@ describe('a strong namespace', () => {
     }),
   );
 
-  it('shows every later reader the value for which it refused a write', () =>
+  it('shows every later reader the value for which it rejected a write', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       const first = await clients.put('us-1', 'key', 'one');
       await acceptedAtUsOnly(clients, cluster, 'key', 'two');
-      // eu-1 hears us-1, and not ap-1: it finds what us-1 alone has accepted.
+      // eu-1 receives messages from us-1, and not from ap-1: it finds what us-1 alone has accepted.
       cluster.split('eu-1', 'ap-1');
       expect(await codeOf(clients.put('eu-1', 'key', 'three', matching(first)))).toBe('CONDITION_FAILED');
       cluster.heal();

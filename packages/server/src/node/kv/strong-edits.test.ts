@@ -9,7 +9,7 @@ describe.each([
   ['with a replica in each region', {}],
   ['with a replica in one region', { placement: { us: 1 } }],
 ])('a change in place of a strong key %s', (_where, placement) => {
-  it('adds to a number, and answers with it', () =>
+  it('adds to a number, and returns it', () =>
     onStrongCluster(THREE_REGIONS, { ...placement, defaultTtlSeconds: 60 }, async (clients, cluster) => {
       const first = await clients.add('ap-1', 'n', 5);
       expect(first).toMatchObject({ counter: '5', existed: false });
@@ -72,7 +72,7 @@ describe.each([
     }));
 });
 
-it('increments of a busy key travel together, and each makes a version of its own', () =>
+it('increments of a hot key travel together, and each makes a version of its own', () =>
   onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
     await clients.put('us-1', 'likes', '0');
     const startedAtMs = cluster.time.nowMs;

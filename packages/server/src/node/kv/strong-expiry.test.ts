@@ -37,7 +37,7 @@ describe('a value with a time to live in a strong namespace', () => {
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       cluster.simulated.jumpClock(cluster.member('us-1'), offsetMs);
       await cluster.time.sleep(2_000);
-      // The second change of a node takes one round, and hears no clocks in it.
+      // The second change of a node takes one round, and receives no clocks in it.
       for (const value of ['first', 'second', 'third']) {
         const writer = value === 'third' ? 'eu-1' : 'us-1';
         await clients.put(writer, 'lock', value, undefined, { ttlSeconds: 10 });

@@ -63,7 +63,7 @@ describe('a key in a strong namespace', () => {
       expect((await clients.read('ap-1', 'key')).head.receipt.rounds).toBe(1);
     }));
 
-  it('lists refused rounds in the receipt, with the start and duration of each', () =>
+  it('lists rejected rounds in the receipt, with the start and duration of each', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       // It goes by a ballot that another has gone past since.
@@ -125,11 +125,11 @@ describe('a key in a strong namespace', () => {
 });
 
 describe('a change without an idempotency key', () => {
-  it('is applied once, though the answers to its first attempt were lost', () =>
+  it('is applied once, though the replies to its first attempt were lost', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       const first = await clients.put('us-1', 'key', 'before');
       let lost = 0;
-      // The answers of the first attempt to accept are lost; it tries again by itself.
+      // The replies to the first attempt to accept are lost; it tries again by itself.
       cluster.passes = (_from, to, message) => !(to === 'us-1' && isReadResult(message) && ++lost <= 2);
       const second = await clients.put('us-1', 'key', 'after', matching(first));
       expect(lost).toBeGreaterThan(2);

@@ -17,7 +17,7 @@ describe('a read at level eventual in a strong namespace', () => {
       for (const node of NODES) expect(await clients.relaxed(node, 'key')).toBe(chosen);
     }));
 
-  it('is answered by the local replica alone, with its staleness', () =>
+  it('is served by the local replica alone, with its staleness', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -82,7 +82,7 @@ describe('a read at level eventual in a strong namespace', () => {
   it('shows what another region has written after the delay of the link', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
-      // One way to ap-1 takes 50 ms; what is told together is told within some milliseconds.
+      // One way to ap-1 takes 50 ms; notices that are sent together are sent within some milliseconds.
       await cluster.time.sleep(80);
       for (const node of NODES) expect(await clients.relaxed(node, 'key')).toBe('one');
     }));

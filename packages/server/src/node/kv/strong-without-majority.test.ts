@@ -59,7 +59,7 @@ describe('without a majority of a strong namespace', () => {
   it.each([
     ['one round', THREE_REGIONS, 'no error'],
     ['two rounds', { ...THREE_REGIONS, sa: 1 }, 'QUORUM_UNAVAILABLE'],
-  ] as const)('the answer to a change in %s is true under any pattern of lost messages', (_rounds, regions, other) =>
+  ] as const)('the result of a change in %s is true under any pattern of lost messages', (_rounds, regions, other) =>
     onStrongCluster(regions, {}, async (clients, cluster) => {
       const outcomes = new Set<string>();
       for (let pattern = 0; pattern < 24; pattern++) {

@@ -64,7 +64,7 @@ describe('the TTL of a value', () => {
       expect(elsewhere).toBeLessThan(end + WAY_MS_MAX);
     }));
 
-  it('is refused if it has already ended, and the old value stays', () =>
+  it('is rejected if it has already ended, and the old value stays', () =>
     inBothModes(async (put, cluster, namespace) => {
       const { timeMs } = await put('us-1', { ttlSeconds: null });
       await cluster.time.sleep(1_000);

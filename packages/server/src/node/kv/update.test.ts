@@ -110,7 +110,7 @@ describe('updates of one key', () => {
       expect(await cluster.get('us-1', 'k', { in: 'exact', level: 'strong' })).toEqual(['theirs']);
     }));
 
-  it('are refused if they have waited for the key longer than their time', () =>
+  it('are rejected if they have waited for the key longer than their time', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const slow = update(cluster, 'us-1', 'default', {
         decide: () => cluster.time.sleep(500).then(() => ({ result: 0 })),

@@ -35,7 +35,7 @@ describe('an eventual write', () => {
       expect(await cluster.get('eu-1', 'key')).toEqual(['value']);
     }));
 
-  it('is refused while too many others wait for the disk', { tags: 'ci' }, () =>
+  it('is rejected while too many others wait for the disk', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.member('us-1').disk.slowness = 2_000;
       await cluster.time.sleep(1);
@@ -60,7 +60,7 @@ describe('an eventual write', () => {
     }));
 });
 
-describe('the context in the answer to a write', () => {
+describe('the context in the result of a write', () => {
   it('does not include concurrent values, so the next write keeps them', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const { head } = await cluster.node('us-1').service.keyValues.get('default', 'key', optionsOf());
@@ -100,7 +100,7 @@ describe('the context in the answer to a write', () => {
 });
 
 describe('a last-writer-wins write in a region that lacks what its context has seen', () => {
-  it('succeeds and keeps hidden values in the ledger, while a delete is refused', () =>
+  it('succeeds and keeps hidden values in the ledger, while a delete is rejected', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const of = { in: 'last' };
       await cluster.node('us-1').service.namespaces.put('last', { conflict: 'lww' }, optionsOf());
@@ -120,7 +120,7 @@ describe('a last-writer-wins write in a region that lacks what its context has s
       expect(await codeOf(removed)).toBe('SESSION_NOT_COVERED');
       const askedAtMs = cluster.time.nowMs;
       const { head } = await cluster.put('ap-1', 'key', 'later', { ...of, context });
-      // Only the first waits: its answer speaks of what is here.
+      // Only the first waits: its result describes what is here.
       for (const value of ['later still', 'last'])
         await cluster.put('ap-1', 'key', value, { ...of, context: head.context });
       expect(cluster.time.nowMs - askedAtMs).toBeLessThan(1_100);

@@ -38,12 +38,12 @@ async function accept(namespaces: readonly string[], nowMs = 0, lossesAcceptedBe
 }
 
 describe('accepting a loss', () => {
-  it('shuts out only the former disks of those lost stores that are up', async () => {
+  it('fences only the former disks of those lost stores that are up', async () => {
     const { learn } = await accept([]);
     expect(learn.mock.lastCall?.[0][0].shutOut).toEqual(['eu.old', 'us.old']);
   });
 
-  it('says how to go on if too few replicas answer', () =>
+  it('says how to go on if too few replicas respond', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = () => false;
       await cluster.time.sleep(10_000);

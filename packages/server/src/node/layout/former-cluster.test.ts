@@ -24,7 +24,7 @@ it.each([
   ['leaves its cluster if it starts alone under another name', [FORMER, ALONE], true],
   ['stays if the name is the same', [FORMER, { ...ALONE, cluster: FORMER.cluster }], false],
   ['stays if the whole cluster was renamed', [FORMER, { ...FORMER, cluster: 'renamed' }], false],
-  ['stays if it has never noted a name, and shows no sign of being a copy', [ALONE], false],
+  ['stays if it has never recorded a name, and shows no sign of being a copy', [ALONE], false],
 ])('a store %s', (_title, files, leaves) =>
   onStore(async ({ store }) => {
     const { id } = store;

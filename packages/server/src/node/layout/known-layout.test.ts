@@ -25,7 +25,7 @@ describe('a retired store', () => {
     expect(layout.away()).toEqual([]);
   });
 
-  it('is not gone on without before this disk says so, and is back only once this disk says so', () => {
+  it('counts as away, and as back again, only once this disk has recorded that', () => {
     const layout = new KnownLayout();
     layout.saved(first);
     layout.learn(retired);

@@ -68,7 +68,7 @@ describe('the plan of a layout', () => {
     });
   });
 
-  it('is refused for a layout that cannot be, or would lose data', async () => {
+  it('is rejected for a layout that cannot be, or would lose data', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       const rejection = (regions: readonly PlacedRegion[]) =>
         cluster
@@ -88,7 +88,7 @@ describe('the plan of a layout', () => {
     });
   });
 
-  it('is refused while the file of a node differs from the agreed layout', async () => {
+  it('is rejected while the file of a node differs from the agreed layout', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       cluster.changeClusterFile((region) => ({
         ...region,

@@ -54,7 +54,7 @@ describe('retiring a store', () => {
     [{ unreachableFromEu: [] }, 'eu-1 can reach it'],
     [{ holders: ['ap', 'retired'] }, 'has the only replica of keys in shop'],
     [{ laterHolders: ['ap'] }, 'would have the only replica of keys in shop'],
-  ])('is refused with %j', (situation, reason) => expect(retire(situation)).rejects.toThrow(reason));
+  ])('is rejected with %j', (situation, reason) => expect(retire(situation)).rejects.toThrow(reason));
 
   it('ignores the last report of a node that is down', async () => {
     expect(await retire({ unreachableFromEu: [], isEuLive: false })).toMatchObject({ version: 2 });

@@ -134,7 +134,7 @@ describe('a cluster of three that loses a disk while another store is retired', 
       await onCluster(THREE_REGIONS, async (cluster) => {
         await retireAndLose(cluster, lose);
         cluster.wipe('ap-1');
-        // The store learns that it was retired, and takes a write, before the other one can hear of it.
+        // The store learns that it was retired, and takes a write, before the other one can learn of it.
         cluster.split('eu-1', 'ap-1');
         await cluster.start('ap-1');
         await cluster.time.sleep(MINUTE_MS);

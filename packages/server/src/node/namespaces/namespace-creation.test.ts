@@ -32,7 +32,7 @@ describe('creating a namespace', () => {
     onCluster(THREE_REGIONS, async (cluster) => expectEverywhere(cluster, 'acme.1', await race(cluster, apartMs))),
   );
 
-  it.each([1, 2, 3, 4, 5, 6])('succeeds in one region although answer number %i is lost', (lost) =>
+  it.each([1, 2, 3, 4, 5, 6])('succeeds in one region although response number %i is lost', (lost) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       let responses = 0;
       let isProposed = false;
@@ -45,7 +45,7 @@ describe('creating a namespace', () => {
     }),
   );
 
-  it('refuses a retry and a rival after a try whose outcome was unknown', () =>
+  it('rejects a retry and a rival after a try whose outcome was unknown', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       let isProposed = false;
       cluster.passes = (from, to, message) => {
@@ -58,7 +58,7 @@ describe('creating a namespace', () => {
       await expectEverywhere(cluster, 'acme.1', 'us');
     }));
 
-  it('is not decided by a node that is cut off, and has not heard of the namespace', () =>
+  it('is not decided by a node that is cut off, and has not learned of the namespace', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const other of ['eu-1', 'ap-1']) cluster.split('us-1', other);
       await createIn(cluster, 'eu');
@@ -69,7 +69,7 @@ describe('creating a namespace', () => {
       await expectEverywhere(cluster, 'acme.1', 'eu');
     }));
 
-  it('is refused by a node that has lost its disk', () =>
+  it('is rejected by a node that has lost its disk', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await createIn(cluster, 'eu');
       cluster.crash('us-1');

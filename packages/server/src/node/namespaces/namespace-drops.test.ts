@@ -143,7 +143,7 @@ describe('a dropped namespace', () => {
       for (const node of NODES) {
         cluster.simulated.jumpClock(cluster.member(node), HOUR_MS);
         cluster.crash(node);
-        // It can ask a majority before any ping has told it the time.
+        // It can ask a majority before any ping has given it the time.
         cluster.passes = (_from, to, message) => !(to === node && message[KIND] === PING);
         await cluster.start(node);
         await cluster.time.sleep(3_000);

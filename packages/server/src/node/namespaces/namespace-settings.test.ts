@@ -14,7 +14,7 @@ it.each<[NamespaceChange, NamespaceChange]>([
   [{ quotaBytes: 1 }, { quotaBytes: 0 }],
   [{ quotaBytes: 2 }, { quotaBytes: 1.5 }],
   [{ mode: 'strong' }, { conflict: 'lww' }],
-])('a namespace takes %j, refuses %j, and keeps what a later change does not name', async (valid, invalid) => {
+])('a namespace takes %j, rejects %j, and keeps what a later change does not name', async (valid, invalid) => {
   await put('shop', valid);
   expect(await codeOf(put('shop', invalid))).toBe('INVALID_NAMESPACE');
   expect(await put('shop', {})).toMatchObject({ namespace: valid, isNew: false });

@@ -158,7 +158,7 @@ describe('namespaces', () => {
 
   it('report an unknown outcome if they may have been created and no majority confirms it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      // The proposal arrives, and every answer to it is lost.
+      // The proposal arrives, and every response to it is lost.
       let isProposed = false;
       cluster.passes = (from, to, message) => {
         if (isProposed && to === 'us-1' && message[KIND] === RESPONSE) return false;
@@ -171,7 +171,7 @@ describe('namespaces', () => {
       expect((await cluster.node('eu-1').service.namespaces.find('shop', optionsOf())).name).toBe('shop');
     }));
 
-  it('refuse invalid names and settings', () =>
+  it('reject invalid names and settings', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const node = cluster.node('us-1');
       const rejected = (name: string, change: object) => codeOf(node.service.namespaces.put(name, change, optionsOf()));
@@ -277,7 +277,7 @@ describe('namespaces', () => {
           [],
         );
       await cluster.settle();
-      // ap-1 hears of no write, neither from a stream nor ahead of one.
+      // ap-1 receives no write, neither from a stream nor ahead of one.
       cluster.passes = (_from, to, message) =>
         to !== 'ap-1' || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
       cluster.split('us-1', 'eu-1');

@@ -10,7 +10,7 @@ function onNamespaces(play: (cluster: TestCluster) => Promise<void>): Promise<vo
   });
 }
 
-/** Makes a change at us-1 that is applied, though us-1 never hears of it. */
+/** Makes a change at us-1 that is applied, though us-1 never learns of it. */
 async function withLostResponse(cluster: TestCluster, change: (timeoutMs: number) => Promise<unknown>): Promise<void> {
   let isProposed = false;
   cluster.passes = (from, to, message) => {
@@ -22,7 +22,7 @@ async function withLostResponse(cluster: TestCluster, change: (timeoutMs: number
   cluster.passes = () => true;
 }
 
-describe('a change of a namespace whose answer was lost, sent again', () => {
+describe('a change of a namespace whose response was lost, sent again', () => {
   it('tells that the namespace is dropped, and until when it can be restored', () =>
     onNamespaces(async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('shop', {}, optionsOf());

@@ -65,7 +65,7 @@ it('keeps a shard channel apart from the ordinary one of its name, on other node
     expect(got).toEqual([[1], [2]]);
   }));
 
-it('refuses a name that is too long', () =>
+it('rejects a name that is too long', () =>
   onCluster({ us: 1 }, async (cluster) => {
     for (const [more, code] of [
       [0, 'no error'],

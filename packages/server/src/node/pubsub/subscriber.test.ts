@@ -33,7 +33,7 @@ function subscribed() {
   return { sink, figures, joinChannel, publish };
 }
 
-it('gets no message after it has lost its right, and is told once', () => {
+it('gets no message after it has lost its permission, and is notified once', () => {
   const { sink, figures, publish } = subscribed();
   sink.reidentify.mockReturnValue(readerOf('other'));
   publish();

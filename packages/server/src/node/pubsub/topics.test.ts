@@ -19,7 +19,7 @@ it('has limited room for patterns, however short, and gets it back when they end
   expect(topics.all().map(({ topic }) => topic.name)).toEqual(['news', 'a*', 'b*']);
 });
 
-it('gives a pattern only channels under the prefix for which its right was checked, and no shard channels', () => {
+it('gives a pattern only channels under the prefix for which its permission was checked, and no shard channels', () => {
   const topics = newTopics();
   const group = topics.groupOf(patternOf('a/*', 'a/'));
   expect(topics.audienceOf({ kind: 'channel', name: 'a/1' })).toEqual([group]);

@@ -35,7 +35,7 @@ describe('the limits of a node', () => {
     expect(limits.countClient(IMPORT, 1)).toMatchObject({ perSecond: 1_000 });
   });
 
-  it('are named in the refusal, with the time after which the client may come back', () => {
+  it('are named in the rejection, with the time after which the client may come back', () => {
     const { limits } = open();
     limits.countAddress('10.0.0.1', 45);
     const reached = limits.countAddress('10.0.0.1', 1);
@@ -48,7 +48,7 @@ describe('the limits of a node', () => {
     expect(limits.rejected).toEqual({ perAddress: 1, perToken: 0 });
   });
 
-  it('log a client once in ten seconds, and count its other refusals', () => {
+  it('log a client once in ten seconds, and count its other rejections', () => {
     const { limits, lines, passed } = open();
     const reject = (client: string, requestId: string) =>
       limits.reject({ limit: 'perToken', client, perSecond: 1, burst: 1, waitMs: 1 }, { requestId, address: '::1' });
@@ -94,7 +94,7 @@ describe('the limits of a cluster', () => {
       },
     ));
 
-  it('count a request once that another node answers', () =>
+  it('count a request once that another node serves', () =>
     onCluster(
       { us: 2 },
       async (cluster) => {

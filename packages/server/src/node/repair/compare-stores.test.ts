@@ -53,7 +53,7 @@ describe('a comparison of stores', () => {
       });
     }));
 
-  it('refuses an unknown region, and fails if a store cannot be reached', () =>
+  it('rejects an unknown region, and fails if a store cannot be reached', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       expect(
         await codeOf(cluster.node('us-1').service.storeComparison.compareRegions('mars', undefined, optionsOf())),

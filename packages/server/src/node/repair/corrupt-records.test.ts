@@ -10,7 +10,7 @@ import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 import { CorruptRecords } from './corrupt-records.ts';
 
-/** Damages a record on the disk of eu-1. By default it cuts off the last byte. */
+/** Corrupts a record on the disk of eu-1. By default it cuts off the last byte. */
 async function damage(
   cluster: TestCluster,
   key: string,
@@ -28,8 +28,8 @@ const detailsOf = (cluster: TestCluster) => {
   return [recordsCorrupt, recordsReplaced];
 };
 
-describe('a damaged record', () => {
-  it('is replaced if only the changes of its fields are damaged, which a read decodes late', () =>
+describe('a corrupt record', () => {
+  it('is replaced if only the changes of its fields are corrupt, which a read decodes late', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const merge = { kind: 'merge', patch: Buffer.from('{"a":1}'), create: true } as const;
       await cluster.node('us-1').service.keyValues.edit('default', 'key', merge, optionsOf());
@@ -115,7 +115,7 @@ describe('a damaged record', () => {
   );
 });
 
-describe('a damaged register', () => {
+describe('a corrupt register', () => {
   const WHOLE = encodeRegister(state(ballot(1), proposal(1)));
   const DUE = {
     row: WHOLE.subarray(0, -1),
@@ -126,7 +126,7 @@ describe('a damaged register', () => {
   };
   const key = storedKey('a');
 
-  /** Reports the row as damaged, and runs the repair after a wait. The other replicas answer with the `copies`, in turn. */
+  /** Reports the row as corrupt, and runs the repair after a wait. The other replicas respond with the `copies`, in turn. */
   async function repair({ store, clock, time }: StoreAlone, given: Partial<typeof DUE>) {
     const { row, waitMs, isBootstrapped, replicas, copies } = { ...DUE, ...given };
     const metrics = newMetrics();

@@ -34,7 +34,7 @@ function cutOff(cluster: TestCluster): void {
 }
 
 describe('a salvaged store', () => {
-  it('answers for no lost key while it is alone, gets them back, and passes on the writes that only it had', () =>
+  it('serves no lost key while it is alone, gets them back, and passes on the writes that only it had', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of ['lost/changed', 'lost/deleted']) await cluster.put('us-1', key, 'old');
       await cluster.settle();
@@ -104,7 +104,7 @@ describe('a salvaged store', () => {
     ['eventual', lostIn('near')],
     ['strong', lostIn('near')],
     ['eventual', EVERYTHING],
-  ] as const)('goes on refusing the lost keys that no other store has, and no others (%s)', (mode, lost) =>
+  ] as const)('goes on rejecting the lost keys that no other store has, and no others (%s)', (mode, lost) =>
     onCluster(
       THREE_REGIONS,
       async (cluster) => {
@@ -170,7 +170,7 @@ describe('a salvaged store', () => {
     ));
 });
 
-describe('a store with damage that only the read of a key finds', () => {
+describe('a store with corruption that only the read of a key finds', () => {
   it('makes no other store delete what it cannot read', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('eu-1', 'lost', 'value');
@@ -193,7 +193,7 @@ describe('a store with damage that only the read of a key finds', () => {
 it.each([
   [['eu'], 1],
   [[], 0],
-])('a damaged store beside the stores %j restarts its node %i times', (others, expected) => {
+])('a corrupt store beside the stores %j restarts its node %i times', (others, expected) => {
   const metrics = { filesCorrupt: 0 };
   let restarts = 0;
   const corrupt = new CorruptStore(

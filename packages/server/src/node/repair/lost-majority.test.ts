@@ -63,7 +63,7 @@ describe('a store that is being bootstrapped', () => {
 
   it.each<[string, Situation]>([
     ['a peer knows its former disk', {}],
-    ['it was damaged', { knownAs: 'us.new', isCorrupt: true }],
+    ['it was corrupted', { knownAs: 'us.new', isCorrupt: true }],
     ['the layout needed the vote of an empty store', forgotten],
   ])('records that a majority is lost if %s', async (_name, situation) => {
     expect(await lossesOf(situation)).toEqual([
@@ -83,7 +83,7 @@ describe('a store that is being bootstrapped', () => {
     ['the cluster is new', { knownAs: 'us.new' }],
     ['its disk has only changed its id', { knownAs: 'us.renamed' }],
     ['just half of the voters are empty', { ...forgotten, voters: ['us', 'ap'] }],
-    ['it knows which keys the damage took', { empty: [], holders: ['us'], isCorrupt: true }],
+    ['it knows which keys the corruption took', { empty: [], holders: ['us'], isCorrupt: true }],
   ])('records no loss if %s', async (_name, situation) => {
     expect(await lossesOf(situation)).toBeUndefined();
   });

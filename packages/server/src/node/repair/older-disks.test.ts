@@ -4,7 +4,7 @@ import type { Peer } from '../cluster/peer.ts';
 import { stub } from '../store/context.testing.ts';
 import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
 
-it('believes no retired or shut out witness, and nothing about a disk whose loss was accepted', () => {
+it('believes no retired or fenced witness, and nothing about a disk whose loss was accepted', () => {
   const witness = (node: string, seen: number) =>
     stub<Peer>({ node, isFenced: node === 'shut out', applied: vector({ 'us.a': seen, 'lost.a': 1 }) });
   const all = [witness('well', 2), witness('retired', 3), witness('shut out', 4)];

@@ -30,7 +30,7 @@ function row(sequence: number): StoredRow {
   return { key, sequence: sequence as Sequence, record: encodeRecord(record) };
 }
 
-/** A shared store of which this node has heard up to `heard`, while the database holds these rows. */
+/** A shared store of which this node has received everything up to `heard`, while the database holds these rows. */
 function shipping(heard: number, rows: readonly StoredRow[]) {
   const time = new VirtualTime();
   const store = {
@@ -126,7 +126,7 @@ describe('sending from a store that other nodes write to', () => {
     expect([from, upTo, isWhole, rows.length]).toEqual([5, 6, true, 1]);
   });
 
-  it('skips no row if the transport refuses a batch while the next page is being read', async () => {
+  it('skips no row if the transport rejects a batch while the next page is being read', async () => {
     const rows = [row(1)];
     const { store, links, sender, batches, run, follow } = shipping(1, rows);
     follow();

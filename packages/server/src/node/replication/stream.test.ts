@@ -238,7 +238,7 @@ describe('replication', () => {
     }));
 });
 
-describe('filling', () => {
+describe('bootstrapping', () => {
   it('gives a wiped store everything that the others hold, and lets it count in no quorum before', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of keys) await cluster.put('us-1', key, 'value');

@@ -91,7 +91,7 @@ describe('a strong request without a local replica', () => {
       expect([...cluster.member('sa-1').disk.durableKeys()].filter((key) => key.startsWith(`${id}\0`))).toEqual([]);
     }));
 
-  it('tries the next replica when the nearest is down, and for reads also when it does not answer', () =>
+  it('tries the next replica when the nearest is down, and for reads also when it does not respond', () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
       await clients.put('sa-1', 'key', 'one');
       cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'sa-1' && isReadResult(message));
@@ -121,7 +121,7 @@ describe('a strong request without a local replica', () => {
   it('tries the next replica when the nearest has no majority', () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
       await clients.put('sa-1', 'key', 'one');
-      // us-1, the nearest, hears sa-1 alone.
+      // us-1, the nearest, receives messages only from sa-1.
       cluster.split('us-1', 'eu-1');
       cluster.split('us-1', 'ap-1');
       await cluster.settle();
@@ -131,7 +131,7 @@ describe('a strong request without a local replica', () => {
       expect(await clients.get('ap-1', 'key')).toBe('two');
       cluster.split('eu-1', 'ap-1');
       await cluster.settle();
-      // No replica has one now: the error of the nearest is the answer.
+      // No replica has one now: the error of the nearest is the result.
       for (const work of [clients.put('sa-1', 'key', 'three'), clients.get('sa-1', 'key')])
         expect(await codeOf(work)).toBe('QUORUM_UNAVAILABLE');
     }));

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { isFreshEnough, tooStale } from './freshness.ts';
 
-it('an answer meets a bound up to that age, but not if its age is unknown', () => {
+it('a result meets a bound up to that age, but not if its age is unknown', () => {
   expect([100, 101, null].map((ms) => isFreshEnough(ms, optionsOf({ maxStalenessMs: 100 })))).toEqual([
     true,
     false,

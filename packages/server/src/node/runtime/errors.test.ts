@@ -11,7 +11,7 @@ it.each([
   [true, true, /^Nothing/],
   [false, true, /^The store of this node is bootstrapping.* Nothing/],
   [true, false, /^The database of this node does not respond. Nothing/],
-])('says if its own store is the missing one (bootstrapped: %s, answering: %s)', (isDone, isResponding, text) => {
+])('says if its own store is the missing one (bootstrapped: %s, responding: %s)', (isDone, isResponding, text) => {
   const bootstrap = { isBootstrapped: () => isDone };
   const status = statusWith(() => (isResponding ? {} : { store: 'unreachable' }));
   expect(whyMissing({ bootstrap, status }, 'Nothing was read.')).toMatch(text);

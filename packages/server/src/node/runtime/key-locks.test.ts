@@ -29,7 +29,7 @@ it.each([
   ],
   ['never leave two callers waiting for each other', ['AB', 'BA', 'AB'], [0, 10, 20]],
   ['are not kept by a caller that waits for an earlier key', ['A', 'BA', 'B'], [0, 10, 0]],
-  ['refuse a caller that has waited for too long', ['A', 'A', 'A', 'A', 'A'], [0, 10, 20, 30, 'RATE_LIMITED']],
+  ['reject a caller that has waited for too long', ['A', 'A', 'A', 'A', 'A'], [0, 10, 20, 30, 'RATE_LIMITED']],
 ])('locks on keys %s', async (_name, callers, starts) => {
   expect(await startsOf(callers)).toEqual(starts);
 });

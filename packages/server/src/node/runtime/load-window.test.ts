@@ -19,7 +19,7 @@ function runningIf(lateMs: number, cleanUps = 0, places = 1): number {
 
 it('lets thousands of requests wait for far replicas', () => expect(runningIf(0)).toBeGreaterThan(2_000));
 
-it('runs few requests while the processor is overloaded', () => expect(runningIf(100)).toBeLessThan(64));
+it('runs few requests while the CPU is overloaded', () => expect(runningIf(100)).toBeLessThan(64));
 
 it('gives way to clean-ups, but never stops', () => expect(runningIf(100, 500)).toBe(8));
 

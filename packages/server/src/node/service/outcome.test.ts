@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { asFailure, mapAll, resultOf } from './outcome.ts';
 
-it('answers at once unless a result is a promise, and keeps the order', async () => {
+it('returns at once unless a result is a promise, and keeps the order', async () => {
   expect(mapAll([1, 2], (item) => item)).toEqual([1, 2]);
   expect(await mapAll([1, 2], (item) => (item === 1 ? Promise.resolve(item) : item))).toEqual([1, 2]);
 });

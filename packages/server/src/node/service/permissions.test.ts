@@ -14,7 +14,7 @@ const CALLER = optionsOf();
 type Call = `${keyof Service}.${string}`;
 type Result = (...args: never[]) => unknown;
 
-/** Calls a guarded service whose node answers every call with `respond`. */
+/** Calls a guarded service whose node handles every call with `respond`. */
 async function callWith(
   grants: readonly Grant[],
   call: Call,
@@ -92,7 +92,7 @@ describe('a call on keys', () => {
     ['namespaces.find', CALLER],
     ['namespaces.permitNonAtomic', 'multi'],
     ['status.partitions', CALLER],
-  ])('%s needs some right in its namespace, even if it names no key', async (call, asked) => {
+  ])('%s needs some permission in its namespace, even if it names no key', async (call, asked) => {
     const outcome = (namespace: string) => codeOf(callWith(inShop(['list']), call, [namespace, asked, CALLER]));
     expect([await outcome('shop'), await outcome('other')]).toEqual(['no error', 'FORBIDDEN']);
   });
@@ -188,11 +188,11 @@ describe('a call of an operator', () => {
   );
 });
 
-describe('an answer', () => {
+describe('a result', () => {
   const namespaces = [{ name: 'shop' }, { name: 'other' }];
 
   it.each<Call>(['namespaces.all', 'drops.restorable'])(
-    'of %s hides foreign namespaces, unless rights are only logged',
+    'of %s hides foreign namespaces, unless permission checks are only logged',
     async (call) => {
       expect(await callWith(inShop(['write']), call, [], () => namespaces)).toEqual([{ name: 'shop' }]);
       expect(await callWith([], call, [], () => namespaces, 'log')).toEqual(namespaces);
@@ -206,7 +206,7 @@ describe('an answer', () => {
     expect(await usage(everywhere(['monitor']))).toEqual({ namespaces, mayMonitor: true });
   });
 
-  it('names only those busy keys that the client may list', async () => {
+  it('names only those hot keys that the client may list', async () => {
     const keys = ['a/1', 'b/1'].map((key) => ({ namespace: 'shop', key }));
     expect(
       await callWith([...allBut('list'), ...inShop(['list'])], 'demand.hottestKeys', [CALLER], () => keys),
@@ -214,7 +214,7 @@ describe('an answer', () => {
   });
 });
 
-it('a batch runs only the writes that are allowed, and has a refusal in the place of each other', async () => {
+it('a batch runs only the writes that are allowed, and has a rejection in the place of each other', async () => {
   const writes = [
     ['b/1', 'put'],
     ['a/1', 'put'],

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { RequestTrace } from './request-trace.ts';
 
 describe('the trace of a request', () => {
-  it('shows a disk that has not answered until the end', () => {
+  it('shows a disk that has not responded until the end', () => {
     const trace = new RequestTrace();
     trace.follow(undefined, new Promise(() => {}), { monotonicMs: () => 5 });
     expect(trace.end(90)).toMatchObject([{ name: 'disk', startMs: 5, endMs: 90 }]);

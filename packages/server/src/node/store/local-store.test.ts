@@ -86,7 +86,7 @@ describe('a local store', () => {
     ['a put', 1, 'no error', putOf(1)],
     ['a put', 2, 'REPLICA_UNAVAILABLE', putOf(1)],
     ['an increment', 1, 'REPLICA_UNAVAILABLE', writeOf({ kind: 'edit', edit: { kind: 'increment', by: 1 } })],
-  ])('answers %s of a damaged record that has %i replicas with %s', (_name, replicas, code, write) =>
+  ])('responds to %s of a corrupt record that has %i replicas with %s', (_name, replicas, code, write) =>
     onStore(async (alone) => {
       const corrupt: RecordKey[] = [];
       await putRow(alone.store, KEY, Uint8Array.of(255));
@@ -119,7 +119,7 @@ describe('a local store', () => {
       expect(growth.reduce((sum, bytes) => sum + bytes)).toBe(0);
     }));
 
-  it('counts as full until a write succeeds, whatever it refuses meanwhile', () =>
+  it('counts as full until a write succeeds, whatever it rejects meanwhile', () =>
     onStore(async (alone) => {
       const local = localAt(alone);
       for (const error of [new StoreFullError('no room'), new MeridianError('KEY_EXISTS', 'The key has a value.')]) {

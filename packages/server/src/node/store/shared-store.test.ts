@@ -66,7 +66,7 @@ describe('two nodes on one store', () => {
       expect(unheardMs()).toBeLessThan(2_000);
     }));
 
-  /** Writes one key after another until the database takes one again, while it hears nothing from other regions for a time. */
+  /** Writes one key after another until the database takes one again, while it receives nothing from other regions for a time. */
   async function expectOrderAfter(cluster: TestCluster, recover: () => unknown): Promise<void> {
     let last = 0;
     const write = async () => (await cluster.put('eu-2', `key-${++last}`, 'value')).head.receipt.region;
@@ -87,7 +87,7 @@ describe('two nodes on one store', () => {
       });
     }));
 
-  it('show no later write before one that went to another region after the database refused it as full', () =>
+  it('show no later write before one that went to another region after the database rejected it as full', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       for (const node of ['eu-1', 'eu-2']) {
         const { store } = cluster.member(node).process!;
@@ -169,7 +169,7 @@ describe('two nodes on one store', () => {
       expect(cluster.storeId('eu-2')).toBe(former);
     }));
 
-  it('keep the store id if one starts while the other writes, and the database answers slowly', () =>
+  it('keep the store id if one starts while the other writes, and the database responds slowly', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'key', 'one');
       await cluster.settle();
@@ -181,7 +181,7 @@ describe('two nodes on one store', () => {
       const refresh = shared.refresh.bind(shared);
       vi.spyOn(shared, 'refresh').mockImplementation(async () => {
         await refresh();
-        // The answer is late, and other regions report meanwhile what eu-1 has written.
+        // The response is late, and other regions report meanwhile what eu-1 has written.
         const known = vi.spyOn(store, 'sequence', 'get').mockReturnValue(store.sequence);
         await cluster.put('eu-1', 'key', 'two');
         await cluster.time.sleep(700);
@@ -289,7 +289,7 @@ describe('two nodes on one store', () => {
       { level, silent: ['ap-1'] },
     ]),
   )(
-    'answer at level $level when the time of the request is over, with the database away and $silent silent',
+    'respond at level $level when the time of the request is over, with the database away and $silent silent',
     ({ level, silent }) =>
       onCluster(ONE_SHARED, async (cluster) => {
         const node = cluster.node('eu-1');
@@ -329,7 +329,7 @@ describe('two nodes on one store', () => {
       }),
   );
 
-  it('notice a lost transaction of which the node that writes next was only told', () =>
+  it('notice a lost transaction of which the node that writes next was only notified', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
       await cluster.settle();
@@ -346,7 +346,7 @@ describe('two nodes on one store', () => {
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
     }));
 
-  it('notice a lost transaction of which the node that writes next was not told', () =>
+  it('notice a lost transaction of which the node that writes next was not notified', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
       await cluster.settle();
@@ -384,7 +384,7 @@ describe('two nodes on one store', () => {
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
     }));
 
-  it('go on writing if the other does not answer which transactions it knows', () =>
+  it('go on writing if the other does not report which transactions it knows', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
       await cluster.settle();
@@ -562,7 +562,7 @@ describe('a database that is away', () => {
       database(cluster).isDown = false;
     }));
 
-  it('counts in no majority, so requests that need it are refused at once', () =>
+  it('counts in no majority, so requests that need it are rejected at once', () =>
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 2 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('two', { placement: { us: 1, eu: 1 } }, optionsOf());
       await cluster
@@ -602,7 +602,7 @@ describe('a database that is away', () => {
     }),
   );
 
-  it('refuses writes if no other region has the key', () =>
+  it('rejects writes if no other region has the key', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('here', { placement: { eu: 1 } }, optionsOf());
       await cluster.settle();

@@ -18,7 +18,7 @@ export async function onStore(play: (alone: StoreAlone) => Promise<void>): Promi
   const time = new VirtualTime();
   const clock = new ProcessClock(time, 0);
   const disk = new SimulatedDisk();
-  // What fails is told to who asked.
+  // A failure is reported to the caller.
   const onError = () => undefined;
   const random = new SeededRandom(1);
   const open = (on: SimulatedDisk) =>

@@ -36,7 +36,7 @@ it.each([
   ['namespace', 'bank', 'a/', true],
   ['prefix', 'shop', 'b/', true],
   ['kind of scope', 'shop', 'a/', false],
-])('refuses the cursor of another %s', (_what, namespace, text, isPrefix) => {
+])('rejects the cursor of another %s', (_what, namespace, text, isPrefix) => {
   expect(() => cursors.open(cursors.textOf(CHECKPOINT, TAG), cursors.tagOf(namespace, { text, isPrefix }))).toThrow(
     INVALID,
   );

@@ -8,8 +8,8 @@ it.each([
   ['claims no freshness that its source does not know', { stalenessMs: null }, { freshAtMs: null }],
   ['brings back nothing expired if the clock of its source is behind', { clockMs: 100 }, { shownAtMs: 399 }],
   ['may be one phase of the layout ahead', { epoch: 6 }, { epoch: 6 }],
-  ['is refused from two phases ahead', { epoch: 7 }, undefined],
-  ['is refused from two phases behind', { epoch: 3 }, undefined],
+  ['is rejected from two phases ahead', { epoch: 7 }, undefined],
+  ['is rejected from two phases behind', { epoch: 3 }, undefined],
 ])('a page %s', async (_title, changes, expected) => {
   const page = async () => ({ epoch: 5, clockMs: 500, waitedMs: 30, stalenessMs: 110, ...changes });
   const views = { onPage: vi.fn(), onFailure: vi.fn() };

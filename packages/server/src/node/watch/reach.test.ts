@@ -9,7 +9,7 @@ it.each([
   ['a store counts by its share of the region', { us: 1, eu: 3 }, { down: 'eu-1' }, 0.813],
   ['a region without replicas does not count', { us: 1, eu: 1 }, { down: 'ap' }, 1],
   ['a retired store does not count', 'all', { down: 'ap', retired: 'ap-1' }, 1],
-  ['the own database counts only while it answers', 'all', { down: 'us' }, 0.667],
+  ['the own database counts only while it responds', 'all', { down: 'us' }, 0.667],
 ])('%s', (_title, placement, { down, retired }: { down: string; retired?: string }, reach) => {
   const context = {
     self: { store: 'us-1' },

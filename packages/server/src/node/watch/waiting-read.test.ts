@@ -41,7 +41,7 @@ it.each<[string, number, (sink: WatchSink) => unknown, number]>([
   ['at its deadline if nothing changes', Infinity, () => {}, WAIT_MS],
   ['soon after an event, although its replica gets the change later', 60, sendEvent, 75],
   ['by polling if the key cannot be watched', 300, () => Promise.reject(notReady()), 500],
-])('answers %s', (_when, changesAtMs, onWatch, atMs) =>
+])('returns %s', (_when, changesAtMs, onWatch, atMs) =>
   onStore(async (alone) => expect(await waitOn(alone, changesAtMs, onWatch)).toBe(atMs)),
 );
 

@@ -48,8 +48,8 @@ it('sends a page in batches while the client has room, and the cursor only with 
 
 it.each<[string, Reidentify]>([
   ['its token is revoked', reject],
-  ['its role has lost the right', () => ({ checkAhead: reject })],
-  ['a new check of its token shows that it lacks the right', async () => ({ checkAhead: reject })],
+  ['its role has lost the permission', () => ({ checkAhead: reject })],
+  ['a new check of its token shows that it lacks the permission', async () => ({ checkAhead: reject })],
 ])('ends within a page if %s', async (_why, later) => {
   const { watcher, sink, parts, deliver } = newWatcher();
   sink.reidentify.mockImplementation(later).mockReturnValueOnce({ checkAhead() {} });

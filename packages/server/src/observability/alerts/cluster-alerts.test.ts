@@ -188,7 +188,7 @@ describe('the alerts of a cluster', () => {
       await cluster.put('eu-1', 'key', 'value');
     }));
 
-  it('are sent once at a time to a receiver that does not answer', () =>
+  it('are sent once at a time to a receiver that does not respond', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       await cluster.time.sleep(MINUTE);
       receivers.answer = () => new Promise(() => {});

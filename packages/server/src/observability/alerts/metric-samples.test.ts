@@ -10,7 +10,7 @@ interface Now {
   readonly outcomes?: Readonly<Record<string, number>>;
 }
 
-/** What the memory says after it has seen these figures, one each minute. */
+/** What the memory says after it has seen these metrics, one each minute. */
 async function after(minutes: number, at: (minute: number) => Now): Promise<ObservedMetrics> {
   const memory = new MetricSamples({ node: 'eu-1' as NodeName, region: 'eu' as RegionName });
   let seen: ObservedMetrics | undefined;

@@ -7,7 +7,7 @@ const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 const LINK = { isFailing: false, fullForMs: 0, via: null };
 const PEER = { node: 'eu-1', region: 'eu', reachable: true, lagMs: MINUTE, link: LINK };
 
-/** Each figure is as bad as it can be without an alert. */
+/** Each metric is as bad as it can be without an alert. */
 const NODE = {
   isWritable: true,
   isCorrupt: false,

@@ -47,7 +47,7 @@ function started(cache?: CacheReads) {
     }),
   });
   history.start();
-  /** Changes the figures of the node, and lets time pass. */
+  /** Changes the metrics of the node, and lets time pass. */
   const pass = (seconds: number, change: object = {}): void => {
     Object.assign(node.figures, change);
     const untilMs = nowMs + 1_000 * seconds;

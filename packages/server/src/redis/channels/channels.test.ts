@@ -121,7 +121,7 @@ describe.each(['eventual', 'strong'] as const)('a transaction in a namespace of 
   });
 });
 
-describe('rights on channels', () => {
+describe('permissions on channels', () => {
   const rules: AccessRules = {
     mode: 'enforce',
     tokens: [
@@ -226,7 +226,7 @@ describe('events of keys', () => {
     expect(await inTime(client.reply())).toBe('closed');
   });
 
-  it('are on for Spring Session, and those that never come are refused', async () => {
+  it('are on for Spring Session, and those that never come are rejected', async () => {
     const { connect } = await open();
     const rejected = ['CONFIG SET notify-keyspace-events El', 'SUBSCRIBE __keyevent@0__:hset', 'CONFIG SET save 1'];
     const asked = ['CONFIG GET notify-keyspace-events', 'CONFIG SET notify-keyspace-events Egx'];

@@ -5,7 +5,7 @@ import { NO_TOKENS, TWO_REGIONS } from '../../node/simulated-node.testing.ts';
 import { openResp } from '../resp.testing.ts';
 import { expectTranscript } from '../transcript.testing.ts';
 
-it('answers what clients ask when they connect', () =>
+it('replies to what clients ask when they connect', () =>
   expectTranscript(`
     PING => +PONG
     PING a => "a"
@@ -46,7 +46,7 @@ it('speaks RESP3 after a valid HELLO, and forgets everything with RESET', () =>
     HGETALL h => ["f" "v"]
   `));
 
-it('is logged in only from a right token until a wrong one, or RESET', () =>
+it('is logged in only from a valid token until a wrong one, or RESET', () =>
   expectTranscript(
     `
       PING => -NOAUTH...

@@ -31,7 +31,7 @@ it.each([
   ['all', { db0: true, db1: true, connected_clients: true }],
   ['lister', { db0: true, db1: false, connected_clients: false }],
   ['neighbour', { db0: false, db1: false, connected_clients: false }],
-])('shows the client "%s" only what its rights allow', async (token, shown) => {
+])('shows the client "%s" only what its permissions allow', async (token, shown) => {
   const tokens = ['all', 'lister', 'neighbour'].map((name) => ({ name, sha256: sha256(name), roles: [name] }));
   const roles = new Map([
     ['all', [{ verbs: ['monitor'], namespace: '*', prefix: '' }] as const],

@@ -19,7 +19,7 @@ it('lists the keys of a pattern and of a type', () =>
     SCAN first => -ERR invalid cursor
   `));
 
-it('refuses too many keys, and too long a pattern', () =>
+it('rejects too many keys, and too long a pattern', () =>
   expectTranscript(
     `
       MSET a1 v a2 v b1 v

@@ -75,7 +75,9 @@ describe('a script that deletes more than a step can hold', () => {
     expect(publish.mock.invocationCallOrder[0]).toBeGreaterThan(Math.max(...deletes.mock.invocationCallOrder));
   });
 
-  it('writes nothing if it is refused, or is part of a transaction that must be one step', { tags: 'ci' }, async () => {
+  it('writes nothing if it is rejected, or is part of a transaction that must be one step', {
+    tags: 'ci',
+  }, async () => {
     const rules: AccessRules = {
       mode: 'enforce',
       tokens: [

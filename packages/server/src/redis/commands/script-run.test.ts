@@ -38,7 +38,7 @@ it('lets a script send only what stays within its step', () =>
     EVAL "redis.call('sadd', 'added', 'm') return redis.call('scan', 0, 'type', 'set')" 0 => ["0" ["added" "members"]]
   `));
 
-it('ends a script that sends too many commands, or gets too long an answer', () =>
+it('ends a script that sends too many commands, or gets a reply that is too long', () =>
   expectTranscript(
     `
       EVAL "for i = 1, 5 do redis.call('incr', 'n') end" 0 => null

@@ -67,7 +67,7 @@ describe.each(['eventual', 'strong'] as const)('a script in a namespace of mode 
     expect(await client.send(['EVALSHA', shaOf('return "kept"'), '0'])).toBe('kept');
   });
 
-  it('writes nothing if it meets a limit or a refusal, even one that it tries to catch', async () => {
+  it('writes nothing if it meets a limit or a rejection, even one that it tries to catch', async () => {
     const client = await (await open({ limits: { scriptAnswerBytesMax: 100, argumentsMax: 20 } }))();
     for (const [rest, error] of [
       [`return string.rep('x', 100)`, '-SCRIPT_STOPPED The script returned more'],

@@ -152,14 +152,14 @@ describe.each(['eventual', 'strong'] as const)('in a namespace of mode %s', (mod
     expect(update.mock.calls.length).toBeLessThanOrEqual(3 * 10);
   });
 
-  it('MULTI writes nothing if a command is refused that Redis would have run', async () => {
+  it('MULTI writes nothing if a command is rejected that Redis would have run', async () => {
     const { client } = await open();
     await client.pipeline(['SADD', 'full', ...times(10_000, String)], 'SADD pending x');
     const replies = await client.pipeline('MULTI', 'SREM pending x', 'SADD full x', 'EXEC', 'SMEMBERS pending');
     expect(replies.slice(3)).toEqual([expect.stringMatching(/^-VALUE_TOO_LARGE/), ['x']]);
   });
 
-  it('EXEC does not run unguarded after a WATCH that was refused', async () => {
+  it('EXEC does not run unguarded after a WATCH that was rejected', async () => {
     const { client } = await open();
     const replies = await client.pipeline(['WATCH', 'a', ''], 'MULTI', 'SET a 1', 'EXEC', 'GET a');
     expect(replies.slice(3)).toEqual([expect.stringMatching(/^-EXECABORT/), null]);
@@ -186,7 +186,7 @@ describe.each(['eventual', 'strong'] as const)('in a namespace of mode %s', (mod
   });
 
   if (mode === 'strong')
-    it('a transaction of too many keys is refused while it is queued', async () => {
+    it('a transaction of too many keys is rejected while it is queued', async () => {
       const { client } = await open();
       const replies = await client.pipeline('MULTI', ...times(102, (at) => `SET k${at} 1`), 'EXEC', 'EXISTS k0');
       expect(replies.slice(100)).toEqual([

@@ -48,7 +48,9 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     expect(await replies).toEqual(['+OK', 2, beginning('-WRONGTYPE'), 1, '2']);
   });
 
-  it('answers and leaves the same as its commands one by one, for each pair of them', { tags: 'ci' }, async () => {
+  it('gives the same replies and leaves the same state as its commands one by one, for each pair of them', {
+    tags: 'ci',
+  }, async () => {
     const { client } = await open();
     const commands = [
       'SET #a 1',
@@ -83,7 +85,7 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     expect(await client.pipeline('SET a 1', 'GET b')).toEqual([beginning('-OUTCOME_UNKNOWN'), beginning('-TRYAGAIN')]);
   });
 
-  it('gives each command its own refusal', async () => {
+  it('gives each command its own rejection', async () => {
     const { client } = await open({ rules });
     const [denied, script] = [beginning('-NOPERM'), ['EVAL', "return redis.call('ZCARD', KEYS[1])", '1', 'own1']];
     expect(await client.pipeline('SET own1 1', 'SET other 1', 'SET own2 2')).toEqual(['+OK', denied, '+OK']);
@@ -114,7 +116,7 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     expect(await client.send('MGET a gone')).toEqual(['2', null]);
   });
 
-  it('counts in the metrics only the refusal that its client gets', async () => {
+  it('counts in the metrics only the rejection that its client gets', async () => {
     const { client, service, node } = await open();
     const counted: string[] = [];
     await node.onCluster(async (cluster) => {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import { KeptListings } from './kept-listings.ts';
 
-it('answers a question as it did the first time, until its room is used up', async () => {
+it('replies to a question as it did the first time, until its room is used up', async () => {
   const listings = new KeptListings();
   const lengthOf = async (question: string, keys: number) =>
     (await listings.of(question, async () => new Array<string>(keys).fill('key'))).length;

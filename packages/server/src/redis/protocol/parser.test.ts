@@ -45,7 +45,7 @@ describe('the parser of commands', () => {
     );
   });
 
-  it('reads damaged input in the same way wherever it is cut, and fails only with an error for the client', {
+  it('reads corrupt input in the same way wherever it is cut, and fails only with an error for the client', {
     tags: 'ci',
   }, () => {
     const piece = fc.oneof(

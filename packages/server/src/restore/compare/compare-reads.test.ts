@@ -26,7 +26,7 @@ it.each<[string, readonly ReturnedValue[], boolean]>([
   ['no value', [], false],
   ['a TTL', [PAID, { ...OPEN, expiresAtMs: 2 * AT_MS }], false],
   ['another type', [PAID, { ...OPEN, contentType: 'text/plain' }], false],
-])('compares a backup with reads that answer %s', async (_what, answered, isEqual) => {
+])('compares a backup with reads that return %s', async (_what, answered, isEqual) => {
   const backup = new SimulatedTarget();
   const order = record([stored('eu.abc', 1, '"open"'), stored('us.abc', 2, '{ "is": "paid" }')]);
   await writeSegment(backup, { atMs: AT_MS }, { order });

@@ -40,7 +40,7 @@ it('says what is restored only if something is', async () => {
   expect(await advice(50, () => rejection([]))).toMatchObject({ ways: [], warnings: ['searching'] });
 });
 
-it('follows the leads of each refusal, past a time that needs another key', async () => {
+it('follows the candidate restore points of each rejection, past a time that needs another key', async () => {
   const errors = new Map<number | undefined, Error>([
     [50, rejection([40, 10])],
     [40, rejection([30, 20])],

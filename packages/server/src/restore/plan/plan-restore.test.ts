@@ -28,7 +28,7 @@ const cluster = stub<RestoreCluster>({
   condition: async () => ({ away: [], earlierNodes: [] }),
 });
 
-/** Plans a restore from a copy of us-1 in a target of `region`, and checks that no data is left in the scratch folder. */
+/** Plans a restore from a copy of us-1 in a target of `region`, and checks that no data is left in the scratch directory. */
 async function planOf(
   rows: readonly BackupRow[],
   wanted: WantedRestore,
@@ -84,7 +84,7 @@ describe('the plan of a restore', () => {
     { kind: 'all' },
     { kind: 'namespace', namespace: 'users' },
     { kind: 'copy', namespace: 'users', prefix: '', as: 'new' },
-  ])('is refused if the cluster cannot read at home yet: %j', async (wanted) => {
+  ])('is rejected if the cluster cannot read at home yet: %j', async (wanted) => {
     const rows = [PRIVATE, namespaceRow('users', { mode: 'strong', localReads: 'home' })];
     const planIf = (can: boolean) => planOf(rows, wanted, { cluster: { ...cluster, canReadAtHome: async () => can } });
     await expect(planIf(false)).rejects.toMatchObject({ rejection: { kind: 'needs-upgrade', namespace: 'users' } });
@@ -151,7 +151,7 @@ describe('the plan of a restore', () => {
     });
   });
 
-  it('refuses a token whose role is nowhere, if tokens are wanted', async () => {
+  it('rejects a token whose role is nowhere, if tokens are wanted', async () => {
     const rows = [accessRow({ name: 'app', roles: ['former'], expiresAtMs: null })];
     await expect(planOf(rows, { kind: 'all' }, { withAccess: true })).rejects.toMatchObject({
       rejection: { kind: 'no-such-role', role: 'former' },

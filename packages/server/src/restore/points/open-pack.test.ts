@@ -25,7 +25,7 @@ const cutAt =
   (pack) =>
     pack.subarray(0, length);
 
-/** A segment for each key. The first two are in a small pack, and that is in a large one with the next two. Both packs are damaged. */
+/** A segment for each key. The first two are in a small pack, and that is in a large one with the next two. Both packs are corrupt. */
 async function corruptBackup(damage: Damage, keepsOriginals = true): Promise<CodedBackup> {
   const target = new SimulatedTarget();
   const backup = new CodedBackup(target, {});

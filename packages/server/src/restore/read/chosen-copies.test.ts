@@ -36,7 +36,7 @@ it.each([
   ['the older copy is its own', 0, copyOf('us', { summary: {} }, 9), 20],
   ['the older copy is of release 0.6.0', 0, copyOf('eu', {}, 9), 20],
   ['that came after the restored copy', 0, copyOf('eu', { summary: {} }, 9), 21],
-])('if a disk was put back and %s, %i copies are in doubt', (_case, count, other, forkMs) => {
+])('if a disk was rolled back and %s, %i copies are in doubt', (_case, count, other, forkMs) => {
   const forked = copyOf('us', { beganAtMs: 20, first: { start: { atMs: 10 } } });
   const notes = new Set([`${segmentsOf('us.a' as StoreId)}${forkMs}.0/forked`]);
   expect(forkedAmong([forked, other], { segments: [], packed: [], notes })).toHaveLength(count);

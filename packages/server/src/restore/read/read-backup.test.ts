@@ -104,7 +104,7 @@ async function read(
   return readBackup({ backup, nowMs: hour(99), scratchDirectory: tmpdir(), ...more }, () => true, observerOf());
 }
 
-/** The restored values and what is left out, or why the restore is refused. */
+/** The restored values and what is left out, or why the restore is rejected. */
 async function restored(...given: Parameters<typeof read>): Promise<string> {
   const { rows, check } = await read(...given);
   try {
@@ -215,7 +215,7 @@ describe('an older copy', () => {
 
   it.each<[string, Copy, Partial<Definition>]>([
     ['is being bootstrapped', [US, 2, [], { ...removed(2), isBootstrapped: false }], {}],
-    ['is damaged', [US, 2, [], removed(2), 5], {}],
+    ['is corrupt', [US, 2, [], removed(2), 5], {}],
     ['is no replica', [US, 2, [], removed(2)], { placement: { ap: 1 } }],
     ['is no replica, and was copied days later', [US, 50, [], removed(2)], { placement: { ap: 1 } }],
   ])('is not hidden by a store that %s', async (_name, later, settings) => {
@@ -259,7 +259,7 @@ describe('an older copy', () => {
     expect(await restored(listing(1), STRONG)).toBe('older-copy deleted');
   });
 
-  it('is left out if most disks were put back since, and is in doubt if fewer were', async () => {
+  it('is left out if most disks were rolled back since, and is in doubt if fewer were', async () => {
     const claims = { [US]: 9 as Sequence, [EU]: 9 as Sequence };
     const rolledBack = (id: string): Copy => [
       id,
@@ -275,7 +275,7 @@ describe('an older copy', () => {
     expect(await restored([...copies, rolledBack(EU)])).toBe('kept1');
   });
 
-  it('is in doubt if most disks were put back, took new ids, and were restarted before their next copy', async () => {
+  it('is in doubt if most disks were rolled back, took new ids, and were restarted before their next copy', async () => {
     const claimsOf = (upTo: number) => ({ [US]: upTo as Sequence, [EU]: upTo as Sequence });
     const restarted = (id: string, upTo: number): Copy => [
       id,
@@ -505,7 +505,7 @@ describe('a copy from before a namespace was there', () => {
 
   it.each<[string, Partial<Definition>, Partial<Definition>, string[]]>([
     ['leaves a restored one in doubt', {}, { ...RESTORED, ...ONLY_US }, [US]],
-    ['does so too if it was being filled', hidden(true), { ...RESTORED, ...ONLY_US }, [US]],
+    ['does so too if it was being bootstrapped', hidden(true), { ...RESTORED, ...ONLY_US }, [US]],
     ['is enough if it was only dropped', hidden(false), { ...RESTORED, ...ONLY_US }, []],
     ['does not matter if a later copy has all keys', {}, RESTORED, []],
     ['lacks only later writes of a new one', {}, { generation: 2, ...ONLY_US }, []],
@@ -528,7 +528,7 @@ describe('a copy from before a namespace was there', () => {
   });
 });
 
-describe('a restore is refused', () => {
+describe('a restore is rejected', () => {
   it('if too few stores were copied', async () => {
     expect(await restored([[AP, 1, [], {}]], ONLY_US)).toBe('not-copied');
     expect(await restored([[AP, 1, [], {}]], STRONG)).toBe('not-copied');
@@ -537,7 +537,7 @@ describe('a restore is refused', () => {
     expect(checkAccess).toThrow('access-in-doubt');
   });
 
-  it('if the only record of a key is damaged', async () => {
+  it('if the only record of a key is corrupt', async () => {
     const corrupt: Copy = [AP, 1, [{ key: recordKey(SHOP, 'a'), record: Uint8Array.of(0xff) }], {}];
     expect(await restored([corrupt])).toBe('damaged-records a');
     expect(await restored([corrupt, [US, 1, [written('a', US, 1)], {}]])).toBe('a1');

@@ -19,7 +19,7 @@ const away = () => new MeridianUnreachableError('http://us-1', 'it is away', { i
 
 const dropped = (id: string) => ({ name: id.slice(0, -2), id, droppedAt: '', restorableUntil: '' });
 
-/** A restore into a cluster that only notes its changes, on a clock that only pauses advance. */
+/** A restore into a cluster that only records its changes, on a clock that only pauses advance. */
 class Scene {
   readonly target = new SimulatedTarget();
   readonly steps: string[] = [];
@@ -92,7 +92,7 @@ class Scene {
 }
 
 describe('a restore', () => {
-  it('fills a namespace that nobody sees, swaps it in, and names the one that it replaced', async () => {
+  it('restores into a namespace that nobody sees, swaps it in, and names the one that it replaced', async () => {
     const scene = new Scene();
     await scene.run(WHOLE);
     expect(scene.steps).toEqual([
@@ -142,7 +142,7 @@ describe('a restore changes nothing', () => {
     [{ kind: 'namespace', namespace: 'other' }, 'not-in-backup'],
     [{ kind: 'copy', namespace: 'default', prefix: '', as: 'default' }, 'name-taken'],
     [{ ...SOME, namespace: 'other' }, 'no-live-namespace'],
-  ])('if %j is refused as %s', async (wanted, kind) => {
+  ])('if %j is rejected as %s', async (wanted, kind) => {
     const scene = new Scene();
     await expect(scene.run(wanted)).rejects.toMatchObject({ rejection: { kind } });
     expect(scene.steps).toEqual([]);
@@ -187,7 +187,7 @@ describe('a restore whose node fails', () => {
     expect(scene.nowMs).toBe(56_200);
   });
 
-  it('neither retries a refused chunk nor sends all the others', async () => {
+  it('neither retries a rejected chunk nor sends all the others', async () => {
     const scene = new Scene();
     const rejection = new MeridianRequestError(403, 'FORBIDDEN', 'The token was revoked.');
     let writes = 0;

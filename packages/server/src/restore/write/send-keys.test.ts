@@ -19,14 +19,14 @@ async function send(keys: readonly BackupKey[]) {
 it.each([
   [501, 1, [500, 1]],
   [4, 512 * 1024, [2, 2]],
-])('sends %i values of %i bytes in chunks of %j, and adds up the answers', async (length, bytes, sizes) => {
+])('sends %i values of %i bytes in chunks of %j, and adds up the results', async (length, bytes, sizes) => {
   const values = [sibling(dot('us.a', 1), 1, { body: new Uint8Array(bytes) })];
   const { chunks, counts } = await send(Array.from({ length }, (_none, at) => ({ key: `${at}`, values })));
   expect(chunks.map((chunk) => chunk.length)).toEqual(sizes);
   expect(counts).toEqual({ written: 2, kept: 4, expired: 6, postponed: 8 });
 });
 
-it('splits a chunk that a proxy refuses as too large', async () => {
+it('splits a chunk that a proxy rejects as too large', async () => {
   const keys = Array.from({ length: 7 }, (_none, at) => ({ key: `${at}`, values: [sibling(dot('us.a', 1), 1)] }));
   const write = async ({ length }: readonly object[]) => {
     if (length > 2) throw new MeridianRequestError(413, 'HTTP_413', 'Too large.');

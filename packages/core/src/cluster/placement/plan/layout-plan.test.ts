@@ -60,7 +60,7 @@ describe('the plan of a layout', () => {
     expect(plan).toMatchObject({ moves: [], thinner: [], refill: { keys: 0, bytes: 0, seconds: 0 } });
   });
 
-  it('fills a new region from another one', () => {
+  it('bootstraps a new region from another one', () => {
     const plan = planned(tableOf(us1), tableOf(us1, eu));
     expect(plan.moves).toMatchObject([{ from: { store: 'us-1' }, to: { store: 'eu-1' }, partitions: PARTITIONS }]);
     expect(plan.regions).toMatchObject([{ name: 'us' }, { name: 'eu', before: undefined }]);
@@ -85,13 +85,13 @@ describe('the plan of a layout', () => {
     expect(plan.moves).toMatchObject([{ partitions: PARTITIONS / 2, keys: KEYS / 2 }]);
   });
 
-  it('refuses a change that leaves out the only copy', () => {
+  it('rejects a change that leaves out the only copy', () => {
     const local: MeasuredNamespace = { name: 'carts', placement: { eu: 1 }, usage };
     const problem = 'The only copy of keys in carts is on stores that the new layout leaves out: eu-1 in eu.';
     expect(outcome(tableOf(us1, eu), tableOf(us1), [everywhere, local])).toEqual({ problem });
   });
 
-  it('refuses a change that leaves a placement without enough stores', () => {
+  it('rejects a change that leaves a placement without enough stores', () => {
     const two: MeasuredNamespace = { name: 'carts', placement: { us: 2 }, usage };
     const before = tableOf(regionOf('us', ['us-1', 'us-2']));
     expect(outcome(before, tableOf(regionOf('us', ['us-1'], ['us-2@1-2'])), [two])).toEqual({

@@ -82,7 +82,7 @@ async function filesIn(top: string): Promise<ReadonlyMap<string, string>> {
   return new Map(await Promise.all(files.map(async (file) => [file, await readFile(file, 'base64')] as const)));
 }
 
-/** Opens the store as one of several. Each key must have its right value, or be noted as lost. Returns the keys that are missing. */
+/** Opens the store as one of several. Each key must have its correct value, or be recorded as lost. Returns the keys that are missing. */
 async function expectSalvaged(text: (key: string) => string | null = textOf) {
   const store = await open({ hasOtherStores: true });
   const salvage = salvageIn(store.metadataEntry(SALVAGE_METADATA)) as Salvage;
@@ -132,7 +132,7 @@ const endOfBlocks = async (table: string) => {
   return at + bytes + 5;
 };
 
-describe('a store that was damaged while it was closed', () => {
+describe('a store that was corrupted while it was closed', () => {
   const cases: readonly (readonly [string, RegExp, (name: string) => Promise<void>, 'none' | 'some' | 'all'])[] = [
     ['a block of zeros', TABLE, zeroBlock, 'some'],
     ['a bit of a record', TABLE, async (name) => change(inRows(name), flip((await endOfBlocks(name)) - 2_000)), 'some'],
@@ -191,7 +191,7 @@ describe('a store that was damaged while it was closed', () => {
     expect(store.sequence).toBe(crashed.sequence);
   });
 
-  it('keeps the commits around a damaged one, and notes that any key may be lost', async () => {
+  it('keeps the commits around a corrupt one, and records that any key may be lost', async () => {
     const store = await open();
     for (const key of KEYS.slice(0, 3)) await write(store, [key], () => 'later');
     await cp(path, `${path}-crashed`, { recursive: true });
@@ -202,7 +202,7 @@ describe('a store that was damaged while it was closed', () => {
     expect([lost.length, files]).toEqual([KEYS.length, ['commits-0.log']]);
   });
 
-  it('loses nothing if a batch in the log of LevelDB is damaged, and the state behind it is whole', {
+  it('loses nothing if a batch in the log of LevelDB is corrupt, and the state behind it is whole', {
     tags: 'ci',
   }, async () => {
     const store = await open({ limits: { rowsMax: 10_000, segmentBytes: 1 << 20 } });
@@ -273,11 +273,11 @@ describe('a store that was damaged while it was closed', () => {
   });
 });
 
-describe('a store that is damaged while it is open', () => {
+describe('a store that is corrupted while it is open', () => {
   it.each([
     ['a block of zeros', zeroBlock],
     ['a missing table', (name: string) => rm(inRows(name))],
-  ])('finds %s by itself, and then answers nothing', async (_what, damage) => {
+  ])('finds %s by itself, and then returns nothing', async (_what, damage) => {
     const store = await open({ monitorLimits: SOON });
     await write(store, ['late' as RecordKey], textOf);
     const table = await fileLike(TABLE);
@@ -291,7 +291,7 @@ describe('a store that is damaged while it is open', () => {
     expect(await (await expectSalvaged()).store.get('late' as RecordKey)).toBeDefined();
   });
 
-  it('stops as soon as LevelDB reports damage, and finds the file', async () => {
+  it('stops as soon as LevelDB reports corruption, and finds the file', async () => {
     const store = await open({ monitorLimits: NEVER });
     const table = await fileLike(TABLE);
     const end = await endOfBlocks(table);
@@ -321,7 +321,7 @@ describe('a store that is damaged while it is open', () => {
     expect(missing.length).toBeLessThan(100);
   });
 
-  it('takes no compaction for damage', async () => {
+  it('does not mistake a compaction for corruption', async () => {
     const errors: unknown[] = [];
     const store = await open({ monitorLimits: SOON, onError: (error) => errors.push(error) });
     for (let round = 0; round < 3; round++) {
@@ -350,7 +350,7 @@ it.each([
   expect(await storedFormat()).toBe(format);
 });
 
-it('a report of damage that cannot be read still keeps a store closed', async () => {
+it('a corruption report that cannot be read still keeps a store closed', async () => {
   await writeFile(join(path, 'leveldb', 'damage.json'), '[{"name":');
   await expect(open()).rejects.toThrow('damaged or missing: damage.json');
 });

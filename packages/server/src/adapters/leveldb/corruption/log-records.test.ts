@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { temporaryDirectory } from '../../temporary-directory.testing.ts';
 import { hasIntactRecordAfter, intactChanges } from './log-records.ts';
 
-it('reads changes across the blocks of a log, and tells a torn end from damage before it', async () => {
+it('reads changes across the blocks of a log, and tells a torn end from corruption before it', async () => {
   const level = new ClassicLevel(temporaryDirectory());
   // The first leaves too few bytes of its block for a header, and the second spans three blocks.
   const values = ['a'.repeat(32_740), 'b'.repeat(70_000), 'c'];

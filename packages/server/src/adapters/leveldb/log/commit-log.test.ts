@@ -159,19 +159,16 @@ describe('a commit log', () => {
     },
   );
 
-  it.each([0, 8, 30, SECTOR_BYTES + 8])(
-    'refuses to open where byte %i changed, and whole commits follow',
-    async (at) => {
-      const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
-      await append(log, 1, 4);
-      await log.close();
-      const bytes = await readFile(join(directory, FIRST));
-      await overwrite(FIRST, at, Uint8Array.of((bytes[at] as number) ^ 1));
-      await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });
-    },
-  );
+  it.each([0, 8, 30, SECTOR_BYTES + 8])('fails to open if byte %i changed, and whole commits follow', async (at) => {
+    const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
+    await append(log, 1, 4);
+    await log.close();
+    const bytes = await readFile(join(directory, FIRST));
+    await overwrite(FIRST, at, Uint8Array.of((bytes[at] as number) ^ 1));
+    await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });
+  });
 
-  it('refuses to open where a whole segment was put back to an older state', async () => {
+  it('fails to open if a whole segment was rolled back to an older state', async () => {
     const log = await CommitLog.create(directory, SEGMENT_BYTES, SALT);
     await append(log, 1, 2);
     await copyFile(join(directory, FIRST), join(directory, 'older'));
@@ -186,7 +183,7 @@ describe('a commit log', () => {
     });
   });
 
-  it.each([FIRST, SECOND])('refuses to open without %s', async (file) => {
+  it.each([FIRST, SECOND])('fails to open without %s', async (file) => {
     await (await CommitLog.create(directory, SEGMENT_BYTES, SALT)).close();
     await rm(join(directory, file));
     await expect(CommitLog.open(directory, 0, SALT)).rejects.toMatchObject({ problem: 'UNREADABLE' });

@@ -47,7 +47,7 @@ function open(path: string) {
 }
 
 describe('a store that release 0.5.0 has written', () => {
-  it('is inspected only once, and notes no repair if nothing was wrong', async () => {
+  it('is inspected only once, and records no repair if nothing was wrong', async () => {
     const path = await storeWith({});
     expect(await open(path)).toEqual({ ...SOUND, faults: null, inspections: 1 });
     expect(await open(path)).toEqual({ ...SOUND, faults: null, inspections: 0 });
@@ -61,14 +61,14 @@ describe('a store that release 0.5.0 has written', () => {
       { [indexKey(1)]: '3 a', [KIND.dead + numberText(0) + numberText(1)]: 'a' },
       { strayIndexEntries: 2 },
     ],
-  ])('is rid of %s, and notes that for the node', async (_what, entries, faults) => {
+  ])('is rid of %s, and records that for the node', async (_what, entries, faults) => {
     expect(await open(await storeWith(entries))).toMatchObject({ ...SOUND, faults });
   });
 
   it.each([
     ['an index entry', { [indexKey(2)]: null }],
     ['the newest row of a key', { ...OLD_ROW, [indexKey(3)]: '3 b' }],
-  ])('counts as damaged if it has lost %s, so that no wanted row is deleted', async (_what, entries) => {
+  ])('counts as corrupt if it has lost %s, so that no wanted row is deleted', async (_what, entries) => {
     await expect(open(await storeWith(entries))).rejects.toThrow('restore a backup');
   });
 
@@ -80,7 +80,7 @@ describe('a store that release 0.5.0 has written', () => {
     expect(await open(path)).toMatchObject(SOUND);
   });
 
-  it('opens despite a report of damage that names no file, unlike a store of this release', async () => {
+  it('opens despite a corruption report that names no file, unlike a store of this release', async () => {
     const path = await storeWith(OLD_ROW);
     const report = join(path, 'leveldb', 'damage.json');
     writeFileSync(report, '[]');

@@ -16,7 +16,7 @@ import { FIRST_KEY, LAST_KEY } from '../stored-form.ts';
 const KEYS = Array.from({ length: 400 }, (_none, at) => `account-\u00e4${1_000 + at}` as RecordKey);
 const ALL = { rowsMax: 10_000, bytesMax: 1 << 24 };
 const [FROM, TO] = ['a', 'z'] as [RecordKey, RecordKey];
-/** Without the scrubber, only a read can find the damage. */
+/** Without the scrubber, only a read can find the corruption. */
 const NO_SCRUBBER = { startBytes: 0, againAfterMs: Number.POSITIVE_INFINITY, listEveryMs: 3_600_000 };
 
 let directory: string;
@@ -85,7 +85,7 @@ function expectRows(rows: readonly StoredRow[], expected = LIVE): void {
   expect(rows.map(({ key, record }) => [key, textOf(record)])).toEqual(expected);
 }
 
-/** Each way reads all keys, and checks every answer that it gets. */
+/** Each way reads all keys, and checks every result that it gets. */
 const WAYS: Readonly<Record<string, (store: Store) => Promise<void>>> = {
   'single reads': async (store) => {
     for (const key of KEYS) expect(textOf(await store.get(key))).toBe(latest(key));
@@ -143,7 +143,7 @@ describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
     expect(store.corruptFiles).toBeDefined();
   });
 
-  it('names the damaged table, and has the lost keys refilled', async () => {
+  it('names the corrupt table, and has the lost keys refilled', async () => {
     const path = await copyOf(version);
     const store = await open(path);
     const name = await damage(path, changeValue);
@@ -155,7 +155,7 @@ describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
   });
 });
 
-it('finds a wrong row in a table with right checksums, as a compaction just before a crash leaves it', {
+it('finds a wrong row in a table with valid checksums, as a compaction just before a crash leaves it', {
   tags: 'ci',
 }, async () => {
   const path = await copyOf(PROTOCOL_VERSION_MIN);

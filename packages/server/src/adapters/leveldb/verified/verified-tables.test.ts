@@ -111,7 +111,7 @@ async function newerTable() {
   return { number, path, bytes, blocks, flip };
 }
 
-it('gives the right value or an error, whichever byte of a table is damaged', async () => {
+it('gives the right value or an error, whichever byte of a table is corrupt', async () => {
   const { bytes, flip } = await newerTable();
   const right = KEYS.map((key) => level.getSync(key)).join();
   let unused = 0;
@@ -147,7 +147,7 @@ it('checks the blocks of a scan, the next one in its direction, and the index', 
   expect(found).toEqual(['--', '-x', 'xx', 'x-', '--', 'xx']);
 });
 
-it('does not trust what a compaction has copied from a damaged table', async () => {
+it('does not trust what a compaction has copied from a corrupt table', async () => {
   const { number, path, bytes, flip } = await newerTable();
   const descriptor = openSync(path, 'r');
   onTestFinished(() => closeSync(descriptor));

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { WaitBudget } from './wait-budget.ts';
 
-/** Reads for ten minutes whenever the budget allows it. Returns the share of the time in slow reads, and whether any read was refused. */
+/** Reads for ten minutes whenever the budget allows it. Returns the share of the time in slow reads, and whether any read was rejected. */
 function play(slowMs: number, oneIn: number, isCounted: boolean) {
   let [slowReads, wasRejected] = [0, false];
   const budget = new WaitBudget(() => (isCounted ? slowReads : 0));
@@ -25,7 +25,7 @@ it.each([
   expect(play(slowMs, oneIn, isCounted).share).toBeCloseTo(0.002, 3);
 });
 
-it('does not take a busy processor for a disk', () => {
+it('does not mistake a busy CPU for a disk', () => {
   expect(play(10, 30, false).wasRejected).toBe(false);
 });
 

@@ -165,14 +165,14 @@ describe('the handshake', () => {
     expect(told(step)).toBe('version: it uses protocol version 700, this node 9 to 10');
   });
 
-  it('refuses another cluster at both ends, and names its own cluster only in its own log', () => {
+  it('rejects another cluster at both ends, and names its own cluster only in its own log', () => {
     expect(converse(self('a', { cluster: 'bank' }), 'b', self('b'))).toEqual({
       atDialer: 'cluster: the peer refused: it belongs to another cluster',
       atListener: 'cluster: it belongs to cluster "bank", this node to "shop"',
     });
   });
 
-  it('refuses another secret', () => {
+  it('rejects another secret', () => {
     const stranger = { key: deriveKey('guess', 'peers') };
     expect(converse(self('a', stranger), 'b', self('b'))).toEqual({
       atDialer: 'secret: the peer refused: this node does not know its secret',
@@ -180,14 +180,14 @@ describe('the handshake', () => {
     });
   });
 
-  it('refuses names that are not in the cluster, after the proof', () => {
+  it('rejects names that are not in the cluster, after the proof', () => {
     expect(converse(self('aa'), 'b', self('b')).atListener).toBe('unknown-node: this cluster has no node "aa"');
     const other = deriveKey('guess', 'peers');
     expect(converse(self('aa', { key: other }), 'b', self('b')).atListener).toMatch(/^secret: /);
     expect(converse(self('x'.repeat(200)), 'b', self('b')).atListener.length).toBeLessThan(130);
   });
 
-  it('refuses a dialer that wants another node, or that should not connect itself', () => {
+  it('rejects a dialer that wants another node, or that should not connect itself', () => {
     expect(converse(self('a'), 'c', self('b')).atDialer).toBe('wrong-node: "b" responded instead of "c"');
     expect(converse(self('c'), 'b', self('b')).atListener).toBe(
       'wrong-direction: "c" has the larger name, so it must not connect',

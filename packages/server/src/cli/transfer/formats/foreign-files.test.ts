@@ -8,7 +8,7 @@ it.each([
   ['an Arrow file', 'ARROW1', '\0\0'],
   ['a Redis dump', 'REDIS0', '011\xfa'],
   ['compressed with bzip2', 'BZh', '91AY&SY'],
-])('refuses what is %s, but not a text that begins with %s too', (what, start, binary) => {
+])('rejects what is %s, but not a text that begins with %s too', (what, start, binary) => {
   const check = (rest: string) => rejectForeignBytes(Buffer.from(start + rest, 'latin1'), 'data');
   expect(() => check(binary)).toThrow(`data is ${what}`);
   expect(() => check(',name\n1,tea\n')).not.toThrow();

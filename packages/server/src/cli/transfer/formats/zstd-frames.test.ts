@@ -22,7 +22,7 @@ it('ends a piece with each frame, wherever the pieces ended before', async () =>
   expect(Buffer.concat(await split(...Array.from(ALL, (byte) => Uint8Array.of(byte))))).toEqual(ALL);
 });
 
-it('refuses a frame that is cut anywhere, and what is no frame', async () => {
+it('rejects a frame that is cut anywhere, and data that is not a frame', async () => {
   for (const frame of FRAMES)
     for (let length = 1; length < frame.length; length++)
       await expect(split(ALL, frame.subarray(0, length))).rejects.toMatchObject({ code: 'Z_BUF_ERROR' });

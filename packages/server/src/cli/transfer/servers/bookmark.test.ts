@@ -15,7 +15,7 @@ it.each(['{', '{"place":"a"}', '{"written":1}'])('is private, and counts for not
   expect(bookmark.read()).toBeUndefined();
 });
 
-it('promises no file in a folder that takes none', () => {
+it('promises no file in a directory that takes none', () => {
   const bookmark = new Bookmark(join(directoryWith(), 'missing'), []);
   expect([bookmark.write(REACHED), bookmark.writeKeyList(['a'])]).toEqual([false, undefined]);
 });

@@ -34,7 +34,7 @@ it('logs in again when its token has ended, and fails with a wrong password', as
 });
 
 it.each(['etcd://', 'etcd://db.example/app', 'etcd://db.example?prefx=app'])(
-  'refuses %s, instead of reading all keys',
+  'rejects %s, instead of reading all keys',
   (url) => {
     expect(() => open(url)).toThrow('The URL of etcd is wrong');
   },
@@ -45,7 +45,7 @@ it.each([
   [400, 'CommonName of client', 'common name (CN)'],
   [400, '{"message":"user name is empty"}', 'Log in with'],
   [200, '<html>', 'unlike etcd'],
-])('takes the answer %i %s for no empty source, and says why', async (status, body, advice) => {
+])('does not mistake the response %i %s for an empty source, and says why', async (status, body, advice) => {
   const address = await listening(createServer((_request, response) => response.writeHead(status).end(body)));
   await expect(itemsOf(open(`etcd://${address}`))).rejects.toThrow(advice);
 });

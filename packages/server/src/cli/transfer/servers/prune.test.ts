@@ -31,7 +31,7 @@ it('deletes each of many keys once, and waits until another region lacks them to
   expect([deleted, gone, progress]).toEqual([keys, 1_001, [1_000, 1_001]]);
 });
 
-it('fails if a delete is refused, but not if the key is gone already', async () => {
+it('fails if a delete is rejected, but not if the key is gone already', async () => {
   const client = clientAnswering((key) => (key === 'gone' ? 404 : 403));
   await expect(prune(copying(client), ['gone', 'kept'], () => undefined)).rejects.toThrow(
     '"kept" could not be deleted',

@@ -4,7 +4,7 @@ import { RedisSource } from './redis-source.ts';
 import { itemsOf } from './sources.testing.ts';
 import { surveyOf } from './survey.ts';
 
-/** What the commands on one key answer. */
+/** What the commands on one key return. */
 type Replies = Readonly<Record<string, unknown>>;
 
 const bytes = (...texts: readonly string[]) => texts.map((text) => Buffer.from(text, 'latin1'));

@@ -31,12 +31,12 @@ const requests = fc.array(fc.oneof({ weight: 4, arbitrary: plain }, { weight: 1,
   maxLength: 6,
 });
 
-it('answers each request once and in order, however its bytes are split', async () => {
+it('responds to each request once and in order, however its bytes are split', async () => {
   const ways = new Set<boolean>();
   started = await startPlainFirst((request, response, body) => {
     ways.add(request instanceof PlainRequest);
     const respond = () => echo(request, response, body);
-    // Some answers are slow, so that the next request arrives before them.
+    // Some responses are slow, so that the next request arrives before them.
     if (request.url?.endsWith('1')) setTimeout(respond, 2);
     else respond();
   });
@@ -68,7 +68,7 @@ it('answers each request once and in order, however its bytes are split', async 
   expect(ways.size).toBe(2);
 });
 
-it('closes after the last answer, and does not begin a waiting write if the client has closed its side', async () => {
+it('closes after the last response, and does not begin a waiting write if the client has closed its side', async () => {
   const begun: string[] = [];
   let under: AnyResponse | undefined;
   started = await startPlainFirst((request, response, body) => {
@@ -94,7 +94,7 @@ it('closes after the last answer, and does not begin a waiting write if the clie
   expect(begun).toEqual(['GET /0', 'GET /1', 'GET /0', 'GET /0']);
 });
 
-it('answers waiting reads, even if the client has closed its side', async () => {
+it('responds to waiting reads, even if the client has closed its side', async () => {
   let finish: (() => void) | undefined;
   started = await startPlainFirst((request, response, body) => {
     if (request.url === '/0') finish = () => echo(request, response, body);
@@ -139,7 +139,7 @@ it('begins no waiting request after the connection is closed', async () => {
   expect(begun).toEqual(['GET /0']);
 });
 
-it('closes after a large answer if the client closed its side while receiving it', async () => {
+it('closes after a large response if the client closed its side while receiving it', async () => {
   const large = 'x'.repeat(8_000_000);
   started = await startPlainFirst((_request, response) => {
     response.writeHead(200, ['Content-Length', String(large.length)]);
@@ -168,7 +168,7 @@ it('stays open a little longer than announced', async () => {
   expect(performance.now() - beganAtMs).toBeGreaterThan(900);
 });
 
-it('closes if the client receives nothing of an answer, but not if it is slow', async () => {
+it('closes if the client receives nothing of a response, but not if it is slow', async () => {
   const large = 'x'.repeat(20_000_000);
   started = await startPlainFirst(
     (_request, response) => {
@@ -189,7 +189,7 @@ it('closes if the client receives nothing of an answer, but not if it is slow', 
   await expect.poll(open).toBe(0);
 });
 
-it('is closed by the server when it is idle, but not before its answer', async () => {
+it('is closed by the server when it is idle, but not before its response', async () => {
   let under: AnyResponse | undefined;
   started = await startPlainFirst((_request, response) => {
     under = response;
@@ -211,7 +211,7 @@ it('is closed by the server when it is idle, but not before its answer', async (
   await expect.poll(() => isClosed, EACH_MS).toBe(true);
 });
 
-it('stops reading from a client that does not receive its answers', async () => {
+it('stops reading from a client that does not receive its responses', async () => {
   let begun = 0;
   const large = 'x'.repeat(1_000_000);
   started = await startPlainFirst((_request, response) => {

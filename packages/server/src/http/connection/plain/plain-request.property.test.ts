@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { PlainRequest, PlainRequestParser } from './plain-request.ts';
 
-/** How Node's parser reads a request, or `undefined` if it refuses. */
+/** How Node's parser reads a request, or `undefined` if it rejects the request. */
 let server: Server;
 let heard: object | undefined;
 

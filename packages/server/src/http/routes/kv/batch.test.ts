@@ -25,7 +25,7 @@ async function sessionOfRead(...keys: readonly string[]): Promise<unknown> {
   return Object.values(headers)[0];
 }
 
-/** Collects the session tokens with which the node answers puts. */
+/** Collects the session tokens with which the node responds to puts. */
 function sessionsOfPuts(): readonly string[] {
   const sessions: string[] = [];
   const { keyValues } = opened.service;
@@ -39,7 +39,7 @@ function sessionsOfPuts(): readonly string[] {
 }
 
 describe('POST /kv/batch', () => {
-  it('answers each operation like a single request, in order', async () => {
+  it('responds to each operation like a single request, in order', async () => {
     await opened.put('/kv/gone', { value: 0 });
     const response = await post({
       operations: [
@@ -137,7 +137,7 @@ describe('POST /kv/batch', () => {
     expect(opened.node.calls[2]?.options.session).toBe(sessions[0]);
   });
 
-  it('refuses a context in a header, which would protect none of its writes', async () => {
+  it('rejects a context in a header, which would protect none of its writes', async () => {
     const headers = { 'content-type': 'application/json', 'meridian-context': '' };
     const payload = JSON.stringify({ operations: [{ op: 'put', key: 'a', value: 1 }] });
     const response = await opened.call('POST', '/kv/batch', { headers, payload });
@@ -187,12 +187,12 @@ describe('POST /kv/batch', () => {
     '{"operations":[{"op":"put","key":"a"}]}',
     '{"operations":[{"op":"put","key":"a","value":1,"ttl":-1}]}',
     '{"operations":[],"more":1}',
-  ])('refuses the whole batch for %s', async (body) => {
+  ])('rejects the whole batch for %s', async (body) => {
     const response = await post(body);
     expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
   });
 
-  it('refuses conditions and unknown namespaces', async () => {
+  it('rejects conditions and unknown namespaces', async () => {
     const body = { operations: [{ op: 'get', key: 'a' }] };
     for (const header of ['if-match', 'if-none-match', 'idempotency-key'])
       expect((await post(body, '/kv/batch/', { [header]: '*' })).json().code).toBe('INVALID_PARAMETER');
@@ -216,7 +216,7 @@ describe('POST /kv/batch', () => {
   });
 });
 
-describe('the answer to POST /kv/batch', () => {
+describe('the response to POST /kv/batch', () => {
   const BYTES = 1_500_000;
   const getsOf = (count: number) => Array.from({ length: count }, (_, at) => ({ op: 'get', key: `k${at}` }));
   const fill = async (count: number, type: string) => {

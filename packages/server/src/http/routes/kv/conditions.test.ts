@@ -54,7 +54,7 @@ describe('conditions in a strong namespace', () => {
     expect((await call('GET', path)).statusCode).toBe(404);
   });
 
-  it('apply a write with an idempotency key once, and repeat its answer', async () => {
+  it('apply a write with an idempotency key once, and repeat its response', async () => {
     const first = await put(1, { 'idempotency-key': 'order-7' });
     await put(2);
     const again = await put(1, { 'idempotency-key': 'order-7' });
@@ -82,7 +82,7 @@ describe('conditions in a strong namespace', () => {
     ]);
   });
 
-  it.each(['', 'x'.repeat(257)])('refuse the idempotency key %j', async (key) => {
+  it.each(['', 'x'.repeat(257)])('reject the idempotency key %j', async (key) => {
     expect((await put(1, { 'idempotency-key': key })).json().code).toBe('INVALID_PARAMETER');
     expect(opened.node.calls).toEqual([]);
   });

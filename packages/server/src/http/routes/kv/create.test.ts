@@ -21,7 +21,7 @@ describe('POST /kv/', () => {
     expect((await call('GET', response.headers.location as string)).json().value).toEqual({ items: 3 });
   });
 
-  it('refuses a key that has a value', async () => {
+  it('rejects a key that has a value', async () => {
     await create('/kv', { key: 'a', value: 1 });
     const response = await create('/kv', { key: 'a', value: 2 });
     expect(response.statusCode).toBe(409);
@@ -58,7 +58,7 @@ describe('POST /kv/', () => {
     ['{"key":"a","value":1,"ttl":1.5}', 'INVALID_BODY'],
     ['{"key":"a","value":1,"ttl":1e300}', 'INVALID_BODY'],
     [`{"key":"a","value":${'['.repeat(201)}${']'.repeat(201)}}`, 'INVALID_BODY'],
-  ])('refuses %s', async (body, code) => {
+  ])('rejects %s', async (body, code) => {
     const response = await call('POST', '/kv/', JSON_HEADERS, body);
     expect([response.statusCode, response.json().code]).toEqual([400, code]);
     expect(opened.node.calls).toEqual([]);

@@ -62,7 +62,7 @@ describe.each(['eventual', 'strong'])('in a namespace of mode %s', (mode) => {
     expect(await secondsLeft(cart)).toBeNull();
   });
 
-  it('an increment counts in fields, answers with their sums, and sets a TTL only at first', async () => {
+  it('an increment counts in fields, returns their sums, and sets a TTL only at first', async () => {
     expect(await outcome(cart, '{"increment":{"items":{"thé":2,"jam":1}},"ttl":60}')).toEqual([
       201,
       { items: { thé: 2, jam: 1 } },
@@ -167,7 +167,7 @@ describe('the front end', () => {
     ['{"increment":1,"create":false}', 'An "increment" always creates a key'],
     ['{"ttl":60,"create":true}', '"create" can only be used with a "merge".'],
     ['{"merge":{},"create":"yes"}', '"create" must be boolean'],
-  ])('refuses %s, and says why', async (body, detail) => {
+  ])('rejects %s, and says why', async (body, detail) => {
     expect((await patch('/kv/a', body)).json()).toMatchObject({
       code: 'INVALID_BODY',
       detail: expect.stringContaining(detail),
@@ -181,7 +181,7 @@ describe('the front end', () => {
     ['set', { a: true, b: false }, 'A set must be a JSON object whose members are true. Change "b".'],
     ['set', ['a'], 'A set must be a JSON object whose members are true.'],
     ['set', {}, 'A set cannot be empty. Delete the key instead.'],
-  ] as const)('refuses to store a %s with the value %j', async (kind, value, detail) => {
+  ] as const)('rejects storing a %s with the value %j', async (kind, value, detail) => {
     const contentType = COLLECTION_MEDIA[kind];
     const base64 = Buffer.from(JSON.stringify(value)).toString('base64');
     for (const sent of [{ value }, { value: base64, encoding: 'base64' }])
@@ -199,13 +199,13 @@ describe('the front end', () => {
     expect((await opened.put('/kv/a', { value, contentType: COLLECTION_MEDIA.hash })).statusCode).toBe(201);
   });
 
-  it('refuses more steps than an edit may have', async () => {
+  it('rejects more steps than an edit may have', async () => {
     const steps = Object.fromEntries(Array.from({ length: 10_001 }, (_, at) => [`field ${at}`, 1]));
     expect(await outcome('/kv/a', JSON.stringify({ increment: steps }))).toEqual([413, 'VALUE_TOO_LARGE']);
     expect(opened.node.calls).toEqual([]);
   });
 
-  it('refuses a query that disagrees with the body', async () => {
+  it('rejects a query that disagrees with the body', async () => {
     expect((await patch('/kv/a?ttl=1', '{"merge":{},"ttl":2}')).json()).toMatchObject({
       status: 400,
       parameter: 'ttl',
@@ -290,7 +290,7 @@ describe('a removal that has lost', () => {
     expect(bare.payload).not.toContain('rôle');
   });
 
-  it.each(['alone', 'in a batch'])('is no longer listed once the answer is sent back %s', async (way) => {
+  it.each(['alone', 'in a batch'])('is no longer listed once the response is sent back %s', async (way) => {
     const response = await read('/kv/user');
     await (way === 'alone' ? opened.put('/kv/user', response) : batch([{ op: 'put', ...response }]));
     expect(await read('/kv/?conflicts=true')).toEqual({ items: [] });

@@ -70,7 +70,7 @@ describe('GET /kv/{key}', () => {
     expect((await call('GET', '/kv/a', { 'meridian-receipt': '0' })).headers['meridian-receipt']).toBeUndefined();
   });
 
-  it('answers 304 if the value still has the tag', async () => {
+  it('returns 304 if the value still has the tag', async () => {
     const earlier = String((await opened.put('/kv/a', { value: 0 })).headers.etag);
     const etag = String((await opened.put('/kv/a', { value: 1 })).headers.etag);
     for (const tag of [etag, `W/${etag}`, `"x", ${etag}`, '*']) {
@@ -106,7 +106,7 @@ describe('GET /kv/{key}', () => {
     }
   });
 
-  it('recognises its tags after a proxy has compressed the answer', async () => {
+  it('recognises its tags after a proxy has compressed the response', async () => {
     await opened.put('/kv/a', { value: 1 });
     for (const path of ['/kv/a', '/kv/a?raw']) {
       const tag = ((await call('GET', path)).headers.etag as string).slice(1, -1);
@@ -148,7 +148,7 @@ describe('GET /kv/{key}', () => {
     });
   });
 
-  it('answers HEAD with only the headers', async () => {
+  it('responds to HEAD with only the headers', async () => {
     const etag = String((await opened.put('/kv/a', { value: 1 })).headers.etag);
     const [head, get] = [await call('HEAD', '/kv/a'), await call('GET', '/kv/a')];
     expect([head.statusCode, head.payload]).toEqual([200, '']);

@@ -110,7 +110,7 @@ describe('GET /kv/', () => {
     [`prefix=${'x'.repeat(1025)}`, 'INVALID_PARAMETER'],
     ['cursor=forged', 'INVALID_CURSOR'],
     ['cursor=', 'INVALID_CURSOR'],
-  ])('refuses %s', async (query, code) => {
+  ])('rejects %s', async (query, code) => {
     const response = await opened.call('GET', `/kv/?${query}`);
     expect([response.statusCode, response.json().code]).toEqual([400, code]);
   });

@@ -22,7 +22,7 @@ const outcome = async (...sent: Parameters<typeof patch>) => {
 const valueAt = async (url: string) => (await opened.call('GET', url)).json().value;
 
 describe('PATCH /kv/{key}', () => {
-  it('adds to a number, and answers as PUT does, with the number', async () => {
+  it('adds to a number, and responds as PUT does, with the number', async () => {
     const first = await patch('{"increment":5}');
     expect(first.statusCode).toBe(201);
     expect(first.json()).toEqual({
@@ -38,13 +38,13 @@ describe('PATCH /kv/{key}', () => {
     expect(await outcome('{"increment":0}')).toEqual([200, -2]);
   });
 
-  it('answers with all digits of a number', async () => {
+  it('returns all digits of a number', async () => {
     await opened.put('/kv/a', { value: Number.MAX_SAFE_INTEGER });
     expect((await patch(`{"increment":${Number.MAX_SAFE_INTEGER}}`)).payload).toContain('"value":18014398509481982,');
   });
 
   it.each(['1.5', '"1"', '1e400', '9007199254740992', '-9007199254740992', 'null', '[1]', '{}'])(
-    'refuses the bound %s, and says why',
+    'rejects the bound %s, and says why',
     async (number) => {
       for (const field of ['min', 'max']) {
         const response = await patch(`{"increment":1,"${field}":${number}}`);
@@ -102,23 +102,23 @@ describe('PATCH /kv/{key}', () => {
     ['{"items":4}', 'If it is a field of the value, send it in a merge: {"merge": {...}}'],
     ['{"increment":1,"increment":2}', 'twice'],
     ['[]', 'The body must be a JSON object'],
-  ])('refuses %s', async (body, detail) => {
+  ])('rejects %s', async (body, detail) => {
     const response = await patch(body);
     expect([response.statusCode, response.json().code]).toEqual([400, 'INVALID_BODY']);
     expect(response.json().detail).toContain(detail);
     expect(opened.node.calls).toEqual([]);
   });
 
-  it('refuses a request without a body', async () => {
+  it('rejects a request without a body', async () => {
     expect((await opened.call('PATCH', '/kv/a')).json()).toMatchObject({ status: 400, code: 'INVALID_BODY' });
   });
 
-  it.each(['5', '[{"op":"add"}]', 'null', '"{"', ''])('refuses the merge patch %j', async (body) => {
+  it.each(['5', '[{"op":"add"}]', 'null', '"{"', ''])('rejects the merge patch %j', async (body) => {
     expect(await outcome(body, { 'content-type': 'application/merge-patch+json' })).toEqual([400, 'INVALID_BODY']);
     expect(opened.node.calls).toEqual([]);
   });
 
-  it('refuses a merge that is larger than a value', async () => {
+  it('rejects a merge that is larger than a value', async () => {
     const fields = JSON.stringify({ a: 'x'.repeat(1_000) });
     expect(await outcome(`{"merge":${fields}}`)).toEqual([413, 'VALUE_TOO_LARGE']);
     expect(await outcome(fields, { 'content-type': 'application/merge-patch+json' })).toEqual([413, 'VALUE_TOO_LARGE']);

@@ -96,7 +96,7 @@ describe('PUT /kv/{key}', () => {
     { value: 'AAAA', encoding: 'base64', contentType: 'a\r\nb: c' },
     { value: 'AAAA', encoding: 'base64', contentType: 'png' },
     { value: 'AAAA', encoding: 'base64', contentType: ' ' },
-  ])('refuses the envelope %j', async (envelope) => {
+  ])('rejects the envelope %j', async (envelope) => {
     expect((await opened.put('/kv/a', envelope)).json().code).toBe('INVALID_BODY');
   });
 
@@ -111,7 +111,7 @@ describe('PUT /kv/{key}', () => {
     expect(expiresAt).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/);
   });
 
-  it('refuses types that a read could not return', async () => {
+  it('rejects types that a read could not return', async () => {
     const send = (type: string) => call('PUT', '/kv/a', { 'content-type': type }, 'x');
     expect((await send(`text/${'x'.repeat(200)}`)).statusCode).toBe(415);
     expect((await send('text/plain; a="é"')).statusCode).toBe(415);
@@ -158,7 +158,7 @@ describe('PUT /kv/{key}', () => {
     expect((await call('GET', '/kv/a')).statusCode).toBe(404);
   });
 
-  it('lets other requests be answered while it reads a large value, and while that is sent', {
+  it('lets other requests be served while it reads a large value, and while that is sent', {
     tags: 'ci',
   }, async () => {
     const answered: string[] = [];
@@ -173,7 +173,7 @@ describe('PUT /kv/{key}', () => {
     expect(answered).toEqual(['small', 'large', 'small', 'large']);
   });
 
-  it('refuses part of a value', async () => {
+  it('rejects part of a value', async () => {
     await call('PUT', '/kv/part', { 'content-type': 'text/plain' }, 'hello');
     const resumed = { 'content-type': 'text/plain', 'content-range': 'bytes 5-10/11' };
     const response = await call('PUT', '/kv/part', resumed, ' world');

@@ -14,7 +14,7 @@ const batch = async (operation: unknown) => (await post('/kv/batch', { operation
 const keep = (type: string, payload: string | Buffer) =>
   opened.call('PUT', '/kv/a', { headers: { 'content-type': type }, payload });
 
-describe('an answer', () => {
+describe('a response', () => {
   it.each([
     ['application/json', '{"value":{"n":12345678901234567890}}'],
     ['text/plain; charset=utf-8', 'hello\n'],
@@ -112,7 +112,7 @@ describe('an answer', () => {
     expect(await get('/kv/copy')).toMatchObject({ value: 'one', contentType: 'text/plain' });
   });
 
-  it('can be the answer to a write, with a new value', async () => {
+  it('can be the response to a write, with a new value', async () => {
     const written = (await opened.put('/kv/a', { value: 1 })).json();
     expect((await opened.put('/kv/a', { ...written, value: 2 })).statusCode).toBe(200);
   });

@@ -97,7 +97,7 @@ describe('/namespaces', () => {
       defaultTtl: 60,
     });
     expect((await opened.call('GET', '/namespaces/shop/kv/a')).json().value).toBe(1);
-    // A client that got no answer may send the request again.
+    // A client that got no response may send the request again.
     expect((await opened.call('POST', '/namespaces/shop/restore')).statusCode).toBe(200);
     await opened.call('DELETE', '/namespaces/shop');
     const byId = (id: string) =>
@@ -142,7 +142,7 @@ describe('/namespaces', () => {
     expect((await opened.call('GET', '/namespaces/refused')).json().code).toBe('NAMESPACE_NOT_FOUND');
   });
 
-  it('answer 404 to every request if they do not exist', async () => {
+  it('return 404 for every request if they do not exist', async () => {
     await opened.reset({ regions: THREE_REGIONS });
     for (const [method, path, body] of [
       ['GET', '/unknown', undefined],
@@ -203,7 +203,7 @@ describe('/namespaces/{ns}/ledger', () => {
     ]);
   });
 
-  it('refuses unknown and missing ids', async () => {
+  it('rejects unknown and missing ids', async () => {
     const restore = async (body: string) =>
       (await opened.call('POST', '/namespaces/default/ledger/restore', { headers: JSON_HEADERS, payload: body })).json()
         .code;

@@ -32,16 +32,16 @@ async function outcomesIf(lateMs: number, shedding = { isOn: true, refused: 0 })
   return { shedding, ends, mostRunning, begun, refused: ends.filter(({ code }) => code === 'RATE_LIMITED') };
 }
 
-it('refuses no listing that only waits for other regions', async () => {
+it('rejects no listing that only waits for other regions', async () => {
   const { begun, mostRunning } = await outcomesIf(0);
   expect([begun, mostRunning >= 50]).toEqual([1_001, true]);
 });
 
-it('refuses no listing if shedding is switched off', async () => {
+it('rejects no listing if shedding is switched off', async () => {
   expect(await outcomesIf(100, { isOn: false, refused: 0 })).toMatchObject({ begun: 1_001, refused: [] });
 });
 
-it('runs few listings on an overloaded processor, refuses the rest, and recovers', async () => {
+it('runs few listings on an overloaded CPU, rejects the rest, and recovers', async () => {
   const { shedding, ends, mostRunning, begun, refused: rejected } = await outcomesIf(100);
   expect(mostRunning).toBeLessThan(16);
   expect(shedding.refused).toBe(rejected.length);

@@ -231,7 +231,7 @@ describe('a listing', () => {
       await cluster.time.sleep(500);
       cluster.crash('us-1');
       cluster.member('us-1').disk = backup;
-      // Only eu-1 knows that there was more, and it is not heard at first.
+      // Only eu-1 knows that there was more, and its messages are lost at first.
       cluster.passes = (from, to, message) => from !== 'eu-1' && !isUnheard(to, message[KIND]);
       cluster.heal();
       await cluster.start('us-1');
@@ -310,7 +310,7 @@ describe('a listing', () => {
       expect((await list('eu-1', {})).items.map((item) => item.key)).toEqual(['fresh']);
     }));
 
-  it('counts each store that answered once, however many pages it took', () =>
+  it('counts each store that replied once, however many pages it took', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       for (let at = 0; at < 30; at++) await cluster.put('us-1', `k${at}`, 'x');
       for (let at = 0; at < 25; at++)

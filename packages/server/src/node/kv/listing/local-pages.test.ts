@@ -6,7 +6,7 @@ import { LocalPages, type PageKind } from './local-pages.ts';
 
 const RANGE = { from: storedKey('a'), to: storedKey('z'), rowsMax: 1e9, bytesMax: 1e9 };
 
-/** Answers a peer from a store that has the keys a and b, of which b has moved away. */
+/** Responds to a peer from a store that has the keys a and b, of which b has moved away. */
 function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, countsAfter = true, fails = false } = {}) {
   const status = { isCounted: countsBefore };
   const scan = vi.fn().mockImplementation(async () => {

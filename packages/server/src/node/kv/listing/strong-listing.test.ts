@@ -101,7 +101,7 @@ describe('a listing of a strong namespace', () => {
       cluster.passes = (from, _to, message) => !(from === 'us-1' && isAccept(message));
       for (const key of ['known', 'unknown']) {
         const change = clients.put('us-1', key, 'two', undefined, { timeoutMs: 200 });
-        // Of the one nothing was proposed to others yet, or nobody heard it.
+        // Either nothing was proposed to others yet, or nobody received the proposal.
         expect(await codeOf(change)).toBe('OUTCOME_UNKNOWN');
       }
       for (const node of NODES) expect(await listed(clients, node, RELAXED)).toEqual(['known=one']);
@@ -334,7 +334,7 @@ describe('a listing of a strong namespace', () => {
       cluster.crash('ap-1');
       cluster.member('ap-1').disk = backup;
       await cluster.time.sleep(100);
-      // The one that could tell it is heard of late, and the list has to do without it.
+      // The reply of the one that knows arrives late, and the list has to do without it.
       let isLate = true;
       cluster.passes = (from, to, message) =>
         !(isLate && from === 'us-1' && to === 'ap-1') &&

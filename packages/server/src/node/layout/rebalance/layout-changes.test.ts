@@ -49,7 +49,7 @@ function coordinator() {
 }
 
 it.each(['apply', 'move'] as const)(
-  'refuses to %s while a store is down, or another change is under way',
+  'rejects a request to %s while a store is down, or another change is under way',
   async (call) => {
     const { us, [call]: start } = coordinator();
     us.isLive = false;
@@ -79,7 +79,7 @@ it('stands still while it is paused', async () => {
   expect(await phaseAfterTicks(1)).toBe('copying');
 });
 
-it('refuses to cancel once the old replicas delete their data', async () => {
+it('rejects a cancellation once the old replicas delete their data', async () => {
   const { changes, apply, phaseAfterTicks } = coordinator();
   await apply();
   expect(await phaseAfterTicks(5)).toBe('cleaning');

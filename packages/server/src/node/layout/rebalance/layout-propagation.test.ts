@@ -33,7 +33,7 @@ it('a new phase is sent by the node that begins it, not by every node to all oth
 );
 
 describe('a node that is more than one phase behind', () => {
-  it('gets no answer from the old replicas, which do not decide any more', { tags: 'ci' }, () =>
+  it('gets no reply from the old replicas, which do not decide any more', { tags: 'ci' }, () =>
     onCluster({ ...SHARED_EU, ap: 1 }, async (cluster) => {
       const strong = { in: 'locks', timeoutMs: 3_000 };
       await cluster.node('us-1').service.namespaces.put('locks', { mode: 'strong' }, optionsOf());

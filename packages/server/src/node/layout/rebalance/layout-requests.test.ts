@@ -125,7 +125,7 @@ describe('a request for another layout', () => {
     }),
   );
 
-  it('is refused if it would lose data, and after a later change', () =>
+  it('is rejected if it would lose data, and after a later change', () =>
     onCluster(FOUR, async (cluster) => {
       // The cluster began with all four, so their history is short.
       const present = layoutOf(FOUR).regions;
@@ -138,7 +138,7 @@ describe('a request for another layout', () => {
       expect(cluster.node('us-1').service.layout.status().phase).toBe('stable');
     }));
 
-  it('is refused if a new store has the name of one that was retired', () =>
+  it('is rejected if a new store has the name of one that was retired', () =>
     onCluster(THREE, async (cluster) => {
       cluster.crash('ap-1');
       await cluster.settle();
@@ -169,7 +169,7 @@ describe('a request for another layout', () => {
     ['has the same address', { http: 'us-1:80', peer: 'us-1:81' }, /^INVALID_BODY: .* have the same address/],
     ['has the name of another', { name: 'us-1' }, /^INVALID_BODY: Two nodes have the name us-1/],
     ['has a store of another region', { store: 'us-1' }, /^INVALID_BODY: The store af-1 has no node/],
-  ])('is refused if a node %s', (_what, change, rejection) =>
+  ])('is rejected if a node %s', (_what, change, rejection) =>
     onCluster(THREE, async (cluster) => {
       const placed = regionsOf(FOUR).map((region) => ({
         ...region,

@@ -228,7 +228,7 @@ describe('changing the layout of a running cluster', () => {
       await untilPhase(cluster, 'switched');
       cluster.wipe('us-1');
       await cluster.settle();
-      // Each of the two would refuse this, if it knew of the other.
+      // Each of the two would reject this, if it knew of the other.
       await Promise.all([
         cluster.node('eu-1').service.layout.steer('cancel', optionsOf({ timeoutMs: 5_000 })),
         cluster.node('ap-1').service.layout.retire('us-1', optionsOf({ timeoutMs: 5_000 })),
@@ -268,14 +268,14 @@ describe('changing the layout of a running cluster', () => {
       cluster.heal();
       await cluster.start('us-1');
       await cluster.settle();
-      // Only ap-1 has the value. The new region has an answer too, but took no part.
+      // Only ap-1 has the value. The new region has a reply too, but took no part.
       expect(cluster.node('us-1').metrics().isFilled).toBe(false);
       await cluster.start('ap-1');
       await cluster.settle();
       expect(await cluster.get('us-1', 'key', { ...strong, level: 'strong' })).toEqual(['kept']);
     }));
 
-  it('does not answer a node that was restarted with the changed file, before it knows of the change', () =>
+  it('does not respond to a node that was restarted with the changed file, before it knows of the change', () =>
     onCluster({ us: 1, eu: 1, ap: 1 }, async (cluster) => {
       const strong = { in: 'locks', timeoutMs: 3_000 };
       await cluster.node('us-1').service.namespaces.put('locks', { mode: 'strong' }, optionsOf());

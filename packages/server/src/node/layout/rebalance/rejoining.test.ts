@@ -6,7 +6,7 @@ import { mustRejoin, rejoin } from './rejoining.ts';
 
 const RUNNING: RunningLayout = { epoch: 9, phase: 'announced', before: [], after: [], since: 9 };
 
-/** `lastEpoch`: the one that the store has noted. `isNew`: whether the layout before did not have the store. */
+/** `lastEpoch`: the one that the store has recorded. `isNew`: whether the layout before did not have the store. */
 function joining({ lastEpoch, isNew }: { readonly lastEpoch: number; readonly isNew: boolean }) {
   const notes = new Map([['layout-epoch', String(lastEpoch)]]);
   const store = {

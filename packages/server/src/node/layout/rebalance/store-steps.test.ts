@@ -8,10 +8,10 @@ import { StoreSteps } from './store-steps.ts';
 const USUAL = { savedEpoch: 2, notedBefore: 1, isBlocked: false, isOwner: true, canFinish: true, epochAfterWork: 2 };
 
 it.each([
-  ['notes the phase, works once, and reports that it is done', {}, ['work in 2', 'done']],
+  ['records the phase, works once, and reports that it is done', {}, ['work in 2', 'done']],
   ['is not done while its work cannot finish', { canFinish: false }, ['work in 2']],
   ['is not done if the phase has changed meanwhile', { epochAfterWork: 3 }, ['work in 2']],
-  ['first saves a layout that it has only heard of', { savedEpoch: 1 }, ['save', 'save']],
+  ['first saves a layout that it has only received', { savedEpoch: 1 }, ['save', 'save']],
   ['waits while its disk may be an old copy', { isBlocked: true }, []],
   ['leaves the work to the node that owns it', { isOwner: false }, []],
   ['does not go back behind another of its nodes', { notedBefore: 3 }, []],

@@ -26,7 +26,7 @@ it.each([
   ['has an unknown store', [A, B, nodeOf('c', 'us-3')], 'not among the stores of us'],
   ['changes its store', [nodeOf('a', 'us-2'), nodeOf('c', 'us-1')], 'Use another name'],
   ['changes its region', [A, { ...B, region: 'eu' }], 'Use another name'],
-])('refuses a node that %s', (_what, nodes, reason) => {
+])('rejects a node that %s', (_what, nodes, reason) => {
   expect(() => completeRegions(withNodes(...nodes), withNodes(A, B))).toThrow(reason);
 });
 

@@ -339,7 +339,7 @@ describe('a bootstrap', () => {
     return store.update([], () => ({ writes: [], positions, result: undefined }));
   }
 
-  /** With both peers greeted, and bootstrapped. */
+  /** Bootstrapped, and with a hello from both peers. */
   function fillingOf(
     alone: StoreAlone,
     log: Log = silent,

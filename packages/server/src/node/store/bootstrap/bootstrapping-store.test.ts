@@ -78,7 +78,7 @@ describe('while a store is being bootstrapped', () => {
           expect([node, await cluster.get(node, key, { level })]).toEqual([node, ['before']]);
     }));
 
-  it('it answers with what it has if it reaches nobody', () =>
+  it('it returns what it has if it reaches nobody', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await fillSlowly(cluster, async () => {
         for (const node of ['us-1', 'eu-1']) cluster.split(node, 'ap-1');

@@ -5,7 +5,7 @@ import { onCluster, type TestCluster, withOldDefaults } from '../../cluster.test
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `key-${at}`);
 
-/** Only `witness` hears of the last writes of us-1. It is down while the new disk is bootstrapped, and then returns. */
+/** Only `witness` receives the last writes of us-1. It is down while the new disk is bootstrapped, and then returns. */
 async function replaceDiskWithout(cluster: TestCluster, witness: string) {
   cluster.passes = (from, to) => from !== 'us-1' || to === witness;
   for (const key of KEYS) await cluster.put('us-1', key, 'last');

@@ -20,7 +20,7 @@ async function stalenessIn(cluster: TestCluster, namespace: string): Promise<num
 
 const about = (ms: number) => expect.toSatisfy((stated: number) => stated >= ms && stated <= ms + USUAL_MS);
 
-describe('the staleness that an answer states', () => {
+describe('the staleness that a result states', () => {
   it('grows while a replica is away, is unknown until that has reported, and ignores other regions', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await create(cluster, { pair: { placement: { us: 1, eu: 1 } } });

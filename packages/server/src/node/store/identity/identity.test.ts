@@ -115,7 +115,7 @@ describe('a store that was restored from an older disk', () => {
       ),
   );
 
-  it('keeps its id if all peers answer late, but before its first write', () =>
+  it('keeps its id if all peers respond late, but before its first write', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       cluster.crash('us-1');
@@ -207,7 +207,7 @@ describe('a store that was restored from an older disk', () => {
       }
     }));
 
-  it('refuses writes in time while its disk cannot store the new id', () =>
+  it('rejects writes in time while its disk cannot store the new id', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');
@@ -270,7 +270,7 @@ describe('a store that was restored from an older disk', () => {
       expect(cluster.storeId('us-1')).not.toBe(former);
     }));
 
-  it('refuses waiting writes when the node stops', () =>
+  it('rejects waiting writes when the node stops', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreOlderDisk(cluster, 'us-1');
       const disk = cluster.disk('us-1');

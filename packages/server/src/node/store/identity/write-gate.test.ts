@@ -38,7 +38,7 @@ describe('the write gate', () => {
     expect(await settled(waiting[0])).toBe('through');
   });
 
-  it('refuses waiting writes when the node stops', async () => {
+  it('rejects waiting writes when the node stops', async () => {
     const gate = new WriteGate();
     gate.hold();
     const waiting = gate.wait();
@@ -49,7 +49,7 @@ describe('the write gate', () => {
     expect(await settled(gate.wait())).toBe('SHUTTING_DOWN');
   });
 
-  it('refuses writes at once if it closes after the node began to stop', async () => {
+  it('rejects writes at once if it closes after the node began to stop', async () => {
     const gate = new WriteGate();
     gate.refuse();
     expect(gate.wait()).toBeUndefined();

@@ -8,10 +8,10 @@ import { Losses } from './losses.ts';
 const LOST = { replicas: 'abc', epoch: 1, isChanging: false, versionBase: 0 };
 
 it.each<[string, Partial<typeof LOST>, boolean]>([
-  ['is refused if they were its majority', {}, true],
+  ['is rejected if they were its majority', {}, true],
   ['is served if they were not', { replicas: 'acd' }, false],
-  ['is refused if it may have moved since', { replicas: 'acd', epoch: 2 }, true],
-  ['is refused while it may be moving', { replicas: 'acd', isChanging: true }, true],
+  ['is rejected if it may have moved since', { replicas: 'acd', epoch: 2 }, true],
+  ['is rejected while it may be moving', { replicas: 'acd', isChanging: true }, true],
   ['is served once the loss is accepted', { versionBase: Number.MAX_SAFE_INTEGER }, false],
 ])('after the loss of two stores and a restart, a strong key %s', (_name, given, isRejected) =>
   onStore(async ({ store, clock }) => {

@@ -8,7 +8,7 @@ import { sendRows } from './send-rows.ts';
 it.each([
   [2_001, 1, 3],
   [4, 2 * 1024 * 1024, 2],
-])('sends %i rows of %i bytes in %i messages, and adds up the answers', async (length, size, messages) => {
+])('sends %i rows of %i bytes in %i messages, and adds up the responses', async (length, size, messages) => {
   const row = { key: storedKey('a'), bytes: new Uint8Array(size) };
   const calls = stub<Calls>({ call: async () => ['eu-1.a', 2, 1] });
   const sent = await sendRows(

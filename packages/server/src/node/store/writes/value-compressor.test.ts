@@ -183,7 +183,7 @@ describe('a large value', () => {
     }));
 });
 
-describe('a compressed value that is damaged', () => {
+describe('a compressed value that is corrupt', () => {
   let backup: Backup;
 
   it('in a row is read from another replica, and replaced', () =>
@@ -243,7 +243,7 @@ describe('a compressed value that is damaged', () => {
       expect(await cluster.get('eu-1', 'other')).toEqual(['value']);
     }));
 
-  it('in a forwarded write is refused before it reaches the store', () => {
+  it('in a forwarded write is rejected before it reaches the store', () => {
     const { body, contentType } = compressedValue({
       contentType: 'text/plain',
       plainBytes: 9,
@@ -257,7 +257,7 @@ describe('a compressed value that is damaged', () => {
     expect(() => receive(body.subarray(0, -1))).toThrow('a compressed value is corrupt');
   });
 
-  it('in a register leaves the other replicas to answer', () =>
+  it('in a register leaves the other replicas to reply', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', SMALL);
       await cluster.time.sleep(20_000);

@@ -98,7 +98,7 @@ it.each([
   ['another node of its store', 'us.a/two', 'us'],
   ['another store of its region', 'us-2.a/one', 'us'],
   ['another region', 'ap.a/one', 'eu'],
-])('after a loss to %s, a key meets in the right region', (_rival, proposer, node) => {
+])('after a loss to %s, a key meets in the correct region', (_rival, proposer, node) => {
   const { hotKeys } = hotKeysWith();
   hotKeys.onLost(KEY, proposer as ProposerId);
   expect(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);

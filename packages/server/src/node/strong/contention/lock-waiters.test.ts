@@ -15,7 +15,7 @@ function lineOn({ clock, time }: StoreAlone) {
     hotKeys: { onWaitedFor() {} } as never,
     isFree: async () => lock.isFree,
   });
-  /** Resolves with the time at which the wait has ended, and with whether the caller has a turn. */
+  /** Resolves with the time at which the wait has ended, and with whether the caller has a reservation. */
   const wait = (name: string, ms = 60_000) =>
     waiters.wait(KEY, name, ms, 100).then(() => [time.nowMs, turns.has(name)]);
   return { lock, time, turns, waiters, wait };
@@ -56,7 +56,7 @@ it.each([
   }),
 );
 
-it('calls a waiter again whose create was refused', () =>
+it('calls a waiter again whose create was rejected', () =>
   onLine(async ({ turns, waiters, wait }) => {
     for (const name of ['one', 'two']) void wait(name);
     waiters.callNext(KEY);

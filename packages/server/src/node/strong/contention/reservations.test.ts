@@ -36,7 +36,7 @@ it('serves callers in their order, even if the keys of a later one are free', ()
     expect(timesMs).toEqual([0, firstMs, 2 * firstMs, 0]);
   }));
 
-it('lets a caller go on without a turn when its time is up', () =>
+it('lets a caller go on without a reservation when its time is up', () =>
   onTurns(async ({ turns, take }) => {
     await take('one');
     expect([await take('two', 'a', 300), turns.has('two')]).toEqual([300, false]);
@@ -49,7 +49,7 @@ it('keeps other writes back until the holder has written, and drops one that thi
     expect(await Promise.all([...writes, take('next')])).toEqual([20, 'refused', 10, 20]);
   }));
 
-it.each(['cancel', 'stop'] as const)('ends a turn at once with %s', (end) =>
+it.each(['cancel', 'stop'] as const)('ends a reservation at once with %s', (end) =>
   onTurns(async ({ turns, take }) => {
     await take('one');
     const next = take('two');
@@ -69,7 +69,7 @@ it('lets a caller that only reads hold up the others only once', () =>
 it.each([
   [1_500, 3_000],
   [msMax, msMax],
-])('gives a caller that has needed %i ms a turn of %i ms for its next try', (neededMs, turnMs) =>
+])('gives a caller that has needed %i ms a reservation of %i ms for its next try', (neededMs, turnMs) =>
   onTurns(async ({ time, take, write }) => {
     await take('one');
     await time.sleep(neededMs);

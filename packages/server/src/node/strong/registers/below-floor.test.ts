@@ -20,7 +20,7 @@ it('a read proposes a value again that the rest of its majority lacks, by the fl
       notes: new Map(raisedFloor(view, id, { round: 1_000, version: 2 })),
       result: undefined,
     }));
-    // The query, a write-back that the floor refuses, and both phases. Afterwards the majority has the value.
+    // The query, a write-back that the floor rejects, and both phases. Afterwards the majority has the value.
     for (const rounds of [4, 1]) {
       const reply = await read();
       expect([valuesOf(reply), reply.head.receipt.rounds]).toEqual([['value'], rounds]);

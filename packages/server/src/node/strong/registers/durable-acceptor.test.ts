@@ -112,7 +112,7 @@ describe('an acceptor', () => {
       expect(acceptor.durable()?.accepted).toBeUndefined();
     }));
 
-  it('answers no question while its store is being bootstrapped', () =>
+  it('replies to no question while its store is being bootstrapped', () =>
     onAcceptor(async (acceptor) => {
       acceptor.node.isBootstrapped = false;
       for (const question of [prepare(3), accept(3), query()])
@@ -131,7 +131,7 @@ describe('an acceptor', () => {
       expect(acceptor.durable()?.promised).toEqual(ballot(3));
     }));
 
-  it('answers no question about keys that it does not hold', () =>
+  it('replies to no question about keys that it does not hold', () =>
     onAcceptor(async (acceptor) => {
       acceptor.node.isHeld = () => false;
       for (const question of [prepare(3), accept(3), query()]) expect(await acceptor.answer(question)).toBeUndefined();
@@ -156,7 +156,7 @@ describe('an acceptor', () => {
       expect(acceptor.durable()?.promised).toEqual(ballot(4));
     }));
 
-  it('answers no peer that has not greeted it', () =>
+  it('replies to no peer that has not sent a hello', () =>
     onAcceptor(async (acceptor) => {
       const ask = () =>
         acceptor.acceptor.onCall('eu-1' as NodeName, [REGISTER, [KEY], encodeQuestions([prepare(3)])], 100);
@@ -178,7 +178,7 @@ describe('an acceptor', () => {
       expect(await acceptor.answer(accept(3))).toMatchObject({ kind: 'accepted' });
     }));
 
-  it('answers many questions together like one after another', () =>
+  it('replies to many questions together like one after another', () =>
     onAcceptor(async (acceptor) => {
       const key = (name: string) => `${KEY}-${name}` as typeof KEY;
       await acceptor.answer(prepare(9), key('b'));
@@ -200,7 +200,7 @@ describe('an acceptor', () => {
       expect(acceptor.durable(key('a'))).toMatchObject({ accepted: { ballot: ballot(3) } });
     }));
 
-  it('answers the other questions if one fails or is about a key that it does not hold', () =>
+  it('replies to the other questions if one fails or is about a key that it does not hold', () =>
     onAcceptor(async (acceptor) => {
       const key = (name: string) => `${KEY}-${name}` as typeof KEY;
       const unwritable = { ...accept(3), value: { ...writtenValue(3), version: 0 } };
@@ -232,7 +232,7 @@ describe('an acceptor', () => {
     }),
   );
 
-  it('refuses questions that name a replaced store, and names the new one', () =>
+  it('rejects questions that name a replaced store, and names the new one', () =>
     onAcceptor(async (acceptor) => {
       greet(acceptor, 'eu-1.cccc');
       const stale = { kind: 'stale-member', member: { name: 'eu-1', id: 'eu-1.cccc' } };
@@ -242,7 +242,7 @@ describe('an acceptor', () => {
       expect(await acceptor.answer(prepare(3, [now]))).toMatchObject({ kind: 'promised' });
     }));
 
-  it('refuses these after a restart too, before anybody has greeted it', () =>
+  it('rejects these after a restart too, before anybody has sent a hello', () =>
     onAcceptor(async (acceptor) => {
       await acceptor.known.learn('eu-1.cccc' as StoreId);
       const after = acceptor.restarted();

@@ -43,7 +43,7 @@ export interface AcceptorAlone {
   answer(question: Question, key?: RecordKey): Promise<PaxosReply | undefined>;
   /** What a crash at this moment would leave of a register. */
   durable(key?: RecordKey): RegisterState | undefined;
-  /** The same after a stop and a start, before it has heard of anybody. */
+  /** The same after a stop and a start, before it has received a message from any peer. */
   restarted(): AcceptorAlone;
 }
 

@@ -28,7 +28,7 @@ it.each<Condition>([
   expect(past?.requests).toEqual([applied('old', 1)]);
 });
 
-it('a condition of a newer release is refused, and not ignored', () => {
+it('a condition of a newer release is rejected, and not ignored', () => {
   expect(() => conditionFromWire('newer', [])).toThrow('does not know the condition');
 });
 

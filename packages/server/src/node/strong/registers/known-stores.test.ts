@@ -18,7 +18,7 @@ describe('the ids by which a store knows the others', () => {
       expect(known.idOf(US)).toBe(store.id);
     }));
 
-  it('are kept over a restart, until a store greets with a new id', () =>
+  it('are kept over a restart, until a store sends a hello with a new id', () =>
     onAcceptor(async (acceptor) => {
       await acceptor.known.learn(FIRST);
       await acceptor.known.learn(SECOND);
@@ -38,7 +38,7 @@ describe('the ids by which a store knows the others', () => {
       await known.learn(FIRST);
       greeted(FIRST);
       expect(known.idOf(EU)).toBe(FIRST);
-      // Learned by another node of this store: this one hears nothing of eu-1 meanwhile.
+      // Learned by another node of this store: this one receives nothing from eu-1 meanwhile.
       await store.setMetadataEntry(`known-store/${EU}`, SECOND);
       expect(known.idOf(EU)).toBe(SECOND);
       greeted('eu-1.dddd' as StoreId);

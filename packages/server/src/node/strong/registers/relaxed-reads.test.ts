@@ -26,7 +26,7 @@ const accept = (round: number, chosen: number | null): Accept => ({
 const silent = () => undefined;
 const log = { debug: silent, info: silent, warn: silent, error: silent };
 
-/** Relaxed reads at an acceptor that is told of no flags, of a row that comes once `isSlow` resolves. */
+/** Relaxed reads at an acceptor that receives no flags, of a row that comes once `isSlow` resolves. */
 function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
   const flags = new ChosenFlags(acceptor, clock, log, () => false, silent, silent);
   store.onCommit(({ rows }) => {
@@ -82,7 +82,7 @@ describe('a relaxed read', () => {
       await database.isSlow;
       expect([acceptor.durable()?.accepted?.ballot.round, flags.count]).toEqual([7, 0]);
       expect([await meanwhile, await read()]).toEqual([5, 5]);
-      // What was accepted last and not heard to be chosen is looked into; what was seen of before is not.
+      // What was accepted last and not known to be chosen is looked into; what was seen of before is not.
       expect(noted).toEqual([7]);
     }));
 

@@ -12,11 +12,11 @@ import { onStrongCluster } from './strong-cluster.testing.ts';
 const NODES = ['us-1', 'eu-1', 'ap-1'] as const;
 
 describe('a wiped store that comes back in a strong namespace', () => {
-  it('answers no question until it knows all that it may have accepted', { tags: 'ci' }, () =>
+  it('replies to no question until it knows all that it may have accepted', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
-      // us-1 and eu-1 accept, and ap-1 hears nothing of it.
+      // us-1 and eu-1 accept, and ap-1 receives nothing of it.
       cluster.split('ap-1', 'us-1');
       cluster.split('ap-1', 'eu-1');
       await clients.put('us-1', 'key', 'two');
@@ -51,7 +51,7 @@ describe('a wiped store that comes back in a strong namespace', () => {
       cluster.passes = (from, _to, message) => !(from === 'us-1' && isChosenNotice(message));
       await clients.put('us-1', 'key', 'two');
       cluster.wipe('us-1');
-      // It hears first of the promise, and then of what stands below it.
+      // It first receives the promise, and then what stands below it.
       cluster.passes = () => true;
       cluster.split('us-1', 'ap-1');
       await cluster.start('us-1');
@@ -143,7 +143,7 @@ describe('a wiped store that comes back in a strong namespace', () => {
             : cluster.get(node, 'plain', { level: 'quorum' });
         await clients.put('us-1', 'key', 'one');
         await cluster.settle();
-        // sa-1 and af-1 hear nothing of it.
+        // sa-1 and af-1 receive nothing of it.
         for (const one of ['us-1', 'eu-1', 'ap-1']) for (const other of ['sa-1', 'af-1']) cluster.split(one, other);
         await clients.put('us-1', 'key', 'two');
         await cluster.put('us-1', 'plain', 'two', { level: 'quorum' });

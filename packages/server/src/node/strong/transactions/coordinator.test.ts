@@ -14,11 +14,11 @@ const OUT_OF_BOUNDS: TransactionStep = {
 };
 
 it.each([
-  ['the failed check of a guess', FAILS, true, 'failed'],
+  ['the failed check of an optimistic read', FAILS, true, 'failed'],
   ['no other failed check', FAILS, false, undefined],
   ['no check that has passed', { ...PASSES, key: 'b' }, true, undefined],
-  ['no refused edit', OUT_OF_BOUNDS, true, undefined],
-])('values that are not of one moment answer %s', async (_title, step, checksOptimisticRead, kind) => {
+  ['no rejected edit', OUT_OF_BOUNDS, true, undefined],
+])('values that are not of one moment return %s', async (_title, step, checksOptimisticRead, kind) => {
   let version = 0;
   const intentReads = { read: async () => ({ ...blank(0), version: ++version }), peek: async () => undefined };
   const replicas = { proposer: { id: 'eu.1/1' }, attempt: () => ({ round: 1, wallMs: 0 }) };

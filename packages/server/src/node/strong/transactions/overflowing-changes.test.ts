@@ -43,7 +43,7 @@ it.each([
   [{ kind: 'key-reused' }, { kind: 'key-reused' }],
   [{ kind: 'too-large' }, { kind: 'from the register' }],
 ])(
-  'a key without room for idempotency keys answers as usual if its transaction ends as $kind',
+  'a key without room for idempotency keys responds as usual if its transaction ends as $kind',
   async (outcome, verdict) => {
     const { write, run } = fullKey(outcome);
     expect(await write()).toMatchObject(verdict);

@@ -52,7 +52,7 @@ describe('a read for update', () => {
   it.each([
     ['a query if its commit can be offered', 'query', THREE_REGIONS],
     ['its promises otherwise', 'prepare', { ...THREE_REGIONS, sa: 1, af: 1 }],
-  ] as const)('is answered by %s, and its commit takes one more round', (_by, kind, regions) =>
+  ] as const)('is served by %s, and its commit takes one more round', (_by, kind, regions) =>
     withAccounts(
       'eu-1',
       async (cluster) => {
@@ -77,7 +77,7 @@ describe('a read for update', () => {
       expect(await readForUpdate(cluster, 'us-1')).toEqual(['9', '11']);
     }));
 
-  it('is answered if there is time for only one round', () =>
+  it('returns a result if there is time for only one round', () =>
     withAccounts('eu-1', async (cluster) => {
       expect(await readForUpdate(cluster, 'us-1', 1.5 * rttMs('us-1', 'eu-1'))).toEqual(['10', '10']);
     }));

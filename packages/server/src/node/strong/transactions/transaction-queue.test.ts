@@ -36,7 +36,7 @@ async function burst(isOn: boolean) {
   return { shedding, leftAtBeginMs, rejections, tookMs: time.nowMs };
 }
 
-it('refuses the transactions that an overloaded node could not finish in time, and counts them', async () => {
+it('rejects the transactions that an overloaded node could not finish in time, and counts them', async () => {
   const { shedding, leftAtBeginMs, rejections, tookMs } = await burst(true);
   expect(Math.min(...leftAtBeginMs)).toBeGreaterThan(ATTEMPT_MS);
   expect(tookMs).toBeLessThan(TIMEOUT_MS);
@@ -44,6 +44,6 @@ it('refuses the transactions that an overloaded node could not finish in time, a
   expect(rejections[0]).toMatchObject({ code: 'RATE_LIMITED', figures: { limit: 'nodeLoad' } });
 });
 
-it('refuses no transaction if shedding is switched off', async () => {
+it('rejects no transaction if shedding is switched off', async () => {
   expect((await burst(false)).leftAtBeginMs).toHaveLength(SENT);
 });

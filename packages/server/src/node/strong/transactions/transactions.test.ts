@@ -5,7 +5,7 @@ import { add, inBank, msOf, numbersIn, put, transact } from './transactions.test
 const once = (idempotencyKey: string) => ({ conditions: { idempotencyKey } });
 
 describe('a transaction', () => {
-  it('writes nothing if one operation is refused, and names it', () =>
+  it('writes nothing if one operation is rejected, and names it', () =>
     inBank(async (cluster) => {
       await transact(cluster, 'us-1', [put('a', 5)]);
       await expect(transact(cluster, 'eu-1', [add('b', 9), add('a', -9, 0)])).rejects.toMatchObject({
@@ -35,7 +35,7 @@ describe('a transaction', () => {
       expect(changes.map(({ record }) => record.key).sort()).toEqual(['a', 'b']);
     }));
 
-  it('is refused past its limits, past the quota, and in an eventual namespace', () =>
+  it('is rejected past its limits, past the quota, and in an eventual namespace', () =>
     inBank(
       async (cluster) => {
         const many = (count: number, name = 'k') =>

@@ -9,7 +9,7 @@ import { onStrongCluster } from '../strong-cluster.testing.ts';
 const FOUR = { us: 1, eu: 1, ap: 1, sa: 1 };
 const PLACEMENT = { placement: { us: 1, eu: 1, ap: 1 } };
 
-/** Notes each message of news: to whom, and of how many registers. */
+/** Records each notice: to whom, and of how many registers. */
 function watchNews(cluster: TestCluster): { readonly to: string; readonly count: number }[] {
   const seen: { readonly to: string; readonly count: number }[] = [];
   cluster.passes = (_from, to, message) => {
@@ -29,7 +29,7 @@ describe('notices of what was chosen', () => {
         { to: 'eu-1', count: 1 },
         { to: 'ap-1', count: 1 },
       ]);
-      // A change that was passed on is told by the one that proposed it.
+      // A change that was passed on is announced by the one that proposed it.
       await clients.put('sa-1', 'key', 'later');
       await cluster.time.sleep(200);
       expect(seen.map(({ to }) => to)).not.toContain('sa-1');

@@ -7,7 +7,7 @@ import { EXACT, onStrongCluster } from '../strong-cluster.testing.ts';
 
 const REPLICAS = ['us-1', 'eu-1', 'ap-1'];
 
-/** Notes which keys' rows the stream takes to whom. */
+/** Records which keys' rows the stream takes to whom. */
 function watchStream(cluster: TestCluster, passes: typeof cluster.passes = () => true): string[] {
   const seen: string[] = [];
   cluster.passes = (from, to, message) => {

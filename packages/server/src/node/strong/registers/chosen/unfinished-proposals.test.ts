@@ -15,11 +15,11 @@ import { codeOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testin
 import { isAccept, isChosenNotice, isReadResult } from '../register-messages.testing.ts';
 import { EXACT, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
 
-/** Three far replicas answer together: of five, those three are a majority. */
+/** Three far replicas reply together: of five, those three are a majority. */
 const WIDE = { us: 1, eu: 1, ap: 3 };
 const NODES = ['us-1', 'eu-1', 'ap-1'] as const;
 
-/** us-1 dies with a change on its way: `reached` have accepted it, and nobody was told whether it was chosen. */
+/** us-1 dies with a change on its way: `reached` have accepted it, and nobody was notified whether it was chosen. */
 async function dieProposing(
   clients: StrongClients,
   cluster: TestCluster,
@@ -79,7 +79,7 @@ describe('the last proposal of a dead proposer', () => {
       for (const node of ['eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('one');
       expect(cluster.node('eu-1').metrics().unsettled).toBe(1);
       await cluster.settle();
-      // Chosen on us-1 and eu-1, though us-1 never heard of it.
+      // Chosen on us-1 and eu-1, though us-1 never learned of it.
       for (const node of ['eu-1', 'ap-1']) expect(await clients.relaxed(node, 'key')).toBe('two');
       expect(cluster.node('eu-1').metrics().unsettled).toBe(0);
       await cluster.start('us-1');
@@ -234,7 +234,7 @@ describe('a store that alone accepted a repeated proposal', () => {
       await clients.put('us-1', 'key', 'two');
       await cluster.settle();
       const two = heldBy(cluster, 'eu-1', 'key')?.accepted as Proposal;
-      // What eu-1 proposed when nobody had told it yet that this was chosen, and reached us-1 only, which had lost its flag.
+      // What eu-1 proposed when nobody had notified it yet that this was chosen, and reached us-1 only, which had lost its flag.
       const proposer = proposerIdFor(cluster.storeId('eu-1') as StoreId, 'former');
       const ballot = { round: two.ballot.round + 2, proposer };
       await change(cluster, 'us-1', 'key', {

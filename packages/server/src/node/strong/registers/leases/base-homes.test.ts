@@ -9,7 +9,7 @@ const accept = (round: number, baseHome?: string) => ({ kind: 'accept', ballot: 
 const accepted = (round: number) => ({ kind: 'accepted', ballot: ballot(round) }) as PaxosReply;
 const holding = (round: number) => ({ kind: 'held', accepted: proposal(round) }) as PaxosReply;
 
-it('knows the home of a base for the proposal that has told it, and for no other', () => {
+it('knows the home of a base for the proposal that has announced it, and for no other', () => {
   const homes = new BaseHomes();
   expect(homes.after(KEY, accept(2, 'eu-1'), accepted(2))).toBe('eu-1');
   homes.after(KEY, accept(1, 'ap-1'), { kind: 'refused' } as PaxosReply);

@@ -44,7 +44,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
   return { facts, held, afterTick };
 }
 
-it('counts a lease from when it has asked, and not from the answer', () =>
+it('counts a lease from when it has asked, and not from the reply', () =>
   onStore(async (alone) => {
     const { held, afterTick } = readerOn(alone);
     await afterTick();

@@ -24,7 +24,7 @@ const [NEAR_MS, FAR_MS] = [rttMs('eu', 'us'), rttMs('eu', 'ap')];
 const atHome = (play: Parameters<typeof onStrongCluster>[2], regions: Regions = THREE_REGIONS, more = {}) =>
   onStrongCluster(regions, { ...HOME, ...more }, play, withDemoDelays);
 
-/** The nodes that answer a read of the key alone. Each must show `value`. */
+/** The nodes that serve a read of the key alone. Each must show `value`. */
 async function readingAlone(clients: StrongClients, value: string | undefined, nodes: readonly string[] = NODES) {
   const alone: string[] = [];
   for (const node of nodes) {
@@ -195,7 +195,7 @@ describe('the setting', () => {
     }),
   );
 
-  it('is refused until the upgrade is finished, also in a restore', () =>
+  it('is rejected until the upgrade is finished, also in a restore', () =>
     onCluster(
       THREE_REGIONS,
       async (cluster) => {

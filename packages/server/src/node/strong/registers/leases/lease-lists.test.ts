@@ -35,7 +35,7 @@ function pair() {
   return { state, lists, ask: (list: LeaseList) => requests.ask(PEER, list) };
 }
 
-it('renews a thousand leases with as many bytes as one, also while one of them is refused', async () => {
+it('renews a thousand leases with as many bytes as one, also while one of them is rejected', async () => {
   const sizes = new Set<number>();
   for (const [count, ended] of [
     [1, ''],
@@ -60,13 +60,13 @@ it('follows a change of the namespaces or of the view', async () => {
   expect(await ask(listOf(['b'], ['home'], 'other'))).toEqual([null, null]);
 });
 
-it('keeps the places of the other leases when those of one scope are refused', async () => {
+it('keeps the places of the other leases when those of one scope are rejected', async () => {
   const { state, ask } = pair();
   state.rejectsHome = true;
   expect(await ask(listOf(['a']))).toEqual([null, 'a']);
 });
 
-it('learns of an ended lease although the first answer about it was lost', async () => {
+it('learns of an ended lease although the first reply about it was lost', async () => {
   const { state, ask } = pair();
   await ask(listOf(['a', 'b']));
   Object.assign(state, { ended: 'a', arrival: Promise.reject(new Error('lost')) });
@@ -75,7 +75,7 @@ it('learns of an ended lease although the first answer about it was lost', async
   expect(await ask(listOf(['a', 'b']))).toEqual(['home', null, 'b']);
 });
 
-it('does not take "unchanged" for an older answer that has arrived late', async () => {
+it('does not take "unchanged" for an older reply that has arrived late', async () => {
   const { state, ask } = pair();
   const askSlowly = async () => {
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -26,7 +26,7 @@ it.each([
   ['its lease covers only other writers', false, { scope: ['a'] }],
   ['the layout is changing', false, { isChanging: true }],
   ['it may lack data', false, { isBootstrapped: false }],
-])('after a read from a majority, a store answers alone if %s: %s', async (_if, isByLease, changes) => {
+])('after a read from a majority, a store serves reads alone if %s: %s', async (_if, isByLease, changes) => {
   const facts = { row: rowWith(proposal(2)), lease: { ...LEASE_OF_B }, isChanging: false, isBootstrapped: true };
   const context = {
     self: { store: 'a' },

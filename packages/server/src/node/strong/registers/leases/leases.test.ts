@@ -17,7 +17,7 @@ const ALL = { localReads: 'all' } as const;
 /** The longest round trip between the simulated regions, twice. */
 const ROUNDS_MS = 300;
 
-/** Whether the second of two reads is answered alone. The first may have to confirm the key. */
+/** Whether the second of two reads is served by one store alone. The first may have to confirm the key. */
 async function readsByLease(clients: StrongClients, node: string, key = 'key'): Promise<boolean> {
   await clients.read(node, key);
   await clients.cluster.time.sleep(ROUNDS_MS);
@@ -218,7 +218,7 @@ describe('a strong namespace with local reads', () => {
       expect(cluster.time.nowMs - notedAtMs).toBeGreaterThan(LEASE_HELD_MS);
     }));
 
-  it('has a node of a shared store read its leases again before it answers after a rest', () =>
+  it('has a node of a shared store read its leases again before it serves reads after a rest', () =>
     onStrongCluster({ us: { sharing: 2 }, ap: 1 }, {}, async (clients, cluster) => {
       await cluster.time.sleep(90_000);
       const { store } = cluster.member('us-2').process as Process;

@@ -23,7 +23,7 @@ const replyTo = (question: Question): PaxosReply =>
     ? { kind: 'accepted', ballot: question.ballot, promised: question.ballot }
     : { kind: 'stale-member', member: { name: HERE, id: 'us-1.b' as StoreId } };
 
-/** This store and one peer, which answer everything but questions about the key `lost`. */
+/** This store and one peer, which reply to everything but questions about the key `lost`. */
 class Bench {
   readonly calls: { readonly to: string; readonly asked: readonly string[] }[] = [];
   readonly askReplicas: AskReplicas;

@@ -55,7 +55,7 @@ describe('distances', () => {
     expect(seen({}).distances.farthestMs(PLACES)).toBe(0);
   });
 
-  it('give the shortest time in which so many replicas can answer', () => {
+  it('give the shortest time in which so many replicas can reply', () => {
     const { distances } = seen({ 'eu-1': 90, 'ap-1': 160 });
     expect(distances.nearestMs(PLACES, 2)).toBe(90);
     expect(distances.nearestMs(PLACES.slice(0, 1), 1)).toBe(0);

@@ -123,7 +123,7 @@ describe('changes of one key', () => {
       { roundMs: 90, ensureReachable: () => undefined },
     ));
 
-  it('are refused when too many wait', () =>
+  it('are rejected when too many wait', () =>
     onQueues(async (queues, time) => {
       let done = 0;
       const first = queues.run(KEY, after(time, 10_000), () => time.sleep(100));
@@ -139,7 +139,7 @@ describe('changes of one key', () => {
       expect(await queues.run(KEY, after(time, 10_000), () => Promise.resolve('room again'))).toBe('room again');
     }));
 
-  it('are refused when all waiting changes together hold too many bytes', () =>
+  it('are rejected when all waiting changes together hold too many bytes', () =>
     onQueues(async (queues, time) => {
       const MIB = 1024 * 1024;
       const keyOf = (at: number) => `${KEY}-${at % 7}` as RecordKey;

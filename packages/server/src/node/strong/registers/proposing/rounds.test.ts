@@ -77,16 +77,16 @@ class TurnClock implements Clock {
 
 type Replies = (name: string, key: RecordKey, question: Question) => PaxosReply | undefined;
 
-/** A node whose replicas answer by `replies`, each a turn of the event loop after it was asked. */
+/** A node whose replicas respond with `replies`, each a turn of the event loop after it was asked. */
 class Bench {
   /** As `replica: what about which keys`, one for each call. */
   readonly asked: string[] = [];
   /** Keys with ballots that every replica has accepted. */
   readonly heldByAll: string[] = [];
   readonly replicas: ReplicaSet;
-  /** Replicas that never answer. */
+  /** Replicas that never reply. */
   readonly silent = new Set<string>();
-  /** Replicas that answer after 20 ms. */
+  /** Replicas that reply after 20 ms. */
   readonly late = new Set<string>();
   /** Replicas that cannot be asked. */
   readonly away = new Set<string>();
@@ -218,13 +218,13 @@ describe('reads that begin in one turn of the event loop', () => {
     expect(await bench.read('a')).toMatchObject({ asked: 3, answered: 2, done: { result: { value: proposal.value } } });
   });
 
-  it('take in an answer that comes after the first majority', async () => {
+  it('take in a reply that comes after the first majority', async () => {
     const bench = new Bench((name) => (name === 'us-1' ? empty : { ...written, committed: null }), 3);
     expect(await bench.read('a')).toMatchObject({ done: { result: { value: proposal.value } }, answered: 3 });
     expect(bench.asked).toEqual(['us-1: query a', 'eu-1: query a', 'ap-1: query a']);
   });
 
-  it('do not wait for a replica that never answers', async () => {
+  it('do not wait for a replica that never replies', async () => {
     const bench = new Bench(() => written);
     bench.silent.add('eu-1');
     expect(await bench.read('a')).toMatchObject({ done: { result: { value: proposal.value } } });
@@ -310,7 +310,7 @@ describe('changes that begin in one turn of the event loop', () => {
     ]);
   });
 
-  it('need no further question where one replica refuses and a majority accepts', async () => {
+  it('need no further question where one replica rejects and a majority accepts', async () => {
     const rejected: PaxosReply = { kind: 'refused', ballot: ballot(4), promised: ballot(50) };
     const bench = new Bench((name, of, question) =>
       name === 'eu-1' && of === key('b') ? rejected : acceptance(question),
@@ -320,7 +320,7 @@ describe('changes that begin in one turn of the event loop', () => {
     expect(bench.asked).toHaveLength(3);
   });
 
-  it('wait for a slow replica if a floor has refused their offer, since a retry could not tell whether they were applied', async () => {
+  it('wait for a slow replica if a floor has rejected their offer, since a retry could not tell whether they were applied', async () => {
     const floor = floorBallot({ round: 5, version: 2 });
     let hasFloor = false;
     const bench = new Bench((name, _key, question) => {
@@ -344,7 +344,7 @@ describe('changes that begin in one turn of the event loop', () => {
         : acceptance(question);
 
   it.each(['us-1', 'eu-1'])(
-    'try a higher ballot where %s refuses, and only a slow replica has yet to answer',
+    'try a higher ballot where %s rejects the ballot, and only a slow replica has yet to reply',
     async (name) => {
       const bench = new Bench(rejectedOnceBy(name));
       bench.slow.add('ap-1');
