@@ -2,7 +2,7 @@ import fastify from 'fastify';
 
 /**
  * The reference for Meridian: a plain Fastify server that returns the same JSON without any work. `servers.ts` starts
- * it and passes a sample of both answers. It reports its address, and ends with its parent process.
+ * it and passes a sample of both responses. It reports its address, and ends with its parent process.
  */
 const [got, written] = JSON.parse(process.argv[2] ?? '[{},{}]') as [object, object];
 const app = fastify();

@@ -6,8 +6,9 @@ const SECTOR_BYTES = 512;
 const WRITTEN_SECTORS_AT = 6;
 
 /**
- * The bytes that all processes have written to the device of a folder, or `undefined` if the system names no such device. The `write_bytes`
- * of a process would be too high: it counts each unit of the page cache that a write touches, which can be a megabyte for a few bytes.
+ * The bytes that all processes have written to the device of a directory, or `undefined` if the system names no such device. The
+ * `write_bytes` of a process would be too high: it counts each unit of the page cache that a write touches, which can be a megabyte for a
+ * few bytes.
  */
 export function deviceBytesWritten(directory: string): number | undefined {
   const { dev } = statSync(directory);

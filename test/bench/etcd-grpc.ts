@@ -107,7 +107,7 @@ export class EtcdCounters {
     return (await this.#range(key, false)).count;
   }
 
-  /** The quickest way that is safe: the member answers the read alone, because the Txn fails if that was out of date. */
+  /** The quickest way that is safe: the member serves the read alone, because the Txn fails if that was out of date. */
   async update(key: string): Promise<void> {
     for (let isLocal = true; ; isLocal = false) {
       const { count, modRevision } = await this.#range(key, isLocal);

@@ -32,7 +32,7 @@ export interface Figure {
   /** The reference value. `ratio` is `measured` divided by it. */
   readonly beside: { readonly what: string; readonly value: number };
   readonly ratio: number;
-  /** `undefined` if the figure has no target. */
+  /** `undefined` if the measurement has no target. */
   readonly target: Target | undefined;
   readonly note?: string;
 }

@@ -20,7 +20,7 @@ export class HttpClient {
     this.#agent = new Agent({ keepAlive: true, maxSockets: connectionsMax });
   }
 
-  /** A text is sent as JSON. @throws Error if there is no answer in time */
+  /** A text is sent as JSON. @throws Error if there is no response in time */
   send(
     method: string,
     url: string,

@@ -25,7 +25,7 @@ export interface Load {
 export interface LoadResult {
   readonly requestsPerSecond: number;
   readonly medianMs: number;
-  /** Answers with errors, failed connections, and requests without an answer. */
+  /** Responses with errors, failed connections, and requests without a response. */
   readonly failures: number;
 }
 
@@ -103,7 +103,7 @@ function lineOf({ method, path, headers = {}, body = '' }: LoadRequest): string 
   return `${method}\t${path}\t${pairs.join('')}\t${body}\n`;
 }
 
-/** Each answer gives the session token for the next request, and the context for the next write of its key. */
+/** Each response gives the session token for the next request, and the context for the next write of its key. */
 const LIKE_CLIENT = `local session
 local contexts = {}
 function request()

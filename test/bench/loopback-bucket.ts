@@ -13,7 +13,7 @@ export interface LoopbackBucket {
   close(): void;
 }
 
-/** Serves objects to be listed and read, as S3 does in the same region: each answer comes after 30 ms. */
+/** Serves objects to be listed and read, as S3 does in the same region: each response comes after 30 ms. */
 export async function serveBucket(objects: ReadonlyMap<string, Uint8Array>): Promise<LoopbackBucket> {
   const names = [...objects.keys()].sort();
   const pageOf = (query: URLSearchParams): string => {

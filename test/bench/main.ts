@@ -86,7 +86,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   'cluster-size': clusterSizePart,
 };
 
-/** Measures the parts and prints their figures. If the run is interrupted, it prints those of the parts that have ended. */
+/** Measures the parts and prints their measurements. If the run is interrupted, it prints those of the parts that have ended. */
 async function run(options: Options, session: Session): Promise<number> {
   const startedMs = performance.now();
   const load = loadGenerator(session);

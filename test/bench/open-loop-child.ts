@@ -7,7 +7,7 @@ import { KEYS, loadRequest } from './workload.ts';
 const { url, kind, connections, perSecond, seconds } = JSON.parse(process.argv[2] ?? '{}') as OpenLoad;
 const { hostname, port } = new URL(url);
 const CONNECTING_MAX = 100;
-/** A node refuses requests only if the load stays high. */
+/** A node rejects requests only if the load stays high. */
 const SETTLE_MS = 2_000;
 const RESPONSE_MS_MAX = 1_000;
 
@@ -36,7 +36,7 @@ function open(): Promise<void> {
       free.push(connection);
       resolve();
     });
-    // Each answer is small, and arrives as a whole.
+    // Each response is small, and arrives as a whole.
     socket.on('data', (response) => {
       free.push(connection);
       if (connection.sentAtMs < measuredFromMs) return;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Session } from './session.ts';
 import type { LoadKind } from './workload.ts';
 
-/** A load whose rate does not depend on the answers. */
+/** A load whose rate does not depend on the responses. */
 export interface OpenLoad {
   readonly url: string;
   readonly kind: LoadKind;
@@ -15,7 +15,7 @@ export interface OpenLoad {
 
 export interface OpenLoadResult {
   readonly acceptedPerSecond: number;
-  /** Answers with an error. */
+  /** Responses with an error. */
   readonly rejectedPerSecond: number;
   /** Of accepted requests, in milliseconds. */
   readonly p99Ms: number;

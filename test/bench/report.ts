@@ -5,7 +5,7 @@ const ALIGN_RIGHT: ReadonlySet<number> = new Set([1, 3, 4]);
 const WITH_TENTHS: ReadonlySet<Unit> = new Set(['transfers/s', 'Mbit/s', 'MB', 'times']);
 const WITH_TENTHS_IF_ANY: ReadonlySet<Unit> = new Set(['messages', '%']);
 
-/** The figures as a table, followed by the notes. */
+/** The measurements as a table, followed by the notes. */
 export function reportLines(figures: readonly Figure[]): readonly string[] {
   const rows = figures.map((one) => [
     one.what,

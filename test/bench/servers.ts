@@ -74,7 +74,7 @@ export async function startRegion(
 /** A node that can be started again after it was stopped. */
 export interface Restartable {
   readonly storePath: string;
-  /** It resolves when the node is ready, or with `isEarly` when it answers. */
+  /** It resolves when the node is ready, or with `isEarly` when it responds. */
   start(isEarly?: boolean): Promise<Server>;
 }
 
@@ -188,7 +188,7 @@ export async function startDemo(session: Session, hasWan: boolean): Promise<Demo
   const settings = ['--regions', REGIONS.join(','), '--base-port', `${port}`, '--data-dir', directory];
   const child = startLogged(session, directory, ['demo', ...settings, ...(hasWan ? [] : ['--no-wan'])]);
   const url = Object.fromEntries(REGIONS.map((region, at) => [region, `http://127.0.0.1:${port + at}`]));
-  // A region answers before it is connected to the others, so wait until the demo prints `ready`.
+  // A region responds before it is connected to the others, so wait until the demo prints `ready`.
   await until(child, directory, async () => /^ready$/m.test(readFileSync(join(directory, 'bench.log'), 'utf8')));
   return {
     url: url as Record<Region, string>,
@@ -199,7 +199,7 @@ export async function startDemo(session: Session, hasWan: boolean): Promise<Demo
   };
 }
 
-/** Starts a bare Fastify server that returns the same answers as `node`. */
+/** Starts a bare Fastify server that returns the same responses as `node`. */
 export async function startBareRoute(session: Session, node: Server): Promise<Server> {
   const http = new HttpClient(1);
   const written = await http.json('PUT', `${node.url}/kv/${keyOf(0)}`, { value: VALUE });

@@ -8,8 +8,8 @@ const DIRECTORY = join(ROOT, '.meridian');
 const STOP_MS = 12_000;
 
 /**
- * Keeps track of the processes and the folder of a run, and cleans up when it ends, also after Ctrl-C or a timeout. The
- * folder is in the checkout, because the system's folder for temporary files may be in memory, where syncs cost
+ * Keeps track of the processes and the directory of a run, and cleans up when it ends, also after Ctrl-C or a timeout. The
+ * directory is in the checkout, because the system's directory for temporary files may be in memory, where syncs cost
  * nothing.
  */
 export class Session {
@@ -54,7 +54,7 @@ export class Session {
 }
 
 /**
- * The environment without Meridian's settings, so that these do not influence the result. Nodes must not refuse requests when the
+ * The environment without Meridian's settings, so that these do not influence the result. Nodes must not reject requests when the
  * machine is busy with other work.
  */
 export function environment(): NodeJS.ProcessEnv {

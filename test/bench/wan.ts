@@ -52,7 +52,7 @@ export class Wan {
 
 /** The number of keys in the store of a node, including deleted ones. */
 export async function keysHeld(http: HttpClient, url: string): Promise<number> {
-  // A node that is still joining answers 503, but with the same figures.
+  // A node that is still joining returns 503, but with the same stats.
   const { text } = await http.send('GET', `${url}/health/`);
   const { store } = JSON.parse(text) as { store: { keys: number; records?: number } };
   // `keys` lags behind heavy writes. Releases without `records` count rows there.

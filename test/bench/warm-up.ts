@@ -3,7 +3,7 @@ import { isSteady } from './statistics.ts';
 
 /**
  * Repeats each load until its rate has stopped rising. A new process gets twice as fast while V8 compiles, which takes longer the more code
- * a request runs. A load resolves with its rate, or with any figure that rises with the speed.
+ * a request runs. A load resolves with its rate, or with any number that rises with the speed.
  */
 export async function warmUp(
   { options, say }: Pick<PartContext, 'options' | 'say'>,

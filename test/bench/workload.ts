@@ -75,7 +75,7 @@ function keyRequest(kind: 'get' | 'put', path: string): LoadRequest {
 
 /**
  * Writes `count` keys in batches: `prefix0`, `prefix1` and so on.
- * @throws Error if a write is refused
+ * @throws Error if a write is rejected
  */
 export async function writeKeys(http: HttpClient, url: string, prefix: string, count: number): Promise<void> {
   let next = 0;

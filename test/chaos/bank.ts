@@ -42,7 +42,7 @@ export async function runBank(recorder: Recorder, workload: Workload, random: Se
   ]);
 }
 
-/** Takes a snapshot of all accounts and tellers. Returns whether the node has answered. */
+/** Takes a snapshot of all accounts and tellers. Returns whether the node has responded. */
 export async function readBooks(recorder: Recorder, workload: Workload, node: string): Promise<boolean> {
   const complete = recorder.invoke(recorder.newProcess(), { f: 'snapshot', key: 'books', at: node });
   const response = await transact(workload, node, { operations: [...ACCOUNTS, ...TELLERS].map(getOf) });
@@ -117,13 +117,13 @@ class Teller {
       if (response.error === 'CONDITION_FAILED') isCancelling = true;
       if (this.#workload.isOver()) giveUpMs = Math.min(giveUpMs, performance.now() + DOUBT_MS_MAX);
       if (performance.now() > giveUpMs) return outcomeOf({ ...response, type: 'info' });
-      // The transfer ends well in the history, which would hide an answer that no client should get.
+      // The transfer ends well in the history, which would hide a response that no client should get.
       if (response.error === 'INTERNAL') this.#invoke('retry', id)({ type: 'fail', error: response.error });
       await sleep(RETRY_MS);
     }
   }
 
-  /** Sends an acknowledged transfer again, as if its answer had been lost. The output is whether the node knew it. */
+  /** Sends an acknowledged transfer again, as if its response had been lost. The output is whether the node knew it. */
   async #repeat(body: object, id: string): Promise<void> {
     const node = this.#anyNode();
     const complete = this.#invoke('repeat', id, node);

@@ -37,7 +37,7 @@ async function increment(
   complete(result.type === 'ok' ? { type: 'ok' } : { type: result.type, error: result.error });
 }
 
-/** Returns whether the node has answered. */
+/** Returns whether the node has responded. */
 export async function readCounter(
   recorder: Recorder,
   workload: Workload,

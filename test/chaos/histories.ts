@@ -95,8 +95,9 @@ export class Histories {
 
   /**
    * A change at a node of release 0.1.0 can wait until its time is over while another region is down. If a replica had the promise from a
-   * change stream before the question came, it refuses, and the node ignores that. After a pause on a busy machine, it also takes the
-   * others for dead until it has read what came meanwhile. What fails before any node runs another program is the release's own too.
+   * change stream before the question came, it rejects the question, and the node ignores that. After a pause on a busy machine, it also
+   * takes the others for dead until it has read what came meanwhile. What fails before any node runs another program is the release's own
+   * too.
    */
   #isFlawOfRelease({ at, calledMs, returnedMs, error }: Operation): boolean {
     const program = this.#programOf(at, calledMs);
@@ -135,7 +136,7 @@ export class Histories {
       }));
   }
 
-  /** Finds answers without a specific error code. Nodes must always say what is wrong. */
+  /** Finds responses without a specific error code. Nodes must always say what is wrong. */
   #unexpectedErrors(): readonly Finding[] {
     const failed = this.all.flatMap(([, { events }]) =>
       events.filter(({ error }) => error && UNEXPECTED_ERRORS.has(error)),

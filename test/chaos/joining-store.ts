@@ -87,7 +87,7 @@ export class JoiningStore {
     await process.stop();
   }
 
-  /** Tries until the cluster accepts the change: it refuses while a store is down, or another change is under way. */
+  /** Tries until the cluster accepts the change: it rejects changes while a store is down, or another change is under way. */
   async #changeTo(layout: WantedLayout | undefined, isOver: () => boolean): Promise<void> {
     for (; !isOver(); await sleep(POLL_MS)) {
       const change = await this.#ask(async (node) => {
@@ -127,7 +127,7 @@ export class JoiningStore {
     }
   }
 
-  /** Asks one node after the other until one answers. */
+  /** Asks one node after the other until one responds. */
   async #ask<Result>(question: (node: string) => Promise<Result>): Promise<Result | undefined> {
     for (const node of this.#others) {
       const response = await Promise.race([question(node).catch(() => undefined), sleep(RESPONSE_MS_MAX, undefined)]);

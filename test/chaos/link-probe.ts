@@ -4,7 +4,7 @@ import { ask } from '../support/http.ts';
 import type { World } from './world.ts';
 
 const WRITE_EVERY_MS = 100;
-/** Only the measured delays depend on it. More reads would take processor time from the nodes. */
+/** Only the measured delays depend on it. More reads would take CPU time from the nodes. */
 const READ_EVERY_MS = 150;
 /** Slower requests count as failed, because the probe measures for how long nothing gets through. */
 const REQUEST_MS_MAX = 1_500;
@@ -17,7 +17,7 @@ export interface Passage {
   readonly longestGapMs: number;
   /** The longest time from the acknowledgement of a write until the other node returned it, or a later one. */
   readonly longestDelayMs: number;
-  /** The number of refusals by error code. */
+  /** The number of rejections by error code. */
   readonly rejections: ReadonlyMap<string, number>;
 }
 

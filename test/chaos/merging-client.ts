@@ -103,7 +103,7 @@ function commandOf(kind: 'hash' | 'set', key: string, { f, value }: Change): rea
   return kind === 'hash' ? ['HSET', key, value, 'here'] : ['SADD', key, value];
 }
 
-/** All commands that change a key answer with a number. After any error, the write counts as one that may have happened. */
+/** All commands that change a key reply with a number. After any error, the write counts as one that may have happened. */
 function completionOf(reply: RespReply): Completion {
   if (typeof reply === 'number') return { type: 'ok' };
   const code = typeof reply === 'string' ? /^-(?:TRYAGAIN )?([A-Z_]+)/.exec(reply)?.[1] : undefined;

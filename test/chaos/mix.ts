@@ -29,7 +29,7 @@ export interface Mix {
   readonly hasBank?: boolean;
   /** The setting of the strong namespace. */
   readonly localReads?: 'all' | 'home';
-  /** Nothing is broken: only a node that restarts may leave requests without an answer. */
+  /** Nothing is broken: only a node that restarts may leave requests without a response. */
   readonly isGentle?: boolean;
   /**
    * Runs one round of faults. Rounds are repeated until the time is over. Then all faults are healed, so a round may

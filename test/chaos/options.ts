@@ -9,7 +9,7 @@ export interface Options {
   readonly regions: number;
   readonly seconds: number;
   readonly seed: number;
-  /** The folder for the histories. */
+  /** The directory for the histories. */
   readonly keep: string;
   readonly clients: number;
   readonly requestsPerSecond: number;

@@ -36,7 +36,7 @@ async function act(
   else if (choice < 0.57) await operations.create(actor, key, operations.newValue(actor));
   else if (choice < 0.61) await operations.delete(actor, key);
   else {
-    // Sometimes use an old value, whose condition often fails. This tests refusals.
+    // Sometimes use an old value, whose condition often fails. This tests rejections.
     const expected = actor.random.chance(0.3) ? known.get(key) : await operations.read(actor, key);
     if (!expected) return;
     known.set(key, expected);

@@ -134,7 +134,7 @@ export class RegisterOperations {
   }
 
   /**
-   * Sends a request, and repeats it at other nodes if its outcome is unknown. After an unanswered attempt, a refusal
+   * Sends a request, and repeats it at other nodes if its outcome is unknown. After an attempt without a response, a rejection
    * does not settle the outcome, because the first attempt may still be applied.
    */
   async #sendUntilKnown(

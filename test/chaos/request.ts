@@ -7,7 +7,7 @@ export interface ChaosRequest {
   readonly body?: unknown;
 }
 
-/** Headers of every answer about a key, also if the key was not found. */
+/** Headers of every response about a key, also if the key was not found. */
 interface Head {
   readonly tag?: string | undefined;
   readonly context?: string | undefined;
@@ -29,7 +29,7 @@ export type RequestResult = Answered | Unanswered;
 
 /** How long a server may take for a request. */
 export const SERVER_MS = 2_000;
-/** How much longer the client waits for the answer. */
+/** How much longer the client waits for the response. */
 const CLIENT_MORE_MS = 1_000;
 
 /**

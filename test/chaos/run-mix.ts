@@ -33,7 +33,7 @@ export interface MixOptions {
   /** How long to inject faults. */
   readonly seconds: number;
   readonly seed: number;
-  /** The folder for the histories of this mix. Without it, they are not saved. */
+  /** The directory for the histories of this mix. Without it, they are not saved. */
   readonly keep?: string;
   readonly clients?: number;
   /** The total of all clients, as long as requests are fast. */

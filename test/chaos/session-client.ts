@@ -101,7 +101,7 @@ interface Seen {
   readonly context: string | undefined;
 }
 
-/** The ids of all siblings in an answer. */
+/** The ids of all siblings in a response. */
 export function idsOf(body: Record<string, unknown> | undefined): readonly string[] {
   if (!body) return [];
   const siblings = (body.siblings ?? [{ value: body.value }]) as readonly { readonly value: SessionValue }[];

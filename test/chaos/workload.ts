@@ -23,7 +23,7 @@ export interface Workload {
   readonly pace: (random: SeededRandom) => Promise<void>;
   /** How long a server may take for a request. */
   readonly requestMs: number;
-  /** Part of the keys. It changes after a while, so that unanswered operations do not accumulate on the same keys. */
+  /** Part of the keys. It changes after a while, so that operations without a response do not accumulate on the same keys. */
   readonly epoch: () => number;
 }
 

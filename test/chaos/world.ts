@@ -166,7 +166,7 @@ export class World {
     this.#executables.set(node, executable);
     this.onProgram(node, executable);
     await this.#start(node);
-    // Until it has met the others, it refuses what needs a majority.
+    // Until it has met the others, it rejects requests that need a majority.
     await this.#waitUntilHealthy();
     this.onRestart(node, true);
   }

@@ -17,7 +17,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-describe('the calls of one turn', () => {
+describe('the calls of one event loop turn', () => {
   it('go in batches of at most 100, reads apart from writes, and a lone call as it is', async () => {
     const client = await batchingClient(node);
     await Promise.all([...keys(130).map((key) => client.put(key, key)), client.get('a'), client.get('b')]);

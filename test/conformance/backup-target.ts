@@ -90,7 +90,7 @@ export function describeBackupTarget(name: string, open: () => Promise<SharedTar
       expect(await listed(target, named(''))).toEqual([{ name: named('b'), bytes: 1 }]);
     });
 
-    it('refuses names that lead elsewhere', async () => {
+    it('rejects names that lead elsewhere', async () => {
       for (const object of [
         '',
         '/a',

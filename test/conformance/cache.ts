@@ -66,7 +66,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
     const write = (key: RecordKey, entry: CacheEntry | undefined) =>
       other.write(STORE, [{ key, entry }]).then(([outcome]) => outcome);
 
-    describe('filling', () => {
+    describe('populating', () => {
       it('gives all nodes the same lease for a missing entry, then returns the entry', async () => {
         const lease = await leased(A);
         expect(await leased(A, 7, other)).toBe(lease);
@@ -107,7 +107,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
         expect(back.map(({ entry }) => entry?.sequence)).toEqual(shuffled.map((_, i) => keys.length - i));
       });
 
-      it('refuses an entry without a valid lease', async () => {
+      it('rejects an entry without a valid lease', async () => {
         expect(await fill(A, row(5), undefined)).toBe('absent');
         const lease = await leased(A);
         expect(await fill(A, row(5), undefined)).toBe('absent');
@@ -134,7 +134,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
       });
     });
 
-    describe('a node that stalls between its read and its fill', () => {
+    describe('a node that stalls between its read and its cache write', () => {
       it('does not replace a write from the meantime', async () => {
         const lease = await leased(A);
         await fill(A, row(5), lease);
@@ -144,7 +144,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
         expect(await found(A)).toBeUndefined();
       });
 
-      it('fills nothing if a write from the meantime has expired', async () => {
+      it('caches nothing if a write from the meantime has expired', async () => {
         const lease = await leased(A);
         await fill(A, row(5), lease);
         await write(A, row(11));
@@ -152,7 +152,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
         expect(await fill(A, row(5), lease)).toBe('absent');
       });
 
-      it('fills nothing with an old lease', async () => {
+      it('caches nothing with an old lease', async () => {
         const stalled = await leased(A);
         await shared.flushAll();
         await write(A, row(11));
@@ -207,7 +207,7 @@ export function describeCache(name: string, open: () => Promise<SharedCache>): v
         expect(await found(A)).toBeUndefined();
       });
 
-      it('ends a lease without filling it, because a later write may have come first', async () => {
+      it('ends a lease without caching a value, because a later write may have come first', async () => {
         await write(A, none(7));
         const lease = await leased(A, 3);
         expect(await write(A, row(7))).toBe('dropped');

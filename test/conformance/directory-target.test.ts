@@ -17,7 +17,7 @@ import { describeBackupTarget, listed } from './backup-target.ts';
 
 const newDirectory = (): string => mkdtempSync(join(tmpdir(), 'meridian-backups-'));
 
-describeBackupTarget('a folder', async () => {
+describeBackupTarget('a directory', async () => {
   const parent = newDirectory();
   return {
     connect: () => openBackupTarget(pathToFileURL(join(parent, 'back ups')).href),
@@ -25,7 +25,7 @@ describeBackupTarget('a folder', async () => {
   };
 });
 
-describe('a folder for backups', () => {
+describe('a directory for backups', () => {
   let directory: string;
   beforeEach(() => {
     directory = newDirectory();
@@ -46,7 +46,7 @@ describe('a folder for backups', () => {
     expect(existsSync(join(directory, 'disk'))).toBe(false);
   });
 
-  it('is not filled while its disk is not mounted', async () => {
+  it('is not written to while its disk is not mounted', async () => {
     const target = await openBackupTarget(directory);
     await target.write('a', bytes);
     rmSync(directory, { recursive: true });

@@ -52,7 +52,7 @@ describe('opening an embedded store', () => {
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
-  it('creates the folders it needs, also with a dot in the name', async () => {
+  it('creates the directories it needs, also with a dot in the name', async () => {
     const path = join(directory, 'a', 'us-1.data');
     const store = await open(path);
     expect(store.isNew).toBe(true);
@@ -85,7 +85,7 @@ describe('opening an embedded store', () => {
     expect(await birthOf(copy)).toBe(ofCopy);
   });
 
-  it('refuses a path that is a file', async () => {
+  it('rejects a path that is a file', async () => {
     const path = join(directory, 'file');
     await writeFile(path, 'text');
     await expect(open(path)).rejects.toMatchObject({
@@ -95,12 +95,12 @@ describe('opening an embedded store', () => {
     await expect(open(join(path, 'below'))).rejects.toMatchObject({ problem: 'NOT_A_DIRECTORY' });
   });
 
-  it('refuses a path where the system allows no new folders', async () => {
+  it('rejects a path where the system allows no new directories', async () => {
     requireLinux('/proc');
     await expect(open('/proc/none/store')).rejects.toMatchObject({ problem: 'NOT_WRITABLE' });
   });
 
-  it('refuses the data of another store, and does not change it', async () => {
+  it('rejects the data of another store, and does not change it', async () => {
     await (await open(directory)).close();
     await expect(open(directory, 'eu-1' as StoreName)).rejects.toMatchObject({
       problem: 'OTHER_STORE',
@@ -111,7 +111,7 @@ describe('opening an embedded store', () => {
     await store.close();
   });
 
-  it.each([0, 'x'])('refuses a data file filled with %j', async (filling) => {
+  it.each([0, 'x'])('rejects a data file filled with %j', async (filling) => {
     await writeFile(join(directory, 'data.mdb'), Buffer.alloc(64 * 1024, filling));
     await expect(open(directory)).rejects.toMatchObject({ problem: 'UNREADABLE' });
   });
@@ -123,7 +123,7 @@ describe('opening an embedded store', () => {
     await store.close();
   });
 
-  it('refuses only keys that are empty or too long', async () => {
+  it('rejects only keys that are empty or too long', async () => {
     const store = await open(directory);
     const write = (key: string) =>
       store.update([key as RecordKey], () => ({

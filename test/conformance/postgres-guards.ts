@@ -47,7 +47,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
       schema = `guarded_${++schemas}`;
     });
 
-    it('applies a write once, whether its commit or the answer is lost, or the server undoes it', async () => {
+    it('applies a write once, whether its commit or the response is lost, or the server undoes it', async () => {
       const { proxy, database } = await openBehindProxy();
       for (const [at, fault] of (['request lost', 'answer lost', { sqlState: '40001' }] as const).entries()) {
         proxy.onNextCommit(fault);
@@ -75,7 +75,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
       expect(await hasSeen()).toEqual([false, false]);
     });
 
-    it('forgets old transactions and old notes', async () => {
+    it('forgets old transactions and old metadata entries', async () => {
       const database = await open({ transactionsKept: 2 });
       await query('UPDATE SCHEMA.turns SET version = 61');
       for (const text of ['a', 'b', 'c'])
@@ -105,7 +105,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
       await expect(open({ openMs: 3_600_000 }, { password: 'wrong' })).rejects.toThrow('authentication failed');
     });
 
-    it('warns of a server that a crash can damage', async () => {
+    it('warns of a server that a crash can corrupt', async () => {
       const log = new KeptLog();
       await open({ log });
       expect(log.warnings().join()).toContain('fsync = off');
@@ -130,7 +130,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
       });
     });
 
-    it('shuts out earlier releases only when the upgrade is finished, and then finds their dead rows', async () => {
+    it('fences earlier releases only when the upgrade is finished, and then finds their dead rows', async () => {
       const store = new SharedStore({ database: await open(), ...PARTS });
       onTestFinished(() => store.close());
       const deleted = encodeRecord(record([sibling(dot('us-1.a', 1), 1, { body: null })]));

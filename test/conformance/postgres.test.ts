@@ -27,7 +27,7 @@ afterAll(() => server?.remove());
 let schemas = 0;
 
 /**
- * Each store has its own schema, and few connections. Databases and connections take most of the processor time of these
+ * Each store has its own schema, and few connections. Databases and connections take most of the CPU time of these
  * tests.
  */
 async function makeMedium() {

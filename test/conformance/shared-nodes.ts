@@ -132,7 +132,7 @@ export function describeSharedNodes(
       expectUnbroken(commits);
     });
 
-    it('shares positions, notes and id between nodes', async () => {
+    it('shares positions, metadata and id between nodes', async () => {
       const origin = 'eu-1.origin' as StoreId;
       const position = { cursor: 5 as Sequence, applied: 4 as Sequence, isFilled: true };
       await store(0).update([], () => ({ writes: [], positions: new Map([[origin, position]]), result: undefined }));
@@ -191,7 +191,7 @@ export function describeSharedNodes(
       expect(await allOf(store(0))).toEqual(Object.fromEntries(expected));
     });
 
-    it('lets only one of several nodes replace a note', async () => {
+    it('lets only one of several nodes replace a metadata entry', async () => {
       const replaced = await Promise.all(
         stores.map((one, at) => one.replaceMetadataEntry('lease', undefined, `${at}`)),
       );

@@ -100,7 +100,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       ]);
     });
 
-    it('refuses messages to a peer that is not connected', async () => {
+    it('rejects messages to a peer that is not connected', async () => {
       const a = await start(A);
       expect(a.transport.isUp(B)).toBe(false);
       expect(a.transport.send(B, carrying(1))).toBe(false);

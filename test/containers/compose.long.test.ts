@@ -60,7 +60,7 @@ it('loses no acknowledged write when containers are killed or cut off, and resto
   await compose('start us-1 eu-database eu-cache');
   await writers.progressAt(...NODES);
 
-  // The names of dead containers get no answer. That must not keep a node that starts from finding the others.
+  // Lookups of the names of dead containers get no response. That must not keep a node that starts from finding the others.
   await compose('kill ap-1 ap-2 us-2');
   await compose('start us-2');
   await writers.progressAt('us-2', 'eu-2');

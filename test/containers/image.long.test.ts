@@ -35,7 +35,7 @@ describe('the image', () => {
     expect(await engine.run('docker run --rm meridian --version')).toContain(JSON.parse(read('package.json')).version);
   });
 
-  it('runs as another user, who may write to its working folder as a member of group 0', async () => {
+  it('runs as another user, who may write to its working directory as a member of group 0', async () => {
     expect(await engine.run('docker run --rm --user 12345:0 meridian secret one.secret && echo made')).toContain(
       'made',
     );
@@ -131,7 +131,7 @@ describe('the service `secrets` of compose.yaml', () => {
     expect(new Set([first, await start()].flatMap(Object.values)).size).toBe(10);
   });
 
-  it('keeps those of make-secrets, even if the folder is removed later', async () => {
+  it('keeps those of make-secrets, even if the directory is removed later', async () => {
     const made = await makeSecrets();
     expect(await start()).toEqual(made);
     await engine.run('rm -r deploy/compose/secrets');

@@ -21,7 +21,7 @@ export type StandIn = keyof typeof INPUTS;
 
 const scriptOf = (name: string) => readFileSync(join(import.meta.dirname, `stand-ins/${name}.sh`), 'utf8');
 
-/** Returns the folder with the files of a stand-in. It is made once, and kept in the cache until its inputs change. */
+/** Returns the directory with the files of a stand-in. It is made once, and kept in the cache until its inputs change. */
 export function filesOf(name: StandIn): string {
   const isBase = name === 'debian';
   const DEBIAN = isBase ? '' : filesOf('debian');

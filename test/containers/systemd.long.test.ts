@@ -13,7 +13,7 @@ const STORE = '/var/lib/meridian/shop/us-1/data/us-1';
 let machine: Awaited<ReturnType<typeof isolated>> | undefined;
 let systemd: string | undefined;
 
-/** Runs a script as root on the machine, in the folder of the cluster. */
+/** Runs a script as root on the machine, in the directory of the cluster. */
 function run(script: string): Promise<string> {
   const shell = ['bash', '-ec', `mkdir -p /root/shop; cd /root/shop; ${script}`];
   const env = { PATH: '/usr/local/bin:/usr/sbin:/usr/bin', HOME: '/root' };
@@ -47,7 +47,7 @@ it('runs the node as its own user, from each boot on', async () => {
   expect(await show('UnitFileState')).toBe('enabled');
 });
 
-it('backs up into a folder that did not exist', async () => {
+it('backs up into a directory that did not exist', async () => {
   await run('meridian backup create main');
   expect(await run('meridian backup get main cart --key-file backup.key')).toContain('tea');
 });

@@ -19,7 +19,7 @@ interface Rule {
 
 const alerts = parse(readFileSync(RULES, 'utf8')).groups[0].rules as readonly [Rule, ...Rule[]];
 const MS = { m: 60_000, h: 3_600_000 };
-/** Prometheus knows how old the backup is, and who does not answer it. */
+/** Prometheus knows how old the backup is, and which nodes do not respond to it. */
 const OWN_WORDS = ['MeridianNotMonitored'];
 
 function sectionsOf(page: string) {

@@ -8,7 +8,7 @@ type Schema = Released & { readonly description?: string };
 
 const FILE = join(import.meta.dirname, '../../packages/client/src/api-answers.ts');
 
-/** Types of the client: the operation whose answer they are, and the field of it, if it is a list in the answer. */
+/** Types of the client: the operation whose response they are, and the field of it, if it is a list in the response. */
 const RESPONSES: Readonly<Record<string, readonly [operation: string, list?: string]>> = {
   HealthAnswer: ['getHealth'],
   RegionRings: ['getRings'],

@@ -35,7 +35,7 @@ const DATABASE = 'postgres://meridian@database.example/meridian?password_file=/r
 const fits = (selector: Labels, labels: Labels) =>
   Object.entries(selector).every(([name, value]) => labels[name] === value);
 
-/** What the real `kustomize` makes of a folder. */
+/** What the real `kustomize` makes of a directory. */
 function build(directory: string) {
   const text = execFileSync(condaProgram('kustomize', 'kustomize'), ['build', directory], { encoding: 'utf8' });
   const manifests = parseAllDocuments(text).map((document) => document.toJS() as Manifest);

@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
 const root = resolve(import.meta.dirname, '../..');
-/** What a path may be relative to: ARCHITECTURE.md leaves out the folders that all of its paths would begin with. */
+/** What a path may be relative to: ARCHITECTURE.md leaves out the directories that all of its paths would begin with. */
 const BASES = ['.', 'packages/server/src', 'packages/core/src'].map((base) => join(root, base));
 const pages = globSync(['*.md', 'docs/**/*.md'], { cwd: root }).toSorted();
 

@@ -48,14 +48,14 @@ describe('the licence notices of the build', () => {
   });
 
   it.each([{}, { license: 'UNLICENSED' }, { license: 'SEE LICENSE IN lost.txt' }])(
-    'refuse a package of %j',
+    'reject a package of %j',
     (manifest) => {
       const module = installed('bare', manifest, { 'license.js': '', NOTICE: 'Credits' });
       expect(() => noticesOf([module])).toThrow('bare 1.2.3 cannot be bundled');
     },
   );
 
-  it('refuse a version of a prebuilt package whose contents nobody has looked at', () => {
+  it('reject a version of a prebuilt package whose contents nobody has looked at', () => {
     const module = installed('lua-redis-wasm', { license: 'MIT' });
     expect(() => noticesOf([module])).toThrow('bin/notices/lua-redis-wasm-1.2.3.txt is missing');
   });

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 
 const page = readFileSync(new URL('../../docs/guide/redis.md', import.meta.url), 'utf8');
 
-it('docs/guide/redis.md lists the commands that work, and those that are refused with their reasons', () => {
+it('docs/guide/redis.md lists the commands that work, and those that are rejected with their reasons', () => {
   const rows = [...page.matchAll(/^\| (.+) \| ([A-Z_ ]+) \|$/gm)].map(([, title, names]) => [
     title,
     names?.toLowerCase(),

@@ -1,4 +1,4 @@
-// An interactive zsh, the default shell of macOS, takes a comment for arguments and refuses a pattern that matches no file.
+// An interactive zsh, the default shell of macOS, takes a comment for arguments and rejects a pattern that matches no file.
 import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -70,7 +70,7 @@ describe('this check', () => {
     'meridian get <key>',
     'echo "done!now"',
     "echo 'open",
-  ])('refuses %j', (block) => {
+  ])('rejects %j', (block) => {
     expect(trapsIn(block)).toHaveLength(1);
   });
 

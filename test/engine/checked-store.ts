@@ -11,8 +11,8 @@ const nameOf = ({ key, sequence }: Version | StoredRow): string => `${key}@${seq
 const bySequence = (one: Version, other: Version): number => one.sequence - other.sequence;
 
 /**
- * Uses a store, and judges each answer by one law: it shows exactly what the map held at some moment between the last update that was
- * acknowledged before the call, and the last one that was begun before the answer.
+ * Uses a store, and judges each result by one law: it shows exactly what the map held at some moment between the last update that was
+ * acknowledged before the call, and the last one that was begun before the result.
  */
 export class CheckedStore {
   readonly #store: Store;

@@ -38,7 +38,7 @@ interface State extends RegisterState {
   readonly underLease?: number | undefined;
 }
 
-/** What it takes to answer a question. */
+/** What it takes to reply to a question. */
 type Replicas = Pick<State, 'disks' | 'lease' | 'told'>;
 
 const WITHOUT_READER = [1, 2];
@@ -48,8 +48,8 @@ const PROBES = (['read', 1_000] as const).map((action) => newClient({ action, at
 const namesOf = (some: readonly number[]): string => some.map((one) => NAMES[one]).join(' and ');
 
 /**
- * A register of three replicas that `a` reads alone, under leases that begin and end at any time. To keep that small, a majority answers a
- * prepare or a query in one step, and the reply to an accept is heard at once. `RegisterModel` has the other orders.
+ * A register of three replicas that `a` reads alone, under leases that begin and end at any time. To keep that small, a majority replies to
+ * a prepare or a query in one step, and the reply to an accept is heard at once. `RegisterModel` has the other orders.
  */
 export class LeaseModel implements Model<State> {
   readonly starts: readonly State[];
@@ -80,7 +80,9 @@ export class LeaseModel implements Model<State> {
     return [this.#register.nameOf(state), state.lease?.id, state.told?.id, state.underLease].join();
   }
 
-  /** A local read must fit after all that was answered, and also after one more request that the other replicas answer without the reader. */
+  /**
+   * A local read must fit after all completed requests, and also after one more request that the other replicas serve without the reader.
+   */
   faultIn(state: State): string | undefined {
     const { disks, lease, told, clients } = state;
     const { atFirst } = this.#register;
@@ -167,7 +169,7 @@ function answering({ disks, lease, told }: Replicas, to: number, question: Inter
   return { replicas: { disks: disks.with(to, after.disk), lease, told: after.told }, reply: after.reply };
 }
 
-/** Has the majority answer a request's questions at once, until there is one that `isNow` rejects. Calls to the third replica fail. */
+/** Has the majority reply to a request's questions at once, until there is one that `isNow` rejects. Calls to the third replica fail. */
 function asking(
   replicas: Replicas,
   reaction: Reaction,

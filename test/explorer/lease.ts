@@ -1,5 +1,5 @@
-// The read lease that `b` grants to `a`. The product decides whom a reply names, what confirms a key, and when a row may answer. This file
-// stands in for the parts of the node that count the lease's time, and call these.
+// The read lease that `b` grants to `a`. The product decides whom a reply names, what confirms a key, and when a row may serve a read. This
+// file stands in for the parts of the node that count the lease's time, and call these.
 
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
@@ -79,7 +79,7 @@ export const confirming = memoized((lease: Lease, { found, accepts, chosen }: Do
   return isConfirmed ? intern({ ...lease, confirmed: { ballot } }) : lease;
 });
 
-/** What a read at the reader gets, if its row may answer it. */
+/** What a read at the reader gets, if its row may serve it. */
 export const localRead = memoized((lease: Lease, { row = EMPTY_REGISTER }: Disk): Seen | undefined => {
   const { keys, leases } = readerWith(lease);
   const confirmation = keys.under(KEY, leases);

@@ -11,7 +11,7 @@ import type { Seen } from './serial-order.ts';
 /** They are at a node of their own, whose rounds are behind all others. */
 const PROBES = (['read', 1_000] as const).map((action) => newClient({ action, at: 'd', attempts: 4 }, 0));
 
-/** The different outcomes of a read and of a write. A disk that is `undefined` does not answer. */
+/** The different outcomes of a read and of a write. A disk that is `undefined` does not reply. */
 export const probe = memoized((...disks: (Disk | undefined)[]): readonly Seen[] => {
   const hasNewDisk = disks.some((disk) => !disk || disk.knowsNewDisk);
   const met = disks.map((disk) => (disk && hasNewDisk ? meetNewDisk(disk) : disk));

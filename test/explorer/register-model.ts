@@ -61,7 +61,7 @@ export interface State {
   readonly clients: readonly Client[];
   readonly mail: readonly Letter[];
   readonly removal: Removal | undefined;
-  /** Once a disk is lost: the replicas from which the new one has yet to copy, before it answers. */
+  /** Once a disk is lost: the replicas from which the new one has yet to copy, before it replies. */
   readonly toCopyFrom: readonly number[] | undefined;
 }
 

@@ -1,4 +1,4 @@
-// The one law by which all searches judge: the answers are those of some order of the requests, one after the other, that agrees with real
+// The one law by which all searches judge: the results are those of some order of the requests, one after the other, that agrees with real
 // time. It knows nothing of ballots or intents.
 
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
@@ -14,13 +14,15 @@ export type Numbers = Readonly<Record<string, number | null>>;
 /** What a client knows of its request. */
 export type Seen = Interned<{
   readonly actions: Actions;
-  /** A request that is still running may have taken effect, like one whose outcome is unknown. One that is not sent yet counts as refused. */
+  /**
+   * A request that is still running may have taken effect, like one whose outcome is unknown. One that is not sent yet counts as rejected.
+   */
   readonly outcome: 'answered' | 'unknown' | 'refused';
   /** The value of each key afterwards. A delete tells only whether there was one: 1 or `null`. */
   readonly answer?: Numbers;
   /** The version that a write of one key has made. */
   readonly version?: number | undefined;
-  /** The places of the requests that were answered before this one was sent. */
+  /** The places of the requests that completed before this one was sent. */
   readonly after: readonly number[];
 }>;
 

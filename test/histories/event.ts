@@ -24,7 +24,7 @@ export interface HistoryEvent {
   readonly time: number;
   /** The error code of `fail` and `info`. */
   readonly error?: string;
-  /** The entity tag of the answer, or the one in the condition of the request. */
+  /** The entity tag of the response, or the one in the condition of the request. */
   readonly tag?: string;
   /** The session of the operation. It may continue in another process. */
   readonly session?: string;

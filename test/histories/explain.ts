@@ -4,7 +4,7 @@ import type { Linearizable, Verdict } from './verdict.ts';
 const OPEN_SHOWN = 12;
 const STUCK_SHOWN = 12;
 
-/** Explains a verdict for people: how far an order of operations is possible, and which answers cannot follow it. */
+/** Explains a verdict for people: how far an order of operations is possible, and which responses cannot follow it. */
 export function explain(key: string, verdict: Exclude<Verdict, Linearizable>): readonly string[] {
   const { placed, tail, state, stuck, open, steps } = verdict;
   const head =

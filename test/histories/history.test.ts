@@ -80,13 +80,13 @@ describe('a history as a file', () => {
       [event({}), event({ type: 'info' }), event({ time: 2 })].join('\n'),
       'line 3 is of process 0, which may do nothing after info',
     ],
-  ])('is refused with %s', (_, text, message) => {
+  ])('is rejected with %s', (_, text, message) => {
     expect(() => parseHistory(text)).toThrow(message);
   });
 });
 
 describe('operations of a history', () => {
-  it('distinguish refused conditions from other failures', () => {
+  it('distinguish rejected conditions from other failures', () => {
     const recorder = steadyRecorder();
     for (const error of ['CONDITION_FAILED', 'KEY_EXISTS', 'KEY_NOT_FOUND', 'QUORUM_UNAVAILABLE'])
       recorder.invoke(recorder.newProcess(), { f: 'write', key: 'k', value: 1 })({ type: 'fail', error });

@@ -48,7 +48,7 @@ describe('the linearizability checker, for generated linearizable histories', ()
     );
   });
 
-  it('returns an order that has all answered operations, respects real time and follows the model', () => {
+  it('returns an order that has all completed operations, respects real time and follows the model', () => {
     fc.assert(
       fc.property(choices, fc.integer({ min: 1, max: 60 }), (from, operations) => {
         const history = linearizableHistory(from, shape({ operations }));
@@ -84,7 +84,7 @@ describe('the linearizability checker, for generated linearizable histories', ()
 });
 
 describe('the linearizability checker, compared with the brute-force checker', () => {
-  it('agrees on histories with one answer changed', () => {
+  it('agrees on histories with one response changed', () => {
     let rejected = 0;
     fc.assert(
       fc.property(choices, (from) => {
@@ -100,7 +100,7 @@ describe('the linearizability checker, compared with the brute-force checker', (
     expect(rejected).toBeGreaterThan(runs(300));
   });
 
-  it('agrees on random operations and answers', () => {
+  it('agrees on random operations and responses', () => {
     const verdicts = { fine: 0, not: 0 };
     fc.assert(
       fc.property(choices, (from) => {
@@ -116,7 +116,7 @@ describe('the linearizability checker, compared with the brute-force checker', (
   });
 });
 
-/** The same request with another answer. */
+/** The same request with another response. */
 function mutated(operation: Operation, from: Choices): Operation {
   if (operation.f === 'read') return { ...operation, output: [null, 0, 1, 2][from.below(4)] };
   const outcome = operation.outcome === 'ok' ? 'refused' : 'ok';

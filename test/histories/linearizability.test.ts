@@ -5,7 +5,7 @@ import { registerModel } from './model.ts';
 import type { Operation } from './operation.ts';
 import { operationsIn, steadyRecorder } from './testing.ts';
 
-describe('the linearizability checker on answers with versions', () => {
+describe('the linearizability checker on responses with versions', () => {
   /** Writes that wait behind each other. The first two are carried out while the second one is read twice. */
   function queued(firstTwo: readonly [number, number]): readonly Operation[] {
     const recorder = steadyRecorder();
@@ -27,13 +27,13 @@ describe('the linearizability checker on answers with versions', () => {
     expect(checkLinearizable(queued([1, 2]), registerModel, { stepsMax: 1_000 }).verdict).toBe('linearizable');
   });
 
-  it('refuses an order of versions that the reads contradict', () => {
+  it('rejects an order of versions that the reads contradict', () => {
     expect(checkLinearizable(queued([2, 1]), registerModel).verdict).toBe('violated');
   });
 });
 
 describe('the explanation of a violation', () => {
-  it('shows how the order ends, what cannot follow, and the unanswered operations', () => {
+  it('shows how the order ends, what cannot follow, and the open operations', () => {
     const recorder = steadyRecorder();
     const done = (process: number, f: string, value: unknown, output: unknown) =>
       recorder.invoke(process, { f, key: 'k', value, at: 'us-east' })({ type: 'ok', value: output });
@@ -57,7 +57,7 @@ describe('the explanation of a violation', () => {
     ]);
   });
 
-  it('refuses operations that the model does not support', () => {
+  it('rejects operations that the model does not support', () => {
     const recorder = steadyRecorder();
     recorder.invoke(0, { f: 'cas', key: 'k', value: [1, 2] })({ type: 'ok' });
     expect(() => checkLinearizable(operationsIn(recorder), registerModel)).toThrow('A register does not support cas.');

@@ -20,14 +20,14 @@ const FIRST_STEPS_MAX = 1_000_000;
  *
  * The search is that of Wing and Gong (*Testing and verifying concurrent objects*, 1993), with Lowe's linked list and
  * memory of configurations (*Testing for linearizability*, 2017). Four rules prune it without losing a valid order:
- * - Rule 1: an answered observation that fits is placed at once, because if a later place is valid, this one is too.
+ * - Rule 1: a completed observation that fits is placed at once, because if a later place is valid, this one is too.
  * - Rule 2: an open operation is placed only if the next operation needs it. Otherwise, leaving it out is valid, too.
  * If several have the same effect, the one called first is placed.
- * - Rule 3: a configuration is skipped if another one was visited with the same answered operations and the same state,
+ * - Rule 3: a configuration is skipped if another one was visited with the same completed operations and the same state,
  * and with no other open operations used up. Both lead to the same results.
- * - Rule 4: changes are placed in the order of the versions in their answers.
+ * - Rule 4: changes are placed in the order of the versions in their responses.
  *
- * If this finds no order soon, `violationInStretch` searches only the part of the history before the answer that no
+ * If this finds no order soon, `violationInStretch` searches only the part of the history before the response that no
  * attempt could explain. It finds most violations much faster.
  */
 export function checkLinearizable(

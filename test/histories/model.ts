@@ -208,7 +208,7 @@ function stateOf({ version, value }: Versioned): State {
   return value === ABSENT ? String(version) : `${version}|${value}`;
 }
 
-/** Every change increments the version, and the answer must have the new version, if it has one. */
+/** Every change increments the version, and the response must have the new version, if it has one. */
 function change(state: State, value: State, output: unknown): State | undefined {
   const version = versioned(state).version + 1;
   const named = (output as { version?: number } | null)?.version;

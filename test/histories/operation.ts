@@ -24,7 +24,7 @@ export interface Operation {
   readonly calledMs: number;
   readonly returnedMs: number;
   readonly error?: string | undefined;
-  /** The tag of the answer. */
+  /** The tag of the response. */
   readonly tag?: string | undefined;
   /** The tag in the condition of the request. */
   readonly conditionTag?: string | undefined;

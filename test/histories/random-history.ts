@@ -12,7 +12,7 @@ export interface Shape {
   readonly values: number;
   /** How far the call and return may be from the moment when the operation takes effect, in operations. */
   readonly reach: number;
-  /** One of this many operations is never answered. */
+  /** One of this many operations never gets a response. */
   readonly openEvery: number;
 }
 
@@ -21,7 +21,7 @@ type Kind = (typeof KINDS)[number];
 
 /**
  * Generates a linearizable history. Operations first take effect one after the other. Then each gets a call before and
- * a return after that moment. Unanswered operations took effect after their call, or not at all.
+ * a return after that moment. Operations without a response took effect after their call, or not at all.
  */
 export function linearizableHistory(choices: Choices, shape: Shape): readonly Operation[] {
   let state: unknown = null;

@@ -10,7 +10,7 @@ interface Candidate {
   readonly step: Step;
 }
 
-/** An operation that may be placed next. `index` is its index in the answered or the open operations. */
+/** An operation that may be placed next. `index` is its index in the completed or the open operations. */
 interface Choice {
   readonly isOpen: boolean;
   readonly index: number;
@@ -48,7 +48,7 @@ export class Search {
   readonly #model: HistoryModel;
   readonly #stepsMax: number;
   readonly #answered: readonly Candidate[];
-  /** For each answered operation: one that must be placed first. */
+  /** For each completed operation: one that must be placed first. */
   readonly #before: readonly (number | undefined)[];
   readonly #isPlaced: boolean[] = [];
   /** Sorted by their calls. */
@@ -100,7 +100,7 @@ export class Search {
     }
   }
 
-  /** Rule 1: places answered observations that fit. */
+  /** Rule 1: places completed observations that fit. */
   #placeObservations(): void {
     this.#list.forFrontier((index) => {
       const { operation, step } = this.#answered[index] as Candidate;
@@ -155,8 +155,8 @@ export class Search {
   }
 
   /**
-   * Returns the possible next operations, the most promising first: those that make a blocked answer possible, then
-   * answered ones before open ones.
+   * Returns the possible next operations, the most promising first: those that make a blocked response possible, then
+   * completed ones before open ones.
    */
   #choices(frontier: readonly number[]): readonly Choice[] {
     const choices: Choice[] = [];
@@ -204,7 +204,7 @@ export class Search {
   }
 
   /**
-   * Remembers the best attempt: the one that explains the latest answers, then the one with most answered operations,
+   * Remembers the best attempt: the one that explains the latest responses, then the one with most completed operations,
    * then the one with fewest open operations.
    */
   #rememberBest(): void {

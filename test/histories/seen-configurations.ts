@@ -2,7 +2,7 @@ import type { State } from './model.ts';
 
 /**
  * The configurations that the search has visited. The frontier and the state identify a configuration: all other
- * unplaced operations were called later, so the frontier determines which answered operations are placed.
+ * unplaced operations were called later, so the frontier determines which completed operations are placed.
  */
 export class SeenConfigurations {
   /** Sets of open operations. None contains another one of the same configuration. */

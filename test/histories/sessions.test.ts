@@ -47,7 +47,7 @@ describe('the check of session guarantees', () => {
     expect(chain.read('s', 'x', 'b').found()).toEqual(['monotonic reads']);
   });
 
-  it('ignores failed and unanswered writes, and those of other sessions', () => {
+  it('ignores writes that failed or got no response, and those of other sessions', () => {
     const unsure = new Sessions()
       .write('s', 'x', 'a', [], 'fail')
       .write('s', 'x', 'b', [], 'info')

@@ -107,7 +107,7 @@ function missedWrites(required: RequiredWrites, read: Operation, seen: ReadonlyS
 }
 
 /**
- * Finds all writes, also unanswered ones, which may be visible. A session that reads a value also takes over what its
+ * Finds all writes, also those without a response, which may be visible. A session that reads a value also takes over what its
  * writer had seen. So operations are processed in an order in which causes come first.
  */
 function writersOf(operations: readonly Operation[]): ReadonlyMap<string, Writer> {

@@ -3,12 +3,12 @@ import type { Operation } from './operation.ts';
 import { Search } from './search.ts';
 import type { Progress, Violated } from './verdict.ts';
 
-/** The lengths of stretches, in answered operations. */
+/** The lengths of stretches, in completed operations. */
 export const STRETCH_LENGTHS = [15, 50, 200, 800, 3_000];
 const STEPS_MAX = 3_000_000;
 
 /**
- * Searches for a violation in stretches of the history that end at the answer which the best attempt could not explain.
+ * Searches for a violation in stretches of the history that end at the response which the best attempt could not explain.
  * The rules for a stretch are weaker than for the whole history: the key may have any value at the start, operations
  * that overlap its ends are open, and open operations may take effect more than once. So if a stretch has no valid
  * order, the whole history has none.

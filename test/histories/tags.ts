@@ -4,7 +4,7 @@ import { valueWrittenBy } from './model.ts';
 import { byKey, type Operation } from './operation.ts';
 
 /**
- * Checks that each tag belongs to one value, and each value to one tag, in all answers, including relaxed reads. Every
+ * Checks that each tag belongs to one value, and each value to one tag, in all responses, including relaxed reads. Every
  * write of the history must have a unique value.
  */
 export function checkTags(operations: readonly Operation[]): readonly Finding[] {

@@ -8,7 +8,7 @@ export function versionOf(tag: string | undefined): number | undefined {
 }
 
 /**
- * For each operation the index of another one that took effect before it, if the answers say so: each change of a register has a higher
+ * For each operation the index of another one that took effect before it, if the responses say so: each change of a register has a higher
  * version than those before it. That is the change with the next lower version.
  */
 export function changesBefore(operations: readonly Operation[]): readonly (number | undefined)[] {

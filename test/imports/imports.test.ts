@@ -12,7 +12,7 @@ const depcruise = join(root, 'node_modules/.bin/depcruise');
 const config = join(root, '.dependency-cruiser.cjs');
 
 const NODE = 'packages/server/src/node';
-/** The folders of each part, in the order in which they build on each other. */
+/** The directories of each part, in the order in which they build on each other. */
 const LAYERS = [
   ['core', 'packages/core/src', 'base cluster record consensus replication protocol'],
   [

@@ -66,7 +66,7 @@ class Examples {
     return this;
   }
 
-  /** Expects a success, and returns the body of the answer. */
+  /** Expects a success, and returns the body of the response. */
   async send(id: string, filledIn: FilledIn = {}): Promise<string> {
     const { method, path, parameters = [], requestBody } = this.calls.find((call) => call.operationId === id) as Call;
     const sent = { path, query: new URLSearchParams(), headers: {} as Record<string, string> };

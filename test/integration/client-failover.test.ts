@@ -9,7 +9,7 @@ import { type Cluster, newCluster } from '../support/cluster.ts';
 let cluster: Cluster;
 const networks: Server[] = [];
 /**
- * The first endpoint loses the answers to all changes. The second reports that it is not ready, so that clients prefer
+ * The first endpoint loses the responses to all changes. The second reports that it is not ready, so that clients prefer
  * the first.
  */
 let endpoints: readonly string[];
@@ -31,7 +31,7 @@ afterAll(async () => {
   await cluster?.remove();
 });
 
-/** Starts a proxy that forwards every request to a node, and drops some answers. Returns its URL. */
+/** Starts a proxy that forwards every request to a node, and drops some responses. Returns its URL. */
 async function proxyTo(node: string, isLost: (request: IncomingMessage) => boolean): Promise<string> {
   const network = createServer((request, response) => {
     const { method, url, headers } = request;
@@ -51,7 +51,7 @@ const versionOf = (etag: string | undefined) => Number(/^"v(\d+)\./.exec(etag ??
 
 describe('a client of several nodes', () => {
   it('applies a write once even if it was sent twice, and returns its outcome', async () => {
-    // Each new client begins with us-east, whose answers are lost, and gets the outcome from eu-central.
+    // Each new client begins with us-east, whose responses are lost, and gets the outcome from eu-central.
     const client = () => new MeridianClient({ endpoints, namespace: 'exact' });
     const made = await client().create('door', 'ada', { idempotencyKey: 'first', ttlSeconds: 600 });
     expect([made.isNew, versionOf(made.head.etag), made.head.region]).toEqual([true, 1, 'eu-central']);

@@ -48,15 +48,15 @@ it('leaves nothing behind on a full disk, and works again with room', async () =
   ]);
 });
 
-it('says that rights are missing', async () => {
+it('says that permissions are missing', async () => {
   mkdirSync(directory, { mode: 0o555 });
-  // Rights do not bind root with these capabilities.
+  // File permissions do not apply to root with these capabilities.
   const asUser = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : ['env'];
   const message = `BackupTargetError: Cannot use the backup directory ${directory}: this user lacks permission.`;
   expect(await run(`console.log(await write('a', 1_000));`, asUser)).toEqual([message]);
 });
 
-it('syncs an object before it gets its name, then all folders above it', async () => {
+it('syncs an object before it gets its name, then all directories above it', async () => {
   requireSystemPackage('strace');
   const log = join(parent, 'log');
   const trace = ['strace', '-f', '-y', '-qq', '-s', '1000', '-o', log, '-e', 'trace=fsync,rename'];

@@ -103,7 +103,7 @@ describe('an embedded store in its own process', () => {
       await expectKept(store, ['a', 'b', 'e']);
     });
 
-    it('loses nothing if LevelDB cannot write, and refuses writes at its memory limit', async () => {
+    it('loses nothing if LevelDB cannot write, and rejects writes at its memory limit', async () => {
       const limits = { rowsMax: 2, segmentBytes: 64 * 1024 };
       const store = tampered(ROWS, 'fdatasync', 'error=EIO:when=1+', { limits });
       expect(await store.opened).toBe('opened');
@@ -137,7 +137,7 @@ describe('an embedded store in its own process', () => {
 
     it('opens after a power loss in the first start', async () => {
       path = join(directory, 'new');
-      // LevelDB syncs its folder before any file that lists the others.
+      // LevelDB syncs its directory before any file that lists the others.
       const store = start({
         under: ['strace', '-f', '-qq', '-o', '/dev/null', '-e', 'inject=fsync:signal=KILL:when=1'],
       });
@@ -191,7 +191,7 @@ describe('an embedded store in its own process', () => {
     }
   });
 
-  it('refuses a second process with one line until the first has ended', async () => {
+  it('rejects a second process with one line until the first has ended', async () => {
     const first = start();
     expect(await first.opened).toBe('opened');
     expect(await start().opened).toBe(`the store at ${path} is in use by another process`);
@@ -216,7 +216,7 @@ describe('an embedded store in its own process', () => {
     const startOnSmallDisk = (fillBytes = 0) =>
       start({ reserveBytes: RESERVE_BYTES, limits, under: onSmallDisk(disk, fillBytes) });
 
-    it('refuses writes but serves reads while space is low, and accepts writes again afterwards', async () => {
+    it('rejects writes but serves reads while space is low, and accepts writes again afterwards', async () => {
       const store = startOnSmallDisk();
       expect(await store.opened).toBe('opened');
       expect((await store.ask({ do: 'put', key: 'a', value: '1' })).value).toBe(1);
@@ -230,7 +230,7 @@ describe('an embedded store in its own process', () => {
       expect((await store.ask({ do: 'put', key: 'b', value: '3' })).value).toBe(2);
     });
 
-    it('refuses a value that does not fit, and accepts a smaller one after it', async () => {
+    it('rejects a value that does not fit, and accepts a smaller one after it', async () => {
       const store = startOnSmallDisk();
       expect(await store.opened).toBe('opened');
       // The store cannot compress it.

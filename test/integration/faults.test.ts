@@ -23,7 +23,7 @@ interface Sides {
   readonly majority: HttpResponse;
 }
 
-describe('three regions under load, split and healed, one killed, another paused', () => {
+describe('three regions under load, partitioned and healed, one killed, another paused', () => {
   let demo: Demo;
   let load: Load;
   let contents: readonly StoreContents[];
@@ -100,7 +100,7 @@ describe('three regions under load, split and healed, one killed, another paused
     await demo.waitUntilConnected();
   }
 
-  /** Writes keys, and waits until every region has them before the split. */
+  /** Writes keys, and waits until every region has them before the partition. */
   async function prepare(): Promise<void> {
     for (const key of ['both-write', 'delete-and-write', 'both-delete', 'deleted']) {
       await load.put('us-east', key, `${key}-before`, { level: 'quorum' });
@@ -165,7 +165,7 @@ describe('three regions under load, split and healed, one killed, another paused
     expect(isLoadSufficient()).toBe(true);
   });
 
-  it('refuses only quorum requests in the minority and requests to the killed region', () => {
+  it('rejects only quorum requests in the minority and requests to the killed region', () => {
     const failed = load.attempts.filter(({ outcome }) => outcome !== 'acknowledged');
     const unexpected = failed.filter(({ region, code, level }) => {
       if (code === undefined) return region !== KILLED;
@@ -223,7 +223,7 @@ describe('three regions under load, split and healed, one killed, another paused
     ]);
   });
 
-  it('shows concurrent writes from both sides of a split as the same siblings in every region', async () => {
+  it('shows concurrent writes from both sides of a partition as the same siblings in every region', async () => {
     for (const [key, expected] of [
       ['both-write', ['of-ap-northeast', 'of-us-east']],
       ['blind-both', ['blind-ap-northeast', 'blind-us-east']],
@@ -266,7 +266,7 @@ describe('three regions under load, split and healed, one killed, another paused
     }
   });
 
-  it('answers quorum requests in the majority, and names the missing regions in the minority', () => {
+  it('serves quorum requests in the majority, and names the missing regions in the minority', () => {
     for (const { minority, majority } of [cutQuorumWrite, cutQuorumRead]) {
       expect(minority.status).toBe(503);
       expect(minority.body).toMatchObject({ code: 'QUORUM_UNAVAILABLE', required: 2, reached: 1 });
@@ -282,7 +282,7 @@ describe('three regions under load, split and healed, one killed, another paused
     expect(receipt.tookMs).toBeGreaterThan(RTT_MS - 2);
   });
 
-  it('serves eventual writes everywhere during the split, at local latency', () => {
+  it('serves eventual writes everywhere during the partition, at local latency', () => {
     expect(cutEventual.length).toBe(EVENTUAL_WRITES * REGIONS.length);
     for (const { status, headers } of cutEventual) {
       expect(status).toBe(201);

@@ -31,7 +31,7 @@ describe('a region whose disk is full', () => {
 
   const lagOfUs = async () => (await cluster.client('eu-1').health()).peers[0]?.lagMs ?? 0;
 
-  it('refuses writes with 507 but serves reads, and recovers when there is space', async () => {
+  it('rejects writes with 507 but serves reads, and recovers when there is space', async () => {
     expect((await put('us-1', 'before')).status).toBe(201);
     disk.fill(RESERVE_BYTES / 2);
     const rejected = await put('us-1', 'during');

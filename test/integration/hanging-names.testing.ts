@@ -1,4 +1,4 @@
-// Runs in namespaces of its own, with the system's resolver and a name server that never answers.
+// Runs in namespaces of its own, with the system's resolver and a name server that never responds.
 
 import { execFileSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';

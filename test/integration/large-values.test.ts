@@ -46,7 +46,7 @@ describe('large values in two regions', () => {
     },
   );
 
-  it('a packed answer has a tag of its own, which guards later requests', async () => {
+  it('a packed response has a tag of its own, which guards later requests', async () => {
     const url = `${cluster.url('eu-1')}/kv/small`;
     const plain = await ask(url, { headers: { 'accept-encoding': 'identity' } });
     const { headers } = await ask(url, { headers: { 'accept-encoding': 'zstd' } });

@@ -26,7 +26,7 @@ it('gives all data to a region that joins the running cluster', async () => {
   const { code, out, err } = await runCommand(apply, { folder: cluster.directory });
   expect([code, out], err).toEqual([0, expect.stringContaining('The cluster has the new layout')]);
 
-  // Without the first region, the answers can only come from the store of the new one.
+  // Without the first region, the responses can only come from the store of the new one.
   await cluster.process('us-1').kill();
   for (const mode of MODES) {
     const client = cluster.client('eu-1', { namespace: mode, consistency: 'eventual' });

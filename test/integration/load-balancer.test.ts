@@ -62,7 +62,7 @@ describe('the limits of proxies', () => {
   });
 });
 
-describe('a plain PUT whose answer is lost', () => {
+describe('a plain PUT whose response is lost', () => {
   it.each([
     { ...NGINX_DEFAULTS, status: 412, outcome: 'fails on its own first copy' },
     { ...NGINX_OF_MANUAL, status: 502, outcome: 'is not repeated' },
@@ -112,7 +112,7 @@ describe('a plain write behind nginx as in the manual, while two of three nodes 
 });
 
 describe('behind all proxies at once', () => {
-  it('calls are applied once and answered truly, and watches miss nothing, while each node is killed', async () => {
+  it('calls are applied once and get accurate responses, and watches miss nothing, while each node is killed', async () => {
     await using running = new AsyncDisposableStack();
     const [trials, successes, prefix] = [[] as Trial[], new Map<string, number>(), `${freshName()}/`];
     const watchers: Watching[] = [];

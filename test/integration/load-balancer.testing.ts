@@ -81,7 +81,7 @@ export function itRunsClientBehind(configurations: readonly Configuration[], nod
       expect((await client.get(key))?.value).toBe(session.split(',').length - 1);
     });
 
-    it('a call is applied once and answered truly, whichever of its answers is lost', async () => {
+    it('a call is applied once and gets an accurate response, whichever of its responses is lost', async () => {
       using cutter = await ResponseCutter.before(nodes.addresses);
       const trials: Trial[] = [];
       for (const write of SINGLE_WRITES)

@@ -23,7 +23,7 @@ describe('namespaces in three regions', () => {
 
   afterAll(() => demo?.remove());
 
-  /** Waits until a request gets the expected answer in all regions. */
+  /** Waits until a request gets the expected response in all regions. */
   async function everywhere(
     path: string,
     isRight: (body: Record<string, unknown> | undefined, status: number) => boolean,
@@ -75,7 +75,7 @@ describe('namespaces in three regions', () => {
     expect((await create('eu-central', 'orders', { mode: 'strong' })).body?.code).toBe('NAMESPACE_CONFLICT');
   });
 
-  it('refuse writes in every region once their quota is used', async () => {
+  it('reject writes in every region once their quota is used', async () => {
     const quotaBytes = 100_000;
     expect((await create('us-east', 'small', { quotaBytes })).body?.quotaBytes).toBe(quotaBytes);
     const value = 'x'.repeat(30_000);
@@ -226,7 +226,7 @@ describe('namespaces in three regions', () => {
     const context = (await ask(url('eu-central', '/carts/kv/cart-0'))).headers.get('meridian-context') ?? '';
     expect((await ask(url('eu-central', '/carts'), { method: 'DELETE' })).status).toBe(204);
     await everywhere('/carts/kv/cart-0', (body) => body?.code === 'NAMESPACE_NOT_FOUND');
-    // Whoever did not get the answer can ask again.
+    // A client that did not get the response can ask again.
     expect((await ask(url('us-east', '/carts'), { method: 'DELETE' })).status).toBe(204);
     const again = await create('ap-northeast', 'carts', {});
     expect([again.status, again.body?.defaultTtl]).toEqual([201, null]);

@@ -57,7 +57,7 @@ it('loses no update of an object, whether it sends fields or the whole value', a
   expect(await cluster.client('us-1').get('mixed')).toMatchObject({ value: { count: 30 }, conflict: false });
 });
 
-it('gets its turn beside merges that never pause', async () => {
+it('gets its reservation despite merges that never pause', async () => {
   const client = cluster.client('us-1');
   let isOver = false;
   const keepMerging = async () => {

@@ -96,13 +96,13 @@ describe('a PostgreSQL behind TLS', () => {
     ['localhost', 'channel_binding=require', 'open'],
     ['localhost', 'ssl=true&options=-c%20no_such%3D1', /unrecognized configuration parameter "no_such"/],
     ['localhost', 'sslmode=disable', /encryption/],
-  ])('is accepted or refused at %s with %s, like libpq does', async (host, parameters, expected) => {
+  ])('is accepted or rejected at %s with %s, like libpq does', async (host, parameters, expected) => {
     const result = await outcome(withPassword, host, parameters.replace('CA', authority.rootCertificate));
     if (typeof expected === 'string') expect(result).toBe(expected);
     else expect(result).toMatch(expected);
   });
 
-  it.each(['trusted', 'plain', 'hashed'])('refuses the login of %s if channel binding is required', async (user) => {
+  it.each(['trusted', 'plain', 'hashed'])('rejects the login of %s if channel binding is required', async (user) => {
     const withBinding = (binding: string) => outcome(`${user}:pw`, 'localhost', `ssl=true&channel_binding=${binding}`);
     expect(await withBinding('prefer')).toBe('open');
     expect(await withBinding('require')).toContain('channel_binding is require, but the server');

@@ -123,7 +123,7 @@ describe('a node with a Redis port', () => {
     expect(await new RespClient(Number(new URL(cluster.url('us-1')).port)).send('PING')).toContain('--redis-listen');
   });
 
-  it('shows refused commands in its metrics', async () => {
+  it('shows rejected commands in its metrics', async () => {
     await (await clientOf('default')).send('ZADD a 1 b');
     expect(await (await fetch(`${cluster.url('us-1')}/metrics`)).text()).toMatch(
       /^meridian_redis_refused_total\{command="zadd".* 1$/m,
@@ -132,7 +132,7 @@ describe('a node with a Redis port', () => {
 });
 
 describe('meridian redis-check', () => {
-  it('says which commands of a server would be refused, and why', async () => {
+  it('says which commands of a server would be rejected, and why', async () => {
     const client = new RespClient(redis.port);
     const check = () => runCommand(['redis-check', `127.0.0.1:${redis.port}`]);
     await client.pipeline('CONFIG RESETSTAT', 'PING');

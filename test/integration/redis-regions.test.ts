@@ -19,7 +19,7 @@ async function clientsOf(namespace: string) {
 }
 
 it.each(['default', 'last'])(
-  'adds up counters, and merges hashes and sets by field, after a split of %s',
+  'adds up counters, and merges hashes and sets by field, after a partition of %s',
   async (namespace) => {
     const [us, , ap] = await clientsOf(namespace);
     if (!us || !ap) throw new Error('a region is missing');
@@ -65,7 +65,7 @@ it('gives a lock to one region, and loses no change of a strong key', async () =
   expect(await clients[0]?.pipeline('SCARD names', 'GET log')).toEqual([3, 'xxx']);
 });
 
-it('has what it has answered after all regions were killed', async () => {
+it('has what it has acknowledged after all regions were killed', async () => {
   const keys = Array.from({ length: 500 }, (_none, at) => `kept:${at}`);
   await demo.redis('us-east').pipeline(...keys.map((key) => `SET ${key} 1`));
   await Promise.all(REGIONS.map((region) => demo.kill(region)));

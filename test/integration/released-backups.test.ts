@@ -38,7 +38,7 @@ it('restores an encrypted backup of format 1, with every kind of value', async (
   expect((await cluster.client('sa-1', { namespace: 'stock' }).get('tea'))?.value).toBe(41);
 });
 
-// Two regions changed each key during a split.
+// Two regions changed each key during a partition.
 it('restores an encrypted backup of format 2, with every kind of change', async () => {
   const { cluster, redisPort } = await restored(2);
   const client = cluster.client('sa-1');
@@ -59,8 +59,8 @@ it('restores an encrypted backup of format 2, with every kind of change', async 
   await playRedisSession(redisPort, session.join('\n'));
 });
 
-// Two regions wrote each key during a split. Only the notes of their writes lead to these values.
-it('restores an encrypted backup of format 3, with the notes of writes', async () => {
+// Two regions wrote each key during a partition. Only the metadata of their writes leads to these values.
+it('restores an encrypted backup of format 3, with write metadata', async () => {
   const client = (await restored(3)).cluster.client('sa-1');
   // Read in one region, counted on there, and written back in the other.
   expect((await client.get('account'))?.value).toEqual({ credit: 101, name: 'Ada' });

@@ -75,7 +75,7 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
     },
   );
 
-  it('opens again after that release has stopped it as damaged, but not after this one has', async () => {
+  it('opens again after that release has stopped it as corrupt, but not after this one has', async () => {
     const released = await openAsReleased(path);
     await expect(streamed(released)).rejects.toThrow('damaged');
     await released.close();
@@ -88,7 +88,7 @@ describe('a store in which release 0.5.0 reads old values and removed rows', () 
     await expect(openEmbeddedStore(optionsFor(path))).rejects.toThrow('restore a backup');
   });
 
-  it('stays closed if its files are really damaged', async () => {
+  it('stays closed if its files are really corrupt', async () => {
     const [number] = [...(await readFileList(rowsDirectory())).tables].find(([, bytes]) => bytes > 100_000)!;
     const table = join(rowsDirectory(), tableName(number));
     await writeFile(table, (await readFile(table)).fill(0, 50_000, 50_100));

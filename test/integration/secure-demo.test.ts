@@ -54,7 +54,7 @@ function run(pattern: RegExp): Promise<Ran> {
 }
 
 describe('demo --secure', () => {
-  it('prints commands that work, and one that is refused', async () => {
+  it('prints commands that work, and one that is rejected', async () => {
     requireSystemPackage('curl');
     expect(await run(/put hello world/)).toMatchObject({ code: 0 });
     await eventually(async () => (await run(/get hello/)).out === 'world', { what: 'the value in the other region' });
@@ -63,7 +63,7 @@ describe('demo --secure', () => {
     expect(rejected).toMatchObject({ code: 1, err: expect.stringContaining('(FORBIDDEN)') });
   });
 
-  it('refuses requests without a token or TLS, and certificates that the client does not know', async () => {
+  it('rejects requests without a token or TLS, and certificates that the client does not know', async () => {
     const endpoint = `https://127.0.0.1:${basePort}`;
     const ca = readFileSync(join(directory, '.meridian/demo/tls/ca.pem'), 'utf8');
     await expect(new MeridianClient({ endpoint, ca }).get('hello')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });

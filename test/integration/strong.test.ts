@@ -129,7 +129,7 @@ describe('a namespace of mode strong in three regions', () => {
       }
   });
 
-  it('refuses invalid conditions', async () => {
+  it('rejects invalid conditions', async () => {
     const { headers } = await put('us-east', 'plain', 'value');
     const tag = headers.get('etag') ?? '';
     expect((await put('eu-central', 'plain', 'no', { 'if-none-match': tag })).body?.code).toBe('INVALID_PARAMETER');
@@ -285,7 +285,7 @@ describe('a namespace of mode strong in three regions', () => {
     });
   });
 
-  it('answers 503 with the missing regions without a majority, but still serves eventual reads', async () => {
+  it('returns 503 with the missing regions without a majority, but still serves eventual reads', async () => {
     await put('us-east', 'alone', 'value');
     await eventually(async () => (await get('us-east', 'alone', '?consistency=eventual')).status === 200, {
       what: 'the value in us-east',

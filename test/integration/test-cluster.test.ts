@@ -18,7 +18,7 @@ const responses = (endpoint: string) =>
   );
 
 describe('the cluster of meridian/testing', () => {
-  it('shows an application what a split does, and has every write everywhere once it is healed', async () => {
+  it('shows an application what a partition does, and has every write everywhere once it is healed', async () => {
     const cluster = await startCluster({ regions: ['us', 'eu', 'ap'], namespaces: { seats: { mode: 'strong' } } });
     onTestFinished(() => cluster.stop());
     await cluster.split('ap');

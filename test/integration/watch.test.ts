@@ -82,7 +82,7 @@ describe.each(['default', 'exact'])('in the namespace %s', (namespace) => {
   });
 });
 
-it('resets a damaged cursor, and refuses one of other keys and text that is none', async () => {
+it('resets a corrupt cursor, and rejects one of other keys and text that is none', async () => {
   using first = new Watching(client.watch('c/'));
   const cursor = (await first.until('ready')).cursor ?? '';
   using corrupt = new Watching(client.watch('c/', { cursor: `A${cursor}` }));
@@ -105,7 +105,7 @@ it('lets a worker get ahead that takes one event on each connection', async () =
     }
 });
 
-it('refuses calls that would silently watch other keys than were meant', () => {
+it('rejects calls that would silently watch other keys than were meant', () => {
   const watch = client.watch.bind(client) as (...given: unknown[]) => unknown;
   for (const given of [[{ key: undefined }], [/a/], [['a', 'b']], ['a/', {}, () => 1]])
     expect(() => watch(...given)).toThrow(/`watch`/);
@@ -162,7 +162,7 @@ it('prints changes on the command line', async () => {
   expect(watch.stdout).toEqual(['put\tcli/1\t{"on":true}', 'delete\tcli/1', 'put\tcli/2\t{"id":12345678901234567891}']);
 });
 
-it('takes more watchers than connections, refuses further ones, still takes writes, and shares the places', async () => {
+it('takes more watchers than connections, rejects further ones, still takes writes, and shares the places', async () => {
   const closing = new AbortController();
   const watch = (prefix = '') => fetch(`${url}${prefix}/watch?key=k`, { headers, signal: closing.signal });
   await eventually(

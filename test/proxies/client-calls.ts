@@ -15,7 +15,7 @@ export function callsOfClient(): readonly string[] {
     .flatMap(([name, { value }]) => (typeof value === 'function' && name !== 'constructor' ? name : []));
 }
 
-/** The same client, which notes the names of the methods that are called. */
+/** The same client, which records the names of the methods that are called. */
 export function noting(client: MeridianClient, called: Set<string>): MeridianClient {
   return new Proxy(client, {
     get(target, name: string) {
@@ -113,7 +113,7 @@ export async function callsOfOperators(client: MeridianClient, directory: string
   expect(await client.health()).toMatchObject({ access: 'enforce' });
   expect(await client.isReady(30_000)).toBe(true);
   expect(await client.regions()).toHaveLength(3);
-  // The client refuses each of these answers unless it has the fields of a node's.
+  // The client rejects each of these responses unless it has the fields of a node's.
   await Promise.all([
     client.busiestKeys(),
     client.rings(),

@@ -18,8 +18,8 @@ type Step = readonly [line: string, code: number, output: RegExp];
 const SILENT = /^$/;
 
 /**
- * An operator's day, in a folder with `rows.json` and `operations.json`. Commands that would harm the cluster get as far as its refusal.
- * `name` is for what they create.
+ * An operator's day, in a directory with `rows.json` and `operations.json`. Commands that would harm the cluster get only as far as being
+ * rejected. `name` is for what they create.
  */
 export function commandSteps(name: string, backups: string): readonly Step[] {
   const inside = `--namespace ${name}`;

@@ -18,7 +18,7 @@ export interface RunningProxy extends AsyncDisposable {
 interface Program {
   /** Keeps it in the foreground, in one process. */
   readonly args: readonly string[];
-  /** Adds what it needs to run in a folder of its own. That changes nothing about requests. */
+  /** Adds what it needs to run in a directory of its own. That changes nothing about requests. */
   confined(text: string): string;
 }
 
@@ -50,7 +50,7 @@ const PROGRAMS: Readonly<Record<Configuration['program'], Program>> = {
   },
 };
 
-/** Starts a real proxy in front of these nodes, given as `host:port`, and waits until one answers through it. */
+/** Starts a real proxy in front of these nodes, given as `host:port`, and waits until one responds through it. */
 export async function startProxy(configuration: Configuration, nodes: readonly string[]): Promise<RunningProxy> {
   const { program, name } = configuration;
   requireSystemPackage(program);

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 const WRITE = /^(?:PUT|POST|PATCH|DELETE) \//;
 
 /**
- * Stands between a proxy and its nodes, and can close the connection of one write when its answer begins. To the proxy, that is a node
+ * Stands between a proxy and its nodes, and can close the connection of one write when its response begins. To the proxy, that is a node
  * that has crashed just after it applied the write.
  */
 export class ResponseCutter implements Disposable {

@@ -1,4 +1,5 @@
-// The law: a call is applied at most once, and its answer is true. Each call gets a key that nobody else writes, so no conflict is real.
+// The law: a call is applied at most once, and its response is accurate. Each call gets a key that nobody else writes, so no conflict is
+// real.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { MeridianClient } from '@meridian/client/client';
@@ -46,7 +47,7 @@ const ONLY_STRONG: readonly Omit<SingleWrite, 'namespace'>[] = [
     call: (client, key) => client.transaction(async (tx) => tx.put(key, addOne(await tx.get<number>(key)))),
   },
   {
-    // A lock that is refused because of its own first copy would be LOCK_BUSY.
+    // A lock that is rejected because of its own first copy would be LOCK_BUSY.
     name: 'increment under a lock',
     values: [0, 1],
     call: (client, key) => client.lock(`lock:${key}`, { waitMs: 0, ttlSeconds: 120 }, () => client.increment(key)),

@@ -106,7 +106,7 @@ function contentFor(type: string, content: Content = {}): Content[string] | unde
   return content[type] ?? content['*/*'];
 }
 
-/** The description of an answer names the codes that can come with its status. */
+/** The description of a response names the codes that can come with its status. */
 function codesOf({ description = '' }: Result): readonly string[] {
   return [...description.matchAll(/`([A-Z][A-Z_]+)`/g)].map(([, code]) => code as string);
 }

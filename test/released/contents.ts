@@ -14,7 +14,7 @@ interface Found {
   readonly etag?: string;
 }
 
-/** Keys by namespace; besides, how many keys `many:` has, and what other paths answer. */
+/** Keys by namespace; besides, how many keys `many:` has, and what other paths return. */
 export interface Contents {
   readonly count: number;
   readonly answers: Readonly<Record<string, object>>;

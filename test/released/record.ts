@@ -5,7 +5,7 @@ import { exportedNamesText } from './exported-names.ts';
 import { metricsInPlainForm } from './metrics.ts';
 import { packProgram } from './pack-program.ts';
 
-/** Writes what a node of this checkout offers, and its program, into a folder beside this file; README.md says when. */
+/** Writes what a node of this checkout offers, and its program, into a directory beside this file; README.md says when. */
 const [release, endpoint] = process.argv.slice(2);
 if (release === undefined || endpoint === undefined) throw new Error('usage: record.ts VERSION URL-OF-A-NODE');
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 
-/** The releases that users come from, oldest first, with their commits. Each has a folder here. */
+/** The releases that users come from, oldest first, with their commits. Each has a directory here. */
 export const COMMITS = {
   '0.1.0': 'a84666b',
   '0.2.0': '0399b2c',
@@ -20,13 +20,13 @@ export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 
 export const FIRST = '0.1.0';
 
-/** It offered all that earlier releases did, so only its folder says what was offered. */
+/** It offered all that earlier releases did, so only its directory says what was offered. */
 export const NEWEST = '0.9.0';
 
 /** The oldest release that today's nodes talk to. */
 export const OLDEST_PEER = '0.6.0';
 
-/** The oldest release whose answers fit the types of today's client. */
+/** The oldest release whose responses fit the types of today's client. */
 export const OLDEST_SERVER = '0.4.0';
 
 /** The releases whose nodes can be in one cluster with today's. */

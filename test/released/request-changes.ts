@@ -7,10 +7,10 @@ interface Side {
 
 const LOWER_LIMITS = ['minimum', 'minLength', 'minItems', 'minProperties'] as const;
 const UPPER_LIMITS = ['maximum', 'maxLength', 'maxItems', 'maxProperties'] as const;
-/** Formats of numbers that refuse nothing. */
+/** Formats of numbers that reject nothing. */
 const WIDEST_FORMATS = ['int64', 'double'];
 
-/** One line for each way in which `now` refuses, or takes otherwise, what could be sent `before`. */
+/** One line for each way in which `now` rejects, or interprets differently, what could be sent `before`. */
 export function requestChanges(what: string, before: Side, now: Side): readonly string[] {
   const taken = choicesOf(now.schema, now.document);
   return choicesOf(before.schema, before.document).flatMap((sent) => {

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** What programs rest on in an answer. */
+/** What programs rest on in a response. */
 interface Told {
   readonly status: number;
   readonly headers: Headers;
   readonly text: string;
-  /** Of an answer that is JSON. */
+  /** Of a response that is JSON. */
   readonly body: Readonly<Record<string, unknown>>;
 }
 
@@ -13,7 +13,7 @@ type Sent = Readonly<Record<string, string>>;
 
 export const JSON_BODY = { 'Content-Type': 'application/json' };
 
-/** Requests that were refused because too few nodes answered are sent again, as the table of errors advises. */
+/** Requests that were rejected because too few nodes responded are sent again, as the table of errors advises. */
 export async function send(method: string, url: string, headers: Sent = {}, body?: string | Uint8Array): Promise<Told> {
   const response = await fetch(url, {
     method,

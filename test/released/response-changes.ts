@@ -6,7 +6,7 @@ interface Side {
 }
 
 /**
- * One line for each way in which an answer of `now` lacks what a program could read `before`, or has it in another form.
+ * One line for each way in which a response of `now` lacks what a program could read `before`, or has it in another form.
  * Further fields and further values of an enumeration are no change: programs pass over what they do not know.
  */
 export function respondToChanges(what: string, before: Side, now: Side): readonly string[] {

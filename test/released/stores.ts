@@ -23,7 +23,7 @@ interface ReleasedCluster {
 
 const PEER_PORT_OFFSET = 1_000;
 
-/** The cluster that a release left in an archive of its data folder. Nothing is started. */
+/** The cluster that a release left in an archive of its data directory. Nothing is started. */
 export async function embeddedStores(release: string, archive: string): Promise<Cluster> {
   const directory = await newDirectory();
   const { status, stderr } = spawnSync('tar', ['-xzf', pathOf(release, archive), '-C', directory], {

@@ -180,7 +180,7 @@ describe('channels in a simulated cluster', () => {
       expect(await count('default', 'us-1', ['a'])).toEqual({ a: 3 });
     }));
 
-  it('refuse a subscriber outside the regions of its namespace, and end those of a dropped one', () =>
+  it('reject a subscriber outside the regions of its namespace, and end those of a dropped one', () =>
     play(async (cluster) => {
       expect(await codeOf(listen(serviceAt(cluster, 'ap-1'), 'near', channel('a')))).toBe('NOT_BUILT');
       const listener = await listen(serviceAt(cluster, 'eu-1'), 'near', channel('a'));

@@ -33,7 +33,7 @@ export function kindOf(name: string): Kind {
   return module ? { module } : { module: 'test/simulation/runner/run.ts', names: name.split('+') };
 }
 
-/** What the runs of all kinds return. Each adds figures of its own. */
+/** What the runs of all kinds return. Each adds stats of its own. */
 export interface Outcome {
   readonly failure?: string | { readonly message: string; readonly story?: readonly string[] } | undefined;
   /** A soak adds these up. */

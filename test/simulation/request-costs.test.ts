@@ -1,5 +1,5 @@
 // What one request costs a healthy cluster: the rows that all stores write or remove, and the messages between nodes. The counts include
-// the work that follows the answer. They are exact, so a change that lowers one updates it here, and one that raises it says why.
+// the work that follows the response. They are exact, so a change that lowers one updates it here, and one that raises it says why.
 
 import { plainKeyOf } from '@meridian/core/base/ids';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';

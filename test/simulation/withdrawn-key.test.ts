@@ -4,7 +4,7 @@ import { NO_TOKENS, SimulatedNode } from '@meridian/server/node/simulated-node.t
 import { expect, it, onTestFinished } from 'vitest';
 import { KeptLog } from '../conformance/transport-networks.ts';
 
-it('refuses a JWT whose key was withdrawn while the machine slept', async () => {
+it('rejects a JWT whose key was withdrawn while the machine slept', async () => {
   const key = await newKey('withdrawn');
   const issuer = new KeyServer(key);
   const rule = ruleWith({ url: await issuer.listen() });

@@ -12,7 +12,7 @@ export interface AlertReceivers {
   /** The texts of the messages. */
   readonly messages: string[];
   readonly beats: { count: number };
-  /** With which status it answers. */
+  /** The status that it responds with. */
   status: number;
   close(): void;
 }

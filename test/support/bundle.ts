@@ -16,7 +16,7 @@ const NOT_BUNDLED = [
 
 /**
  * Bundles a program into `directory`, and returns the path of its new `main.js`. Use it for programs that tests start many
- * times, because a start from the sources takes twice the processor time. `directory` must be inside the repository, where
+ * times, because a start from the sources takes twice the CPU time. `directory` must be inside the repository, where
  * the program finds its libraries.
  */
 export async function bundleInto(directory: string, main: string): Promise<string> {

@@ -9,9 +9,9 @@ export function cacheDirectory(name: string): string {
 }
 
 /**
- * Returns the path of a folder in the cache. If it is missing, `fill` gets an empty one. Other processes may do the same
- * at the same time, so only a complete folder gets the name.
- * @throws MissingError if the folder is missing, and the tests may download nothing
+ * Returns the path of a directory in the cache. If it is missing, `fill` gets an empty one. Other processes may do the same
+ * at the same time, so only a complete directory gets the name.
+ * @throws MissingError if the directory is missing, and the tests may download nothing
  */
 export function filledOnce(name: string, fill: (directory: string) => void): string {
   requireLaterTier(name);

@@ -28,7 +28,7 @@ export class Authority {
   /** The extensions of each certificate that it has issued, by its name. */
   readonly #extensions = new Map<string, readonly Buffer[]>();
 
-  /** Authorities in one folder need different names. With `above`, it is an authority below another one. */
+  /** Authorities in one directory need different names. With `above`, it is an authority below another one. */
   constructor(directory: string, name = 'authority', above?: Authority) {
     this.#directory = directory;
     this.#commonName = above ? name : `${name} of a test`;

@@ -9,7 +9,7 @@ import type { AttemptedWrite } from './load.ts';
  *
  * - An acknowledged value must be there, unless a write that had seen it may have replaced it. Deletes leave nothing for long.
  * - A write must not be there if an acknowledged write had seen it.
- * - A value must not be there if its write was refused or never attempted.
+ * - A value must not be there if its write was rejected or never attempted.
  */
 export function faultsIn(contents: StoreContents, attempts: readonly AttemptedWrite[]): string[] {
   const byKey = Map.groupBy(attempts, ({ key }) => key);

@@ -17,7 +17,7 @@ export interface NodeStore {
   readonly cache?: string | undefined;
 }
 
-/** Nodes by region. A node given as a string has an embedded store in its own folder. */
+/** Nodes by region. A node given as a string has an embedded store in its own directory. */
 export type Shape = Readonly<Record<string, readonly (string | NodeStore)[]>>;
 
 interface Place {
@@ -37,7 +37,7 @@ export interface StartOptions {
 
 const PEER_PORT_OFFSET = 1_000;
 
-/** Creates a cluster file in a temporary folder. The nodes are not started. */
+/** Creates a cluster file in a temporary directory. The nodes are not started. */
 export async function newCluster(shape: Shape, rttMs = 0): Promise<Cluster> {
   const directory = await mkdtemp(join(tmpdir(), 'meridian-cluster-'));
   const names = Object.entries(shape).flatMap(([region, nodes]) =>
@@ -148,7 +148,7 @@ export class Cluster {
     return join(this.directory, node);
   }
 
-  /** Kills the nodes that still run, and deletes the folder. */
+  /** Kills the nodes that still run, and deletes the directory. */
   async remove(): Promise<void> {
     await Promise.all([...this.#processes.values()].map((process) => process.kill()));
     await rm(this.directory, { recursive: true, force: true, maxRetries: 5 });

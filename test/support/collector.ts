@@ -16,7 +16,7 @@ interface SentSpan {
 /** Takes spans over OTLP on loopback. */
 export class Collector {
   readonly posts: (Pick<IncomingMessage, 'url' | 'headers'> & { readonly body: Buffer })[] = [];
-  /** The status of its answers. They wait while it is a promise. */
+  /** The status of its responses. They wait while it is a promise. */
   status: number | Promise<number> = 200;
   url = '';
   readonly #server = createServer((request, response) => {

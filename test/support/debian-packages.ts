@@ -6,8 +6,8 @@ const DOWNLOAD_MS_MAX = 120_000;
 const DEBIAN_KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 /**
- * Unpacks packages of Debian or Ubuntu into `root` in a folder, with those of their dependencies that the machine lacks.
- * This needs no root, starts no service, and changes nothing outside the folder.
+ * Unpacks packages of Debian or Ubuntu into `root` in a directory, with those of their dependencies that the machine lacks.
+ * This needs no root, starts no service, and changes nothing outside the directory.
  * @throws Error if there is no apt, or it cannot download them
  */
 export function unpackDebianPackages(directory: string, packages: readonly string[]): void {
@@ -65,7 +65,7 @@ function unpackDownloads(
       join(downloads, 'apt.conf'),
       ...args,
     );
-  // The machine's hooks would clean or update its own folders.
+  // The machine's hooks would clean or update its own directories.
   writeFileSync(join(downloads, 'apt.conf'), '#clear APT::Update;\n#clear DPkg;\n');
   download(apt, downloads);
   for (const file of globSync('archives/*.deb', { cwd: downloads }))
@@ -73,12 +73,12 @@ function unpackDownloads(
   rmSync(downloads, { recursive: true });
 }
 
-/** The folders with the unpacked shared libraries, relative to `directory`. */
+/** The directories with the unpacked shared libraries, relative to `directory`. */
 export function libraryDirectories(directory: string): readonly string[] {
   return globSync('root/{usr/,}lib/*-linux-*', { cwd: directory });
 }
 
-/** Unpacks packages into a folder. `program` in this folder then starts the program of that name. */
+/** Unpacks packages into a directory. `program` in this directory then starts the program of that name. */
 export function unpackDebianProgram(directory: string, program: string, packages: readonly string[]): void {
   unpackDebianPackages(directory, packages);
   const libraries = libraryDirectories(directory).map((path) => `\${0%/*}/${path}`);

@@ -17,7 +17,7 @@ export interface DemoOptions {
    * no emulated links.
    */
   readonly wan?: 'measured' | { readonly rttMs: number };
-  /** The data folder of an earlier demo. By default, a new folder, which `remove` deletes. */
+  /** The data directory of an earlier demo. By default, a new directory, which `remove` deletes. */
   readonly dataDir?: string;
   readonly env?: Readonly<Record<string, string>>;
 }

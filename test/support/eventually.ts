@@ -6,7 +6,7 @@ export interface WaitOptions {
   readonly what: string;
   /** The limit only ends a wait that would never succeed. Slow machines may need long. */
   readonly withinMs?: number;
-  /** By default, the pauses grow with the time that has passed, because each call takes processor time from what is awaited. */
+  /** By default, the pauses grow with the time that has passed, because each call takes CPU time from what is awaited. */
   readonly everyMs?: number;
 }
 

@@ -13,7 +13,7 @@ import { systemRandom } from './system-random.ts';
 const NOW_MS = 1_000_000;
 
 /**
- * Opens the store `storeName` in a folder. Checks that it has all updates that were reported as acknowledged, and each other
+ * Opens the store `storeName` in a directory. Checks that it has all updates that were reported as acknowledged, and each other
  * one whole or not at all, and that it takes more. `others`: rows that nobody has changed.
  */
 export async function expectUpdates(

@@ -47,7 +47,7 @@ export function canSetClocks(): boolean {
   return libraryPath() !== undefined;
 }
 
-/** The folder is named after the processor's architecture. */
+/** The directory is named after the CPU architecture. */
 function libraryPath(): string | undefined {
   if (!existsSync(LIBRARIES)) return undefined;
   return readdirSync(LIBRARIES)

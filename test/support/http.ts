@@ -8,11 +8,11 @@ export interface HttpOptions {
 export interface HttpResponse {
   readonly status: number;
   readonly headers: Headers;
-  /** `undefined` if the answer has no body. */
+  /** `undefined` if the response has no body. */
   readonly body: Record<string, unknown> | undefined;
 }
 
-/** Sends one request without retries. The body is sent as JSON. Throws only if no complete answer comes. */
+/** Sends one request without retries. The body is sent as JSON. Throws only if no complete response comes. */
 export async function ask(
   url: string,
   { method = 'GET', headers = {}, body, timeoutMs = 10_000 }: HttpOptions = {},

@@ -25,7 +25,7 @@ export interface AttemptedWrite {
   code?: string;
   /** The id of the write. Only for acknowledged writes that changed something. */
   dot?: Dot;
-  /** The writes that it had seen, and therefore replaces. Unknown for an unanswered write without a context. */
+  /** The writes that it had seen, and therefore replaces. Unknown for a write without a context that got no response. */
   past?: VersionVector;
 }
 
@@ -106,7 +106,7 @@ export class Load {
     return `${this.#demo.urls[region]}/kv/${encodeURIComponent(key)}?consistency=${level}`;
   }
 
-  /** Sends one write, and records it. It sends no session, so the token of the answer covers only this write. */
+  /** Sends one write, and records it. It sends no session, so the token of the response covers only this write. */
   async put(
     region: Region,
     key: string,

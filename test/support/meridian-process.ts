@@ -7,7 +7,7 @@ import { WAIT_MS_MAX } from './timeouts.ts';
 const EXECUTABLE = fileURLToPath(new URL('../../bin/meridian', import.meta.url));
 
 export interface MeridianOptions {
-  /** The working folder. meridian.yaml is read from here. */
+  /** The working directory. meridian.yaml is read from here. */
   readonly folder: string;
   readonly env?: Readonly<Record<string, string>>;
   /** A command with arguments that runs the process, for example with its own disk. */
@@ -29,11 +29,11 @@ process.on('exit', () => {
 process.once('SIGTERM', () => process.exit(143));
 
 /**
- * Tests use no load balancer, so nodes need not keep serving after SIGTERM. They also refuse no requests when they are slow,
+ * Tests use no load balancer, so nodes need not keep serving after SIGTERM. Nor do they reject requests when they are slow,
  * because other work on the machine must not change a result.
  */
 const FOR_TESTS = { MERIDIAN_STOP_DELAY_MS: '0', MERIDIAN_QUEUE_MS_MAX: '0' };
-/** This release refuses settings that it does not know. */
+/** This release rejects settings that it does not know. */
 const WITHOUT_SETTINGS_FOR_TESTS = '/0.1.0-';
 
 /** Runs `bin/meridian`, and keeps its output. */

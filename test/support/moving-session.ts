@@ -3,7 +3,7 @@ import { type Demo, REGIONS } from './demo.ts';
 import { ask } from './http.ts';
 
 export interface SessionReads {
-  /** Answered reads. */
+  /** Reads that got a response. */
   reads: number;
   /** Those of them that went to another region than the write before. */
   readsElsewhere: number;

@@ -7,7 +7,7 @@ import { SeededRandom } from '../simulation/ports/seeded-random.ts';
 export const WRITERS = Array.from({ length: 12 }, (_none, writer) => writer);
 const KEYS_EACH = 12;
 const BYTES_MAX = [50, 500, 3_000];
-/** Longer than a segment of the log, if that is as short as in tests of its turns. */
+/** Longer than a segment of the log, if that is as short as in tests of segment rotation. */
 const LONG_BYTES = 70_000;
 const EXPIRES_AT_MS = 1_000;
 

@@ -6,7 +6,7 @@ import { filledOnce } from './cache-directory.ts';
 /** Not the newest of each line: these have the faults that docs/internals/runtime.md lists. */
 export const OLDER_NODES = ['20.20.2', '22.15.0', '24.11.0'] as const;
 
-/** Returns a folder that has only the program `node` of this version. The first call downloads it with npm. */
+/** Returns a directory that has only the program `node` of this version. The first call downloads it with npm. */
 export function directoryOfNode(version: string): string {
   const { platform, arch } = process;
   // The package `node` chooses the same names in its install script, which npm may refuse to run.

@@ -12,7 +12,7 @@ const EXTENSIONS = ['ctype', 'iconv', 'mbstring', 'tokenizer', 'igbinary', 'redi
 
 /**
  * Returns the command that starts Debian's PHP with phpredis, Laravel and Symfony, without the machine's `php.ini`. The
- * first test that needs them unpacks them in the user's cache folder.
+ * first test that needs them unpacks them in the user's cache directory.
  * @throws MissingError if that is not possible
  */
 export function php(): Command {

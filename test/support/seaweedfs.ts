@@ -16,11 +16,11 @@ const READER_KEYS = { accessKeyId: 'reader-key', secretAccessKey: 'reader-secret
 export class SeaweedServer {
   readonly endpoint: string;
   readonly environment = environmentOf(KEYS);
-  /** With rights to read and list only. */
+  /** With permission to read and list only. */
   readonly readerEnvironment = environmentOf(READER_KEYS);
   readonly #process: ChildProcess;
   readonly #directory: string;
-  /** SeaweedFS creates them outside its folder, and only an orderly end removes them. */
+  /** SeaweedFS creates them outside its directory, and only an orderly end removes them. */
   readonly #sockets: readonly string[];
 
   private constructor(program: string, firstPort: number) {
@@ -58,7 +58,7 @@ export class SeaweedServer {
     process.once('exit', this.#atExit);
   }
 
-  /** Takes 16 seconds, because SeaweedFS refuses writes for so long after its first one. */
+  /** Takes 16 seconds, because SeaweedFS rejects writes for so long after its first one. */
   static async start(): Promise<SeaweedServer> {
     const server = new SeaweedServer(condaProgram('seaweedfs', 'weed'), await freeBasePort(PORTS.length + 2));
     await eventually(() => server.createBucket('ready'), { what: 'a bucket in SeaweedFS' });

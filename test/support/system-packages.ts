@@ -9,7 +9,7 @@ import { isOffline, requireDownload, requireLaterTier, requireLinux } from './re
 interface Source {
   /** The first one is what a user installs. */
   readonly debian: readonly [string, ...string[]];
-  /** Its package in conda-forge, if that works in any folder. */
+  /** Its package in conda-forge, if that works in any directory. */
   readonly conda?: string;
   /** It finds its files only where the system's package manager puts them. */
   readonly mustBeInstalled?: boolean;
@@ -62,7 +62,7 @@ export function setup(): void {
 }
 
 /**
- * Makes sure that the PATH of this process has a program. One that the machine lacks is downloaded into the user's cache folder.
+ * Makes sure that the PATH of this process has a program. One that the machine lacks is downloaded into the user's cache directory.
  * @throws MissingError if that is not possible
  */
 export function requireSystemPackage(program: Program): void {
@@ -94,7 +94,7 @@ function addToPath(program: string, { debian, conda, mustBeInstalled }: Source):
 
 /**
  * Returns the path of a program from conda-forge. The first test that needs it installs the package in the user's cache
- * folder. Only for packages that do not contain the path where they are installed.
+ * directory. Only for packages that do not contain the path where they are installed.
  * @throws MissingError if that needs micromamba, and there is none
  */
 export function condaProgram(packageName: string, program: string): string {
@@ -111,7 +111,7 @@ export function pythonWithRedisClients(): string {
 }
 
 /**
- * Returns a folder with Debian's Patroni and PostgreSQL, as `unpackDebianPackages` leaves them. The embedded PostgreSQL
+ * Returns a directory with Debian's Patroni and PostgreSQL, as `unpackDebianPackages` leaves them. The embedded PostgreSQL
  * lacks `pg_basebackup` and `pg_rewind`.
  * @throws MissingError if they need a download, and there is no apt
  */
@@ -128,7 +128,7 @@ function condaPrograms(...packages: readonly string[]): string {
   const prefix = filledOnce(name, (directory) => {
     if (!canRun('micromamba'))
       throw new MissingError(`${name} is missing. Install micromamba, with which the tests get it from conda-forge.`);
-    // micromamba makes the folder itself.
+    // micromamba makes the directory itself.
     rmdirSync(directory);
     const args = [
       'create',

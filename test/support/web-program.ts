@@ -15,7 +15,7 @@ export interface WebProgram {
   stop(): Promise<void>;
 }
 
-/** Starts the command for a `HOST:PORT`, and waits until it answers there. */
+/** Starts the command for a `HOST:PORT`, and waits until it responds there. */
 export async function startWebProgram(commandFor: (address: string) => Command): Promise<WebProgram> {
   const address = `127.0.0.1:${await freeBasePort(1)}`;
   const url = `http://${address}`;

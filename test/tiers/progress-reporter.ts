@@ -47,7 +47,7 @@ export class ProgressReporter implements Reporter {
     const { state, errors } = test.result();
     if (state === 'passed' || state === 'failed') this.#counts[state] += 1;
     if (state !== 'failed') return;
-    // Vitest would exit with 0 after it has refused the `.only` of a test in another tier.
+    // Vitest would exit with 0 after it has rejected the `.only` of a test in another tier.
     process.exitCode = 1;
     // The details follow at the end of the run, which may be many minutes away.
     const [reason] = String(errors[0]?.message).split('\n');

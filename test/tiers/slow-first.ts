@@ -1,6 +1,6 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** The slowest files. Each starts first in its project, so that none runs alone at the end while a processor is idle. */
+/** The slowest files. Each starts first in its project, so that none runs alone at the end while a CPU core is idle. */
 const SLOW = [
   ...['package', 'crashes', 'lifecycle', 'shared-store-faults', 'postgres-faults', 'redis-applications'].map(
     (name) => `test/integration/long-runs/${name}.test.ts`,

@@ -19,7 +19,7 @@ const loadRoundsOf = ({ storesPerRegion }: Shape): number => LOAD_ROUNDS * Math.
 export type Counts = Awaited<ReturnType<typeof countsOf>>;
 export type Costs = Awaited<ReturnType<typeof costsOf>>;
 
-/** The figures that are the same in each run, on any machine. */
+/** The metrics that are the same in each run, on any machine. */
 export function countsOf(shape: Shape) {
   return onShape(shape, async (cluster) => {
     const [eventual, strong] = await Promise.all([
@@ -48,7 +48,7 @@ export function busySessionsOf(shape: Shape) {
   return onShape(shape, async (cluster) => busySessions(cluster, await cluster.create('busy')));
 }
 
-/** All figures, with those of CPU time and memory. */
+/** All metrics, with those of CPU time and memory. */
 export async function costsOf(shape: Shape) {
   const stores = storesIn(shape);
   const counts = await countsOf(shape);

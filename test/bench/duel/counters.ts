@@ -1,7 +1,7 @@
 import pg from 'pg';
 
 /**
- * The processor time of all threads, rows written, syncs of the commit log, messages to other nodes, bytes allocated on V8's heap, system
+ * The CPU time of all threads, rows written, syncs of the commit log, messages to other nodes, bytes allocated on V8's heap, system
  * calls that read or write, and promises. These are of the nodes. An application adds its CPU time, and the time that its calls took.
  */
 const COUNTERS = [

@@ -12,7 +12,7 @@ import { CONNECTIONS, type Load, PLACED_NAMESPACE, type Shape, times, type Workl
 /** A round has a fixed number of laps. It measures those that the warm-up leaves. */
 const LAPS = { all: 18, warmUpMax: 11 };
 const TURNS = { ofLap: 8, ofPromises: 4 };
-/** A node is quiet once it takes less processor time than this in one pause. */
+/** A node is quiet once it takes less CPU time than this in one pause. */
 const QUIET = { micros: 4_000, pauseMs: 150, pausesMax: 40 };
 /**
  * A node scans each namespace once within this time of its creation. That is free while the namespace is empty, and takes 15% of the time
@@ -82,7 +82,7 @@ function inRandomOrder<Item>(pair: readonly Item[]): readonly Item[] {
   return Math.random() < 0.5 ? pair : pair.toReversed();
 }
 
-/** Plays laps until no side does more operations in a second of processor time than it did before. */
+/** Plays laps until no side does more operations in a second of CPU time than it did before. */
 async function warmUp(sides: readonly Side[], playLap: () => Promise<number>) {
   const rates = sides.map((): number[] => []);
   let laps = 0;

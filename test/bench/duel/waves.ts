@@ -4,7 +4,7 @@ import type { Side } from './side.ts';
 import { CONNECTIONS, type Load, times } from './workloads.ts';
 
 export interface Waves {
-  /** Sends one request on each connection, and waits for all answers. @throws if one is wrong */
+  /** Sends one request on each connection, and waits for all responses. @throws if one is wrong */
   send(requests: readonly Buffer[]): Promise<void>;
   close(): void;
 }
@@ -60,6 +60,6 @@ function judgeResponse(bytes: Buffer): Verdict {
   const length = /content-length: (\d+)/i.exec(head)?.[1];
   const isWhole = length ? bytes.length >= end + 4 + Number(length) : bytes.includes('\r\n0\r\n\r\n', -7);
   if (!isWhole) return 'incomplete';
-  // A batch answers 200 even if some of its operations have failed.
+  // A batch returns 200 even if some of its operations have failed.
   return head.startsWith('HTTP/1.1 2') && !bytes.includes('"code"', end) ? 'right' : 'wrong';
 }

@@ -18,13 +18,13 @@ export interface Load {
   /** The waves of one turn, which should take about 30 ms. */
   readonly waves: number;
   readonly connections?: number;
-  /** How many waves begin in a second. Without it, each begins once the one before is answered. */
+  /** How many waves begin in a second. Without it, each begins once the one before has its responses. */
   readonly wavesPerSecond?: number;
   /** How many operations one request stands for. */
   readonly operations?: number;
   /** The requests go to the nodes of the first region in turn. */
   readonly request: (index: number, held: HeldKeys) => string;
-  /** The right answer of the Redis port. Without one, the requests are HTTP. */
+  /** The expected reply of the Redis port. Without one, the requests are HTTP. */
   readonly reply?: Buffer;
 }
 
@@ -47,7 +47,7 @@ export interface Workload extends Load, Shape {
   readonly turns?: number;
   /** One turn of it comes first. */
   readonly fill?: Load;
-  /** One turn of it follows the fill, for a workload that has too few requests to warm up the compiler. */
+  /** One turn of it follows the initial load, for a workload that has too few requests to warm up the compiler. */
   readonly rehearsal?: Load;
 }
 
@@ -66,7 +66,7 @@ function http(method: string, path: string, json?: object, more?: object): strin
   return `${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n${body}`;
 }
 
-/** The answer to a batch is searched for errors. */
+/** The response to a batch is searched for errors. */
 const UNCOMPRESSED = { 'Accept-Encoding': 'identity' };
 
 function batches(nameOf: (index: number) => string, query = ''): Load['request'] {

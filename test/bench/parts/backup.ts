@@ -17,7 +17,7 @@ import { fill } from './throughput.ts';
 const part = 'backup';
 const LIVE_LOAD = { connections: 50, perSecond: 200, seconds: 10 };
 
-/** Copies a node to a folder, idle and under load, and restores that from a bucket. Then reads an old backup. */
+/** Copies a node to a directory, idle and under load, and restores that from a bucket. Then reads an old backup. */
 export const backupPart: Part = async (context) => {
   const { session, options, say } = context;
   const targetOf = (name: string) => pathToFileURL(join(session.directory, name)).href;

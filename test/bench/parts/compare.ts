@@ -75,7 +75,7 @@ class Side {
   readonly context: NodeContext;
   readonly comparison: StoreComparison;
   other: Side | undefined;
-  /** Of the calls of this side, and of their answers. */
+  /** Of the calls of this side, and of their responses. */
   bytesMoved = 0;
 
   constructor(store: Store, name: string) {

@@ -159,7 +159,7 @@ async function latencyFigure({ options }: PartContext, demo: Demo): Promise<Figu
   });
 }
 
-/** This client is slower than the node, so the node's processor time counts instead of the rate. */
+/** This client is slower than the node, so the node's CPU time counts instead of the rate. */
 async function perProcessorSecond(
   demo: Demo,
   seconds: number,

@@ -8,13 +8,13 @@ import type { Part } from './part.ts';
 import { fill } from './throughput.ts';
 
 const KIND = 'put';
-/** With so many, the node can answer as many requests as it ever can. */
+/** With so many, the node can serve as many requests as it ever can. */
 const BUSY_CONNECTIONS = 64;
 const CONNECTIONS = 1_000;
 const NORMAL_SHARE = 0.8;
 const OVERLOAD_SHARE = 3;
 
-/** How long the requests take that a node accepts when it gets three times as many as it can answer. */
+/** How long the requests take that a node accepts when it gets three times as many as it can serve. */
 export const overloadPart: Part = async ({ session, options, load, say }) => {
   const node = await startNode(session, undefined, ['--queue-ms-max', `${HTTP_LIMITS.queueMsMax}`]);
   try {

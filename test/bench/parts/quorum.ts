@@ -10,7 +10,7 @@ const COMPARED = [
   { method: 'PUT', kind: 'quorum-put', atLeast: 18 },
 ] as const;
 
-/** Compares level quorum with Garage's K2V, in three regions without delays between them. The processor time is that of all nodes. */
+/** Compares level quorum with Garage's K2V, in three regions without delays between them. The CPU time is that of all nodes. */
 export const quorumPart: Part = async (context) => {
   const { session, say } = context;
   say('writing the keys of both');

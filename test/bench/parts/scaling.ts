@@ -7,7 +7,7 @@ import { fill, loadSides, rateFigure } from './throughput.ts';
 const side = { kind: 'put', connections: 128 } as const;
 
 /**
- * Compares a region of two stores with one store. The TypeScript client would take more processor time than the nodes, so the load
+ * Compares a region of two stores with one store. The TypeScript client would take more CPU time than the nodes, so the load
  * generator sends each request where that client would.
  */
 export const scalingPart: Part = async (context) => {

@@ -47,7 +47,7 @@ async function loadSide(
   return { ...result, cpuMicrosPerRequest: Number.isNaN(micros) ? undefined : micros };
 }
 
-/** A figure for requests per second, from the medians of all rounds. */
+/** The requests per second, from the medians of all rounds. */
 export function rateFigure(
   part: PartName,
   what: string,
@@ -76,7 +76,7 @@ function cpuNote([measured = 0, beside = 0]: readonly number[], what: string): s
   return `CPU time ${own} µs per request, ${others} µs for ${what}: ${(beside / measured).toFixed(2)} x`;
 }
 
-/** The mean processor time of a request. A median would leave out the rounds in which a store sorts its files. */
+/** The mean CPU time of a request. A median would leave out the rounds in which a store sorts its files. */
 export function processorTimeOf(results: readonly SideResult[]): { readonly mean: number; readonly range: string } {
   const micros = results.map(({ cpuMicrosPerRequest }) => {
     if (cpuMicrosPerRequest === undefined) throw new Error('This system does not report processor time.');
@@ -92,7 +92,7 @@ function rateOf(results: readonly LoadResult[]): number {
   return median(results.map(({ requestsPerSecond }) => requestsPerSecond));
 }
 
-/** Runs `measure` with a node that has all keys, and with a bare Fastify route that returns the same answers. */
+/** Runs `measure` with a node that has all keys, and with a bare Fastify route that returns the same responses. */
 export async function withBareRoute<Result>(
   { session }: PartContext,
   measure: (node: Server, bare: Server) => Promise<Result>,

@@ -14,7 +14,7 @@ import type { PartContext } from './part.ts';
 
 const KEYS = Array.from({ length: 10_000 }, (_none, at) => `account-${at}`);
 const CLIENTS = 64;
-/** Nodes tidy up after a commit. That must count as their processor time, and not slow down the next side. */
+/** Nodes tidy up after a commit. That must count as their CPU time, and not slow down the next side. */
 const TIDY_MS = 4_500;
 
 interface Side {

@@ -7,7 +7,7 @@ import type { StoreUnderTest } from './subject.ts';
 /** Closing a store. */
 export function describeClosing(subject: StoreUnderTest): void {
   describe('closing', () => {
-    it('finishes earlier calls, and refuses later ones', async () => {
+    it('finishes earlier calls, and rejects later ones', async () => {
       const updates = Array.from({ length: 200 }, (_, at) => append(subject.store, 'k', `${at % 10}`));
       await subject.store.close();
       expect((await Promise.all(updates)).at(-1)).toHaveLength(200);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { bytes, key, ORIGIN, position, put, remove } from './moves.ts';
 import { STORE_NAME, type StoreUnderTest } from './subject.ts';
 
-/** The id, positions, notes and figures of a store. */
+/** The id, positions, metadata and stats of a store. */
 export function describeIdentity(subject: StoreUnderTest): void {
   describe('its identity', () => {
     it('renews its id, continues its sequences, and keeps a claim for the old id', async () => {
@@ -45,7 +45,7 @@ export function describeIdentity(subject: StoreUnderTest): void {
       expect(subject.store.positions.size).toBe(0);
     });
 
-    it('keeps the last text of each note', async () => {
+    it('keeps the last text of each metadata entry', async () => {
       expect(subject.store.metadataEntry('a')).toBeUndefined();
       await Promise.all([
         subject.store.setMetadataEntry('a', '1'),

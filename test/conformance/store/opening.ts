@@ -18,7 +18,7 @@ export function describeOpening(subject: StoreUnderTest, capabilities: StoreCapa
       expect(subject.store.id).toBe(id);
     });
 
-    it('keeps records, sequence, positions and notes', async () => {
+    it('keeps records, sequence, positions and metadata', async () => {
       await put(subject.store, 'a', '1');
       await put(subject.store, 'b', '2');
       await put(subject.store, 'a', '3');
@@ -63,7 +63,7 @@ export function describeOpening(subject: StoreUnderTest, capabilities: StoreCapa
     });
 
     if (capabilities.isExclusive) {
-      it('refuses a second opening at the same time', async () => {
+      it('rejects a second opening at the same time', async () => {
         expect(await failureOf(subject.medium.open())).toMatchObject({ name: 'StoreOpenError', problem: 'IN_USE' });
         expect(await put(subject.store, 'a', 'still works')).toBe(1);
       });

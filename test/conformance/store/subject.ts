@@ -8,7 +8,7 @@ export interface StoreMedium {
 }
 
 export interface StoreCapabilities {
-  /** True if the store refuses a second `open` at the same time. */
+  /** True if the store rejects a second `open` at the same time. */
   readonly isExclusive: boolean;
   readonly propertyRuns: number;
 }

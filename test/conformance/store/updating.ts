@@ -43,7 +43,7 @@ export function describeUpdating(subject: StoreUnderTest): void {
       ]);
     });
 
-    it('stores notes together with records, and shows them to later decisions', async () => {
+    it('stores metadata entries together with records, and shows them to later decisions', async () => {
       const found: (string | undefined)[] = [];
       const raise = (name: string) =>
         subject.store.update([key(name)], (view) => {
@@ -134,7 +134,7 @@ export function describeUpdating(subject: StoreUnderTest): void {
           { key: key('k'), record: bytes('2') },
         ],
       ],
-    ])('refuses a whole decision that writes %s', async (_, writes) => {
+    ])('rejects a whole decision that writes %s', async (_, writes) => {
       await put(subject.store, 'other', '0');
       expect(await failureOf(subject.store.update([key('k')], () => ({ writes, result: null })))).toBeInstanceOf(Error);
       expect(await allChanges(subject.store)).toEqual(['other=0@1']);

@@ -6,7 +6,7 @@ import { type Demo, startDemo } from '../../support/demo.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 import { WAIT_MS_MAX } from '../../support/timeouts.ts';
 
-/** The endpoints of the README, each with the status and a part of the answer that the page must show. */
+/** The endpoints of the README, each with the status and a part of the response that the page must show. */
 const BASIC_ENDPOINTS = [
   ['GET', '/health/', '200', '"status": "ok"'],
   ['POST', '/kv/', '201', '"key": "example:cart:ada"'],

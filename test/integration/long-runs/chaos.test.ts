@@ -8,7 +8,7 @@ import type { Finding } from '../../histories/finding.ts';
 
 const SEED = 1;
 
-/** One round of `kill`, then one of `ring`, in the same cluster because starts take most of the processor time. */
+/** One round of `kill`, then one of `ring`, in the same cluster because starts take most of the CPU time. */
 const KILL_AND_RING: Mix = {
   name: 'kill and ring',
   description: 'kill a region and restart it, then cut links',

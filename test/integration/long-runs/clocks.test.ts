@@ -72,7 +72,7 @@ describe('three regions, one of whose clocks is an hour ahead', () => {
     await responses('us-1', 'elsewhere', 404);
   });
 
-  it('a delete of an expired value answers 404, and removes its bytes from all stores', async () => {
+  it('a delete of an expired value returns 404, and removes its bytes from all stores', async () => {
     for (const node of NODES) {
       const key = `secret-${node}`;
       await put('us-1', key, 1);

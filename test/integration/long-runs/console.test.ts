@@ -106,7 +106,7 @@ describe('the console of the demo', () => {
     await demo.waitUntilConnected();
   });
 
-  it('says that a region does not answer, and what still works', async () => {
+  it('says that a region does not respond, and what still works', async () => {
     const page = await open(demo.urls['us-east']);
     const pid = await demo.pid('ap-northeast');
     process.kill(pid, 'SIGSTOP');
@@ -220,7 +220,7 @@ describe('the console of the demo', () => {
     ]);
   });
 
-  it('shows keys as a tree, in which a large folder hides nothing, and gives each key a URL', async () => {
+  it('shows keys as a tree, in which a large directory hides nothing, and gives each key a URL', async () => {
     const client = demo.client('us-east');
     const keys = [...Array.from({ length: 250 }, (_none, at) => `tree/a:${at}`), 'tree/b:1', 'tree/b:2 &#?', 'tree/c'];
     await client.batch(keys.map((key) => ({ op: 'put', key, value: key })));
@@ -309,7 +309,7 @@ describe('the console of the demo', () => {
     expect((await client.get('note'))?.value).toBe('typed');
   });
 
-  it('follows changes from another region over one stream, and polls if the watch is refused', async () => {
+  it('follows changes from another region over one stream, and polls if the watch is rejected', async () => {
     const far = demo.client('eu-central');
     const page = await open(demo.urls['us-east']);
     const streams = new Set<Request>();

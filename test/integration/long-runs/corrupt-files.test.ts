@@ -49,7 +49,7 @@ it('a node fixes a sector that is lost while it runs, without a new process', as
   expect(await node.stop()).toMatchObject({ code: 0 });
 });
 
-it('a single node names the damaged file, and goes on only if the operator accepts the loss', async () => {
+it('a single node names the corrupt file, and goes on only if the operator accepts the loss', async () => {
   cluster = await newCluster({ us: ['us-1'] });
   await fill();
   const node = await cluster.start('us-1');

@@ -41,7 +41,7 @@ export function itSurvivesKills(kills: number): void {
       const random = new SeededRandom(1);
       const acknowledged: string[] = [];
       for (let kill = 0; kill < kills; kill++) {
-        // With long turns, the next start has much to take from the log.
+        // With long intervals between flushes, the next start has much to take from the log.
         const limits = random.chance(0.7) ? FREQUENT_FLUSHES : FLUSH_LIMITS;
         const store = new StoreProcess({ path: join(directory, NAME), limits });
         expect(await store.opened).toBe('opened');

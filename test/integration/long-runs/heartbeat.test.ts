@@ -36,7 +36,7 @@ it('nodes call the heartbeat, say if they cannot, and keep its URL to themselves
   const { count } = receivers.beats;
   await eventually(async () => receivers.beats.count > count, { what: 'a heartbeat' });
   await eventually(async () => !(await problems()).includes(problem), { what: 'the end of the problem' });
-  // A receiver that does not answer must not hold up the end of a node either.
+  // A receiver that does not respond must not hold up the end of a node either.
   const ends = await Promise.all(cluster.nodes.map((node) => cluster.process(node).stop()));
   expect(ends.map(({ code }) => code)).toEqual([0, 0]);
   const logs = cluster.nodes.flatMap((node) => [cluster.process(node).stdout, cluster.process(node).stderr].flat());

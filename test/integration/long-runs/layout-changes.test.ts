@@ -105,7 +105,7 @@ class Writer {
   }
 }
 
-/** The marks that some file in the folder contains. */
+/** The marks that some file in the directory contains. */
 async function marksOn(directory: string, marks = [KEY_MARK, VALUE_MARK]): Promise<readonly string[]> {
   const files = await filesBelow(directory);
   return marks.filter((mark) => files.some((file) => file.includes(mark)));

@@ -45,7 +45,7 @@ describe('one node', () => {
     expect(tookMs).toBeLessThan(START_MS_MAX);
   });
 
-  it('refuses a store that another process uses, with one line, and does not disturb that process', async () => {
+  it('rejects a store that another process uses, with one line, and does not disturb that process', async () => {
     await runningNode();
     const store = cluster.storeDirectory('us-1');
     const other = await newCluster({ 'us-east': ['us-1'] });

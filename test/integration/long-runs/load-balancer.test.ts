@@ -16,7 +16,7 @@ import { type MeridianOptions, MeridianProcess, runMeridian } from '../../suppor
 import { requireSystemPackage } from '../../support/system-packages.ts';
 import { Watching } from '../../support/watching.ts';
 
-/** Longer than nginx waits for an answer by default. */
+/** Longer than nginx waits for a response by default. */
 const SILENCE_MS = 65_000;
 
 const nodes = new ProxiedCluster();

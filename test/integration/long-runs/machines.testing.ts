@@ -18,7 +18,7 @@ rm -f ended pid
 until [ -s pid ]; do sleep 0.1; done
 `;
 
-/** A folder that stands for a machine. A node's own `install.sh` runs there, with other paths and without the user `meridian`. */
+/** A directory that stands for a machine. A node's own `install.sh` runs there, with other paths and without the user `meridian`. */
 export class Machine {
   readonly directory: string;
 
@@ -39,7 +39,7 @@ export class Machine {
     writeFileSync(join(this.directory, 'bin', name), text, { mode: 0o755 });
   }
 
-  /** Copies the folder of a node here, and runs its script. */
+  /** Copies the directory of a node here, and runs its script. */
   async install(nodeDirectory: string, unit: string, ...flags: string[]) {
     const copy = join(this.directory, 'copy');
     rmSync(copy, { recursive: true, force: true });

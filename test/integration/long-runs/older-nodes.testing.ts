@@ -18,7 +18,7 @@ const VALUES = [
   'packed '.repeat(50_000),
 ];
 
-/** Asks a server that never answers, while garbage is collected. */
+/** Asks a server that never responds, while garbage is collected. */
 const UNANSWERED_CALL = `
   const { receiverAt } = await import(process.argv[1]);
   const server = (await import('node:net')).createServer().listen(0, '127.0.0.1');
@@ -135,7 +135,7 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
     });
 
     it.each(OLDER_NODES.slice(1))(
-      'imports all frames of a file of zstd, and refuses one that is cut: %s',
+      'imports all frames of a file of zstd, and rejects one that is cut: %s',
       async (version) => {
         const node = nameOf(version);
         const frames = ['a', 'b'].map((key) => zstdCompressSync(`{"key":"${node}/${key}","value":1}\n`));
@@ -170,7 +170,7 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
       expect(await printedOn(OLDER_NODES.slice(1), FULL_BUFFERS, 'compression/codings.ts')).toEqual(['0\n', '0\n']);
     });
 
-    it('gives up a call that gets no answer, also if garbage is collected meanwhile', async () => {
+    it('gives up a call that gets no response, also if garbage is collected meanwhile', async () => {
       const printed = await printedOn(OLDER_NODES, UNANSWERED_CALL, 'alerts/call-receiver.ts');
       expect(printed).toEqual(OLDER_NODES.map(() => 'no response in time\n'));
     });

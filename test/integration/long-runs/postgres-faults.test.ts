@@ -127,7 +127,7 @@ describe('a connection that breaks', () => {
     expect(database.counters).toMatchObject({ doubts: 1, retries: 1 });
   });
 
-  it('before the answer to the commit: the node finds that it succeeded, and does not repeat it', async () => {
+  it('before the response to the commit: the node finds that it succeeded, and does not repeat it', async () => {
     const database = await behindProxy();
     await append(database, 'list', 'a');
     proxy.onNextCommit('answer lost');
@@ -522,7 +522,7 @@ describe('reads', () => {
 describe('closing', () => {
   const socketsOpen = () => process.getActiveResourcesInfo().filter((kind) => kind === 'TCPSocketWrap').length;
 
-  it('leaves no connection open to a server that does not answer', async () => {
+  it('leaves no connection open to a server that does not respond', async () => {
     const before = socketsOpen();
     const database = await behindProxy();
     await Promise.all(
@@ -547,7 +547,7 @@ describe('pipelined statements', () => {
   });
   afterEach(() => session.end());
 
-  it('are answered in order until the first one fails', async () => {
+  it('get their responses in order until the first one fails', async () => {
     const table = { name: 'table', text: 'CREATE TABLE made (one int)' };
     const responses = await session.run(bind(select('one', '1')), bind(select('both', `$1::int, 'b'`), 2));
     expect(responses.map(({ rows }) => rows)).toEqual([[['1']], [['2', 'b']]]);
@@ -601,7 +601,7 @@ describe('opening', () => {
     expect(failure.message).not.toMatch(/secret|pass:word|\n/);
   });
 
-  it('refuses a schema of a later release, and does not change it', async () => {
+  it('rejects a schema of a later release, and does not change it', async () => {
     await put(await direct(), 'k', 'v');
     await server.query(`INSERT INTO meridian.migrations VALUES ('9999_to_come', '2100-01-01T00:00:00.000Z')`, name);
     await expect(direct()).rejects.toMatchObject({
@@ -611,7 +611,7 @@ describe('opening', () => {
     expect(await server.query('SELECT count(*)::int AS rows FROM meridian.records', name)).toEqual([{ rows: 1 }]);
   });
 
-  it('refuses the data of another store, but accepts another schema', async () => {
+  it('rejects the data of another store, but accepts another schema', async () => {
     await direct();
     const eu = { storeName: 'eu-1' as StoreName };
     await expect(direct(eu)).rejects.toMatchObject({

@@ -104,7 +104,7 @@ async function inSplit(race: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** By the heading of the recipe. Those that need all regions come before the first split. */
+/** By the heading of the recipe. Those that need all regions come before the first partition. */
 const RACES: Readonly<Record<string, () => Promise<void>>> = {
   'A stock that cannot fall below zero': async () => {
     await us.exact.put('stock:lamp', 5);

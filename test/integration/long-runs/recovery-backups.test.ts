@@ -49,7 +49,7 @@ describe.each<Setup>([{ replicas: 1, regions: ONE_NODE }, { replicas: 3 }])('wit
     await play.expectRecovered();
   });
 
-  it('a damaged backup is found, and replaced', async (test) => {
+  it('a corrupt backup is found, and replaced', async (test) => {
     const play = await Rehearsal.begin(setup, test);
     await play.work();
     await play.backedUp();

@@ -88,7 +88,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     await play.expectRecovered();
   });
 
-  it.for(['all', 'most'])('%s disks are put back from older copies', async (which, test) => {
+  it.for(['all', 'most'])('%s disks are rolled back to snapshots', async (which, test) => {
     const play = await Rehearsal.begin({ replicas }, test);
     const [{ nodes }, earlier] = [play.cluster, play.data];
     await play.stop(...nodes);
@@ -112,7 +112,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     expect(await token()).toBeGreaterThan(lost);
   });
 
-  it('damaged files are repaired', async (test) => {
+  it('corrupt files are repaired', async (test) => {
     const play = await Rehearsal.begin({ replicas }, test);
     await damage(play);
     await play.filled();
@@ -158,7 +158,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
   });
 });
 
-it('the only node is restored after damage', async (test) => {
+it('the only node is restored after corruption', async (test) => {
   const play = await Rehearsal.begin({ replicas: 1, regions: ONE_NODE }, test);
   await damage(play);
   await play.loseDisks('eu-1');

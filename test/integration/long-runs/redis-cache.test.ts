@@ -22,7 +22,7 @@ const [, LOGIN = '', RIGHTS = ''] =
     readFileSync(new URL('../../../docs/operations/redis-cache.md', import.meta.url), 'utf8'),
   ) ?? [];
 
-/** Runs all operations of a node with these permissions. Returns what the servers refused. */
+/** Runs all operations of a node with these permissions. Returns what the servers rejected. */
 async function rejections(url: (login: string) => string, servers: readonly RedisServerProcess[]): Promise<unknown[]> {
   for (const server of servers)
     await server.command('ACL', 'SETUSER', LOGIN, 'reset', 'on', '>password', ...RIGHTS.split(' '));

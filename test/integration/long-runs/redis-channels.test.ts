@@ -81,7 +81,7 @@ async function repliesTo(client: RespClient, command: readonly string[]): Promis
   return replies;
 }
 
-it.each([2, 3])('answers random commands as Redis does, in RESP%i', async (protocol) => {
+it.each([2, 3])('replies to random commands as Redis does, in RESP%i', async (protocol) => {
   const redis = await RedisServerProcess.start();
   onTestFinished(() => redis.stop());
   const stepsOf = (forms: string, by: number) =>

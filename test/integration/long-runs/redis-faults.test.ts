@@ -18,7 +18,7 @@ import { systemRandom } from '../../support/system-random.ts';
 const KEYS = Array.from({ length: 20 }, (_, at) => cacheKey(`key ${at}`));
 /** Longer than a working Redis can take, even on a slow machine. */
 const LONG_TIMEOUT_MS = 60_000;
-/** For tests in which Redis does not answer. */
+/** For tests in which Redis does not reply. */
 const SHORT_TIMEOUT_MS = 20;
 const decoder = new TextDecoder();
 
@@ -88,7 +88,7 @@ async function readText(cached: CachedStore, key: RecordKey): Promise<string | u
   return record && decoder.decode(record);
 }
 
-/** Waits for the fills, because reads do not wait until the cache has their value. */
+/** Waits for the cache writes, because reads do not wait until the cache has their value. */
 async function hasFilled(cached: CachedStore, fills: number): Promise<void> {
   await eventually(async () => cached.cacheMetrics.fills === fills, { what: `${fills} fills`, everyMs: 5 });
 }
@@ -248,7 +248,7 @@ describe('a cache whose Redis fails under reads and writes', () => {
 });
 
 describe('data in Redis', () => {
-  it('is ignored if it is damaged or belongs to another key', async () => {
+  it('is ignored if it is corrupt or belongs to another key', async () => {
     const server = await startRedis();
     const cache = openCache(server.url);
     await eventually(() => cache.probe().then(() => true), { what: 'a connected cache', everyMs: 10 });

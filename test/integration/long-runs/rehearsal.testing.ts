@@ -113,7 +113,7 @@ export class Rehearsal {
       });
   }
 
-  /** Runs a line of `meridian` in the folder of the cluster file, and answers its question with yes. */
+  /** Runs a line of `meridian` in the directory of the cluster file, and confirms its prompt. */
   attempt(line: string): Promise<Outcome> {
     const words = line.split(' ').map((word) => word.replace(/^'(.*)'$/, '$1'));
     return runCommand(words.slice(1), {
@@ -201,7 +201,7 @@ export class Rehearsal {
     return NAMESPACES.map((name) => compared.namespaces.find(({ namespace }) => namespace === name)?.counts);
   }
 
-  /** Every recovery ends so: all nodes have the data, the application works, and the backup has gone on and is right. */
+  /** Every recovery ends like this: all nodes have the data, the application works, and the backup has continued and is correct. */
   async expectRecovered(): Promise<void> {
     await this.filled();
     await this.expectData();

@@ -275,7 +275,7 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
     expect(await other.shownInAll('kept:')).toEqual({ ...kept, strong: Object.fromEntries(strong) });
   });
 
-  it('go on in the old backup, whose newest moment the release then refuses to restore', async () => {
+  it('continue in the old backup, whose newest moment the release then declines to restore', async () => {
     const backup = `file://${place('old')}`;
     await succeed(['backup', 'create', backup], frontEnds.cluster.url(US));
     const [released, other] = [await newCluster(executable), await newCluster()];

@@ -25,7 +25,7 @@ describe('a bucket for backups', () => {
   const open = (url: string, environment = server.environment) =>
     openBackupTarget(url, { endpoint: server.endpoint, environment });
 
-  it('lists more objects than fit in one answer', async () => {
+  it('lists more objects than fit in one response', async () => {
     const target = await open('s3://backups/<many>');
     const names = Array.from({ length: 1_001 }, (_, at) => `segments/${String(at).padStart(4, '0')}`);
     const left = [...names];
@@ -36,7 +36,7 @@ describe('a bucket for backups', () => {
     expect((await listed(target, 'segments/')).map(({ name }) => name)).toEqual(names);
   });
 
-  it('says that the keys are wrong, the rights are missing, or the bucket', async () => {
+  it('says that the keys are wrong, the permissions are missing, or the bucket', async () => {
     const { AWS_ACCESS_KEY_ID } = server.environment;
     const wrong = { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY: 'wrong-secret' };
     await expect(open('s3://backups/a', wrong)).rejects.toMatchObject({
@@ -51,7 +51,7 @@ describe('a bucket for backups', () => {
     });
   });
 
-  it('sends an object again that was damaged on the way', async () => {
+  it('sends an object again that was corrupted on the way', async () => {
     const corrupt: (number | undefined)[] = [];
     const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       const body = await buffer(request);

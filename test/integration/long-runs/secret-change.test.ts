@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.remove());
 
-/** What a client keeps of earlier answers. */
+/** What a client keeps of earlier responses. */
 interface Kept {
   readonly name: string;
   readonly etag: string;

@@ -19,7 +19,7 @@ const WRITES = 10;
 /** The longest allowed timeout of a request. */
 const LONG_MS = 30_000;
 
-/** A request while the database was down, and its answer. */
+/** A request while the database was down, and its response. */
 interface ResponseWhileDown {
   readonly what: string;
   readonly method: 'PUT' | 'GET';
@@ -35,7 +35,7 @@ const AWAY_PATHS = [
   '/namespaces/chaos-strong/kv/away',
 ];
 
-/** Listings, which other regions can answer. */
+/** Listings, which other regions can serve. */
 const AWAY_LISTS = ['/kv/?consistency=eventual', '/kv/?consistency=session', '/kv/?consistency=quorum'];
 
 async function askWhileDown(

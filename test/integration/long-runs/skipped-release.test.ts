@@ -75,7 +75,7 @@ describe.each([FIRST, TOO_OLD])('a cluster of %s', (release) => {
     await expectAtAll(cluster, 3);
   });
 
-  it('is refused by a node that was started with this version while the others were down', async () => {
+  it('is rejected by a node that was started with this version while the others were down', async () => {
     const cluster = await madeBy(release);
     await cluster.process(US).stop();
     await restart(cluster, EU);
@@ -124,7 +124,7 @@ describe('a cluster whose upgrade to 0.6.0 is not finished', () => {
     await expect.poll(() => healthOf(cluster, US)).toContain('its upgrade to 0.6.0 is not finished');
     await restart(cluster, EU, TOO_OLD);
     expect((await cluster.client(EU).get('n'))?.value).toBe(1);
-    // What the refusal advises.
+    // What the rejection advises.
     for (const node of [EU, US]) await restart(cluster, node, OLDEST_PEER);
     await expectAtAll(cluster, 2);
   });

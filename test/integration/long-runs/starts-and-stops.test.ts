@@ -56,7 +56,7 @@ describe('a node that is stopped during its start', () => {
     await new Promise((done) => mute?.close(done));
   });
 
-  it('ends within its time limit, although its database does not answer', async () => {
+  it('ends within its time limit, although its database does not respond', async () => {
     mute = createServer((socket) => taken.add(socket.on('error', () => undefined)));
     await new Promise<void>((done) => mute?.listen(0, '127.0.0.1', done));
     const { port } = mute.address() as { port: number };
@@ -75,7 +75,7 @@ describe('a node that is stopped during its start', () => {
   });
 });
 
-describe('a node whose database stops answering', () => {
+describe('a node whose database stops responding', () => {
   it('stops, logs that its store is left open, and loses no acknowledged write', async () => {
     const databases = await PostgresServer.start();
     const proxy = await PostgresProxy.start(databases.port);

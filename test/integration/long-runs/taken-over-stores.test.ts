@@ -19,7 +19,7 @@ import { embeddedStores } from '../../released/stores.ts';
 import type { Cluster } from '../../support/cluster.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
-/** Whether the process is killed when it has removed one file of the next folder. */
+/** Whether the process is killed when it has removed one file of the next directory. */
 const removal = { isCutOff: false };
 
 const { rm: removeAll } = files;
@@ -157,7 +157,7 @@ describe('an embedded store in LMDB', () => {
     await expect(open()).rejects.toMatchObject({ problem: 'UNREADABLE', message: expect.stringContaining('leveldb') });
   });
 
-  it('is refused by the previous release as soon as what that writes would not count', async () => {
+  it('is rejected by the previous release as soon as what that writes would not count', async () => {
     const store = await open();
     const expected = await contentsOf(store);
     vi.spyOn(Database.prototype, 'setFinal').mockRejectedValueOnce(new Error('killed'));
@@ -184,7 +184,7 @@ describe('an embedded store in LMDB', () => {
     for (const directory of directories) expect(await readdir(directory)).toContain('rows');
   });
 
-  it('may be damaged once it was taken over, unless the previous release has written to it since', async () => {
+  it('may be corrupt once it was taken over, unless the previous release has written to it since', async () => {
     const store = await open();
     const expected = await contentsOf(store);
     await store.close();
@@ -230,7 +230,7 @@ describe('an embedded store in LMDB', () => {
     await copy.close();
   });
 
-  it('is refused if it belongs to another node, or is damaged', async () => {
+  it('is rejected if it belongs to another node, or is corrupt', async () => {
     await expect(open('other-1' as StoreName)).rejects.toMatchObject({ problem: 'OTHER_STORE' });
     await truncate(join(path, 'data.mdb'), 5_000);
     await expect(open()).rejects.toMatchObject({ problem: 'UNREADABLE' });

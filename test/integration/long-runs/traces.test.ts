@@ -30,7 +30,7 @@ describe('a node with a collector', () => {
     await expect.poll(() => collector.text).toMatch(/queue.*disk.*PUT \/kv\/\*/s);
   });
 
-  it.each(['silent', 'down'])('answers and stops although the collector is %s', async (fault) => {
+  it.each(['silent', 'down'])('responds and stops although the collector is %s', async (fault) => {
     if (fault === 'down') collector.close();
     else collector.status = new Promise(() => {});
     await writeAndStop();

@@ -75,7 +75,7 @@ function itTriesLateRollback(release: Release): void {
     expect(back.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
   }
 
-  it.each(stores)('the release refuses %s of a new cluster, also after a crash', async (_what, line, place) => {
+  it.each(stores)('the release rejects %s of a new cluster, also after a crash', async (_what, line, place) => {
     const cluster = await newCluster({ 'us-east': [await place()] });
     onTestFinished(() => cluster.remove());
     const node = await cluster.start('us-1');
@@ -84,7 +84,7 @@ function itTriesLateRollback(release: Release): void {
     await expectRejection(cluster, line);
   });
 
-  it.each(stores)('the release refuses %s in one line', async (_what, line, place) => {
+  it.each(stores)('the release rejects %s in one line', async (_what, line, place) => {
     const cluster = await newCluster({ 'us-east': [await place()] });
     try {
       const old = await cluster.start('us-1', { executable });

@@ -30,7 +30,7 @@ const STRONG = NAMESPACES.filter(({ mode }) => mode === 'strong');
 /** A key of each strong namespace that is only used to take a fencing token. */
 const LOCK = 'lock';
 
-/** What reads answered, by namespace and key. The winner is first. */
+/** What reads returned, by namespace and key. The winner is first. */
 type Responses = ReadonlyMap<string, string>;
 
 export interface MonthsResult {
@@ -41,9 +41,9 @@ export interface MonthsResult {
 }
 
 /**
- * Backs a cluster up for months. All clocks leap ahead by days between two visits. At a visit, clients write on both sides of a split, a
- * node restarts, its clock may be wrong by days, and the target fails. In the end old objects must be gone, and restores of moments within
- * `keep` must give what reads had answered. No version of a strong key may fall, also when a restore is undone.
+ * Backs a cluster up for months. All clocks leap ahead by days between two visits. At a visit, clients write on both sides of a partition,
+ * a node restarts, its clock may be wrong by days, and the target fails. In the end old objects must be gone, and restores of moments
+ * within `keep` must give what reads had returned. No version of a strong key may fall, also when a restore is undone.
  */
 export async function runSeed(seed: number): Promise<MonthsResult> {
   const run = new MonthsRun(seed);
@@ -63,7 +63,7 @@ class MonthsRun {
   readonly #requests: Requests;
   readonly #moments: { readonly atMs: number; readonly answers: Responses }[] = [];
   readonly #fencingTokens = new Map<string, number>();
-  /** When strong writes got no answer, by key and value. One replica may hold such a write, and a restore may then complete it. */
+  /** When strong writes got no response, by key and value. One replica may hold such a write, and a restore may then complete it. */
   readonly #undecided = new Map<string, number>();
   #isTargetWell = true;
   leaptMs = 0;
@@ -211,7 +211,7 @@ class MonthsRun {
     await this.#takeLocks();
   }
 
-  /** Puts back the namespaces that the first restore has replaced. */
+  /** Brings back the namespaces that the first restore has replaced. */
   async #undo(): Promise<void> {
     for (const { name } of STRONG)
       await this.#ask(({ drops }) => drops.replace(name, `${name}.1`, this.#requests.options('strong')));

@@ -25,7 +25,7 @@ describe('backups of a simulated cluster under faults', () => {
     expect((await runOperator(382_968)).failure).toBeUndefined();
   });
 
-  it('give what reads had answered, after months with wrong clocks', async () => {
+  it('give what reads had returned, after months with wrong clocks', async () => {
     const { failure, days, conflicts } = await runMonths(1);
     expect(failure?.message).toBeUndefined();
     expect(days).toBeGreaterThan(60);

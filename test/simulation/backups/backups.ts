@@ -55,8 +55,9 @@ export interface BackupResult {
 
 /**
  * Backs a cluster up under load and faults, to a target that is slow and fails. Every complete copy must have just what the store held, and
- * each moment must be readable. `operators.ts` judges what restores make of the copies. In the end an object is lost or damaged, and the
- * latest backup is restored: reads must answer as before. Every second seed copies and packs all the time, the others copy on demand.
+ * each moment must be readable. `operators.ts` judges what restores make of the copies. In the end an object is lost or corrupted, and the
+ * latest backup is restored: reads must return the same as before. Every second seed copies and packs all the time, the others copy on
+ * demand.
  */
 export async function runSeed(seed: number): Promise<BackupResult> {
   const run = new BackupRun(seed);
@@ -144,7 +145,7 @@ class BackupRun {
         throw new InvariantBroken(1, `${key} was ${response}, and is ${after.get(key)} after a restore`);
   }
 
-  /** What reads answer, with the winner first. */
+  /** What reads return, with the winner first. */
   async #responsesOf(namespaces: readonly SimulatedNamespace[]): Promise<ReadonlyMap<string, string>> {
     const responses = new Map<string, string>();
     const common = Array.from({ length: COMMON_KEYS }, (_none, at) => `k${at}`);
@@ -398,7 +399,7 @@ class BackupRun {
     const beganAtMs = this.#time.nowMs;
     await this.#time.sleep(this.#writeMs || this.#random.between(1, this.#isTargetWell ? 60 : 600));
     const fails = !this.#isTargetWell && this.#random.chance(0.3);
-    // The answer may be lost, or the request.
+    // The response may be lost, or the request.
     if (!fails || this.#random.chance(0.5)) {
       store();
       const segment = parseSegmentName(name);

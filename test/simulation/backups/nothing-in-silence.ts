@@ -29,7 +29,7 @@ const CHANGES: readonly NamespaceChange[] = [
   { keepDeletedSeconds: 60 },
   { atomicOnly: true },
 ];
-/** An operator gives up if the advice of this many refusals has not helped. */
+/** An operator gives up if the advice of this many rejections has not helped. */
 const REJECTIONS_MAX = 2;
 
 /** Backs a cluster up. Then it is either changed and restored, or lost and rebuilt. */
@@ -90,7 +90,7 @@ async function rebuild(former: Operator, source: BackupSource, seed: number): Pr
   await operator.end();
 }
 
-/** Restores everything, and adds the first flags that a refusal names. */
+/** Restores everything, and adds the first flags that a rejection names. */
 async function followAdvice(
   operator: Operator,
   source: BackupSource,

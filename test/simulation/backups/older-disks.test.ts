@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { ownDisk } from '../cluster/member.ts';
 import { Operator } from './operator.ts';
 
-it('mixes no two histories after all disks were put back, written past their copies, and restarted', async () => {
+it('mixes no two histories after all disks were rolled back, written past their copies, and restarted', async () => {
   const operator = new Operator(1);
   const { cluster, application, requests, judge } = operator;
   await operator.heal();

@@ -125,7 +125,7 @@ async function lostMajority(operator: Operator): Promise<void> {
   );
 }
 
-/** The disks of one store, or of all, are put back from older copies. */
+/** The disks of one store, or of all, are rolled back to snapshots. */
 export async function olderDisks(operator: Operator): Promise<void> {
   const { cluster, random, application, requests } = operator;
   const [one, areAll] = [random.pick(cluster.members), random.chance(0.7)];
@@ -145,7 +145,7 @@ export async function olderDisks(operator: Operator): Promise<void> {
   }
   for (const history of application.keys.values()) history.session = undefined;
   const hadOnlyReplica = !areAll && [...application.keys.values()].some(isOnlyAt(operator, one));
-  // The strong keys of an only replica are refused until the loss is accepted, so their proposals cannot settle before that.
+  // Requests for the strong keys of an only replica are rejected until the loss is accepted, so their proposals cannot settle before that.
   await (hadOnlyReplica ? operator.heal() : operator.settle());
   await operator.wait(1_500);
   if (areAll || hadOnlyReplica)

@@ -150,7 +150,7 @@ export class Operator {
     await this.check((await this.backUp(share)) <= 1 && this.isRoutine);
   }
 
-  /** Judges a restore of everything, or of each namespace if that is refused, and now and then one of a prefix. */
+  /** Judges a restore of everything, or of each namespace if that is rejected, and now and then one of a prefix. */
   async check(mustSucceed = false, atMs?: number): Promise<void> {
     const { judge, random } = this;
     this.tell(atMs === undefined ? 'restore' : `restore the moment ${this.nowMs - atMs} ms ago`);

@@ -22,7 +22,7 @@ export function isExcused({ isLost }: Write, namespace: string, told: readonly W
   return isLost && told.some((one) => one.kind === 'left-out' && one.namespace === namespace);
 }
 
-/** Notes what the stores held when they were copied, and holds restores against that. It looks at disks, and never into the backup. */
+/** Records what the stores held when they were copied, and checks restores against that. It looks at disks, and never into the backup. */
 export class RestoreJudge {
   readonly counts = { restores: 0, refusedRestores: 0 };
   /** The copies of release 0.6.0 do not say what their stores have removed or lost, so a restore may be unable to tell. */
@@ -87,7 +87,7 @@ export class RestoreJudge {
     }
   }
 
-  /** Plans a restore as the command does, and checks each key. Returns the names of its namespaces, unless it is refused. */
+  /** Plans a restore as the command does, and checks each key. Returns the names of its namespaces, unless it is rejected. */
   async check(wanted: WantedRestore, mustSucceed: boolean, atMs?: number): Promise<readonly string[] | undefined> {
     const command = { source: sourceOf(this.#cluster, atMs), wanted };
     const response = await ask(command);

@@ -16,7 +16,7 @@ import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { inVirtualTime, restoreAt } from './simulated-restore.ts';
 
-/** Time to notice a split, to catch up after it, or to copy all stores. */
+/** Time to notice a partition, to catch up after it, or to copy all stores. */
 const SETTLE_MS = 6_000;
 /** Longer than idempotency keys are remembered. */
 const OUTAGE_MS = 3 * 3_600_000;
@@ -24,7 +24,7 @@ const ORDERS = 8;
 /** Fencing tokens that are given out after the backup. They are more than the restores themselves use up. */
 const LATE_TOKENS = 5;
 const WAYS = ['namespace', 'replacing keys', 'missing keys'] as const;
-/** Who counts in each key during the split. The last one does not exist before. */
+/** Who counts in each key during the partition. The last one does not exist before. */
 const COUNTED = { everybody: ['near', 'away'], nearby: ['near'], afar: ['away'] } as const;
 const STRONG_KEYS = ['ada', 'bob', 'stock', 'ticket', 'page'];
 
@@ -39,7 +39,7 @@ export interface RestoresResult {
 
 /**
  * Restores a backup, once or twice, while a region is away whose latest increments the backup has. The laws are those of an application:
- * a request that it repeats with its idempotency key is applied once and gets its first answer, no increment counts twice or is dropped
+ * a request that it repeats with its idempotency key is applied once and gets its first response, no increment counts twice or is dropped
  * without a warning, and no fencing token falls. Every fourth seed runs before the upgrade is finished.
  */
 export async function runSeed(seed: number): Promise<RestoresResult> {

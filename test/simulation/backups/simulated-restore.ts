@@ -13,7 +13,9 @@ import type { Requests } from '../cluster/requests.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { EPOCH_MS } from '../ports/virtual-time.ts';
 
-/* Runs the code of `meridian backup` on a simulated cluster. It merges rows in a real folder, so virtual time runs only during a call. */
+/*
+ * Runs the code of `meridian backup` on a simulated cluster. It merges rows in a real directory, so virtual time runs only during a call.
+ */
 
 export const SILENT: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
 

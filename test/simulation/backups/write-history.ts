@@ -21,11 +21,11 @@ export interface Write {
   isLost: boolean;
   /** From this time on, the operator has given it up, by pruning or with an older disk. */
   givenUpAtMs: number;
-  /** When all disks were put back to a time before it, and when a replica was next copied. */
+  /** When all disks were rolled back to a time before it, and when a replica was next copied. */
   undone?: { readonly atMs: number; copiedAtMs: number };
 }
 
-/** The writes of one key. Each is sent after the one before was answered, and has seen it. */
+/** The writes of one key. Each is sent after the one before has returned, and has seen it. */
 export class KeyHistory {
   readonly namespace: SimulatedNamespace;
   readonly key: string;

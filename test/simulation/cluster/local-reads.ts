@@ -1,7 +1,7 @@
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import type { MeridianNode } from '@meridian/server/node/node';
 
-/** Counts the strong reads that stores have answered alone. A run with local reads that has none of them proves little. */
+/** Counts the strong reads that stores have served alone. A run with local reads that has none of them proves little. */
 export class LocalReadCounts {
   readonly #counts = { readsByLease: 0, readsAtHome: 0 };
   readonly #counted = new WeakMap<MeridianNode, number>();

@@ -13,7 +13,7 @@ import type { Trace } from './trace.ts';
 
 export const TIMEOUT_MS = 3_000;
 
-/** What the context of an answer says. */
+/** What the context of a result says. */
 export function contextIn(key: RecordKey, context: string): Context {
   const payload = SEAL.open(`context\0${key}`, context);
   if (!payload) throw new Error('a context that does not open');

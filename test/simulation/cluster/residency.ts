@@ -13,7 +13,7 @@ import type { SimulatedNamespace } from './targets.ts';
 type Placed = Pick<SimulatedNamespace, 'name' | 'placement'>;
 
 /**
- * Checks each message from now on: the values of a namespace go to no region outside its placement, except to answer a client there. So
+ * Checks each message from now on: the values of a namespace go to no region outside its placement, except to respond to a client there. So
  * nobody sends such a region rows or writes, and it makes no call by which replicas get values from each other.
  *
  * A region that a namespace has moved away from stays allowed, because messages from before the move may still wait for their link.
@@ -70,7 +70,7 @@ function reassembler({ network }: SimulatedCluster) {
   };
 }
 
-/** The namespaces whose values a message brings to its receiver. Answers are judged by their calls. */
+/** The namespaces whose values a message brings to its receiver. Replies are judged by their calls. */
 function carriedBy(message: wire.Message): readonly NamespaceId[] {
   switch (message[KIND]) {
     case wire.REPLICATION_BATCH:
@@ -107,7 +107,7 @@ function keysWrittenBy(call: asked.Call): readonly RecordKey[] {
   }
 }
 
-/** The keys whose values the answer brings to the caller, although no client has asked for them. */
+/** The keys whose values the reply brings to the caller, although no client has asked for them. */
 function keysFetchedBy(call: asked.Call): readonly RecordKey[] {
   if (call[KIND] === asked.INSPECT) return [call[asked.INSPECT_FIELD.key]];
   if (call[KIND] === asked.FETCH) return call[asked.FETCH_FIELD.keys];

@@ -34,7 +34,7 @@ export interface UpdateWatcher {
 
 const NOTHING = new Uint8Array();
 
-/** `undefined` if a test has damaged the record. */
+/** `undefined` if a test has corrupted the record. */
 function undamaged(record: Uint8Array): VersionedRecord | undefined {
   try {
     return decodedRecord(record);
@@ -44,7 +44,7 @@ function undamaged(record: Uint8Array): VersionedRecord | undefined {
   }
 }
 
-/** Makes a store report its writes to a watcher. An oracle cannot learn enough from answers to clients. */
+/** Makes a store report its writes to a watcher. An oracle cannot learn enough from responses to clients. */
 export function watchStore(store: Store, member: Member, watcher: StoreWatcher): void {
   const isFollowed = ({ key }: { readonly key: RecordKey }): boolean => watcher.follows?.(key) ?? true;
   store.onCommit(({ rows }) => {

@@ -1,4 +1,4 @@
-// One call of each kind that a client can make. Each checks its answer.
+// One call of each kind that a client can make. Each checks its result.
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NamespaceMode } from '@meridian/core/cluster/placement/namespace';

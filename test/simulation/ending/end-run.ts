@@ -9,7 +9,7 @@ import { checkNoFalseAlarm } from './false-alarms.ts';
 import { checkNothingIsLeft } from './nothing-left.ts';
 
 /**
- * With transactions, a node asks for a cut once in each interval of its backup, and the answer takes two round trips. In a shorter interval
+ * With transactions, a node asks for a cut once in each interval of its backup, and the reply takes two round trips. In a shorter interval
  * these calls overlap, so their count never reaches zero, and a leak could not be told from that.
  */
 const BACKUP_EVERY_MS = 2_000;

@@ -15,7 +15,7 @@ const REPLICATED_MS = 1_000;
 const PAUSES_MS = [0, 1_000, 10_000, 30_000];
 
 /**
- * Invariant 24: each node creates a namespace, and answers each kind of call in the usual number of round trips. It makes these calls in
+ * Invariant 24: each node creates a namespace, and serves each kind of call in the usual number of round trips. It makes these calls in
  * an eventual and in a strong namespace that the workloads have used. If they have no strong one, it takes the one that it has created.
  */
 export async function checkEverythingWorks(cluster: SimulatedCluster, random: SeededRandom): Promise<void> {

@@ -90,7 +90,7 @@ export class Caches {
         try {
           await store.getRecent(key);
         } catch {
-          // A read is refused while the store takes a new id, which it may still be doing after a restart or a failover.
+          // A read is rejected while the store takes a new id, which it may still be doing after a restart or a failover.
           await this.#time.sleep(RENEWAL_MS);
           await store.getRecent(key);
         }

@@ -10,7 +10,7 @@ export const CORRUPT_FILE = '000017.ldb';
 
 /**
  * Ends a node, and leaves it a salvaged store that has lost the keys in `lost`. Where an `older` state of the disk has a row of such a key, the
- * store gets that one, as when the damaged block had hidden an older one.
+ * store gets that one, as when the corrupt block had hidden an older one.
  */
 export async function damageDisk(
   cluster: SimulatedCluster,

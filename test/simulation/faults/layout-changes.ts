@@ -150,7 +150,7 @@ export class LayoutChanges implements Fault {
       .agreed(options)
       .then(({ version }) => process.node.applyLayout(after.regions, version, options));
     try {
-      // A process that crashes never answers.
+      // A process that crashes never responds.
       const silence = this.#cluster.time.sleep(2 * APPLY_MS).then(() => undefined);
       return (await Promise.race([applying, silence])) !== undefined;
     } catch (error) {

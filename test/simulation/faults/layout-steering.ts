@@ -38,7 +38,7 @@ export async function steerAtRandom(
   if (isPaused) await steer('resume');
 }
 
-/** Whether the request was answered. It may have taken effect in any case. */
+/** Whether the request got a response. It may have taken effect in any case. */
 async function isDone(
   { members, time }: SimulatedCluster,
   random: SeededRandom,
@@ -52,7 +52,7 @@ async function isDone(
     level: 'strong',
     timeoutMs: STEER_MS,
   });
-  // A process that crashes never answers.
+  // A process that crashes never responds.
   const silence = time.sleep(2 * STEER_MS).then(() => undefined);
   const outcome = await Promise.race([steered, silence]).catch((error: unknown) => {
     if (error instanceof MeridianError) return error;

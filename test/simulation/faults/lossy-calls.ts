@@ -3,7 +3,7 @@ import { DECIDED, REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
-/** Loses and delays single calls and answers while their connections stay up, so that rounds and transactions are torn again and again. */
+/** Loses and delays single calls and replies while their connections stay up, so that rounds and transactions are torn again and again. */
 export function lossyCalls({ cluster: { network, time } }: Run, random: SeededRandom): Fault {
   const [loss, delays, delayMs] = [random.pick([0, 0.03, 0.1]), random.pick([0.05, 0.2]), random.pick([400, 2_000])];
   // Nodes that hear of no commits must find them out, and do not meet at one node.

@@ -110,7 +110,7 @@ export class NamespaceMoves implements Fault {
     const process = this.#random.pick(this.#cluster.members).process;
     if (!process) return false;
     const options = { requestId: 'move', level: 'strong', timeoutMs: APPLY_MS } as const;
-    // A process that crashes never answers.
+    // A process that crashes never responds.
     const silence = this.#cluster.time.sleep(2 * APPLY_MS).then(() => undefined);
     try {
       return (

@@ -159,7 +159,7 @@ export class RandomFaults implements Fault {
     if (!member.process) return;
     this.#tell(`crash ${member.name}`);
     this.#cluster.crash(member);
-    // Often restart it so soon that answers to the old process reach the new one.
+    // Often restart it so soon that replies to the old process reach the new one.
     this.#restartWithin(member, this.#random.chance(0.3) ? 60 : 6_000);
   }
 
@@ -222,7 +222,7 @@ export class RandomFaults implements Fault {
     void this.#cutOffOnceBootstrapped(member, others).catch(() => undefined);
   }
 
-  /** Damages the files that hold one namespace. The node starts again with what could be salvaged. This counts as a lost disk. */
+  /** Corrupts the files that hold one namespace. The node starts again with what could be salvaged. This counts as a lost disk. */
   #damage(): void {
     const member = this.#random.pick(this.#cluster.members.filter(({ disk }) => disk instanceof SimulatedDisk));
     if (!this.#cluster.members.every(isWhole)) return;
@@ -318,7 +318,7 @@ export class RandomFaults implements Fault {
     await this.#cutOffOnceBootstrapped(lost, others);
   }
 
-  /** Cuts off a replica once a new store is bootstrapped. The new store must then answer with what it has learned. */
+  /** Cuts off a replica once a new store is bootstrapped. The new store must then reply with what it has learned. */
   async #cutOffOnceBootstrapped(bootstrapped: Member, candidates: readonly Member[]): Promise<void> {
     const { time, members } = this.#cluster;
     for (let tries = 0; !bootstrapped.process?.node.isBootstrapped; tries++) {

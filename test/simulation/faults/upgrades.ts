@@ -94,7 +94,7 @@ export class Upgrades implements Fault {
     // A fault of a change of the layout may still strike. An operator would try again.
     for (let tries = 0; tries < FINISH_TRIES; tries++) {
       await this.#untilHeard();
-      // A node that leaves the layout may be stopped before it answers.
+      // A node that leaves the layout may be stopped before it responds.
       if (await Promise.race([this.#tryToFinish(), this.#cluster.time.sleep(2 * FINISH_MS)])) break;
     }
     const isFinished = () => this.#open.length === 0;

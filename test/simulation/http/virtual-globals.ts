@@ -65,7 +65,7 @@ export class VirtualGlobals {
     return work;
   }
 
-  /** Pending immediates run first. The server's modules note that they have one, and would never schedule another. */
+  /** Pending immediates run first. The server's modules remember that they have one, and would never schedule another. */
   async restore(): Promise<void> {
     try {
       do await this.#realTurn();

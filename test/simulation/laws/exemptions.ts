@@ -161,7 +161,7 @@ export const EXEMPTIONS = {
       read at 1 valueContext; save b=v4 at 0`,
   },
 
-  // Law 8: no write is refused without a reason.
+  // Law 8: no write is rejected without a reason.
   'context-has-less-than-seen': {
     why: 'A replica that lacks what a client has read gives it a context without that, which may be refused.',
     history: 'fields, lww: put a=v1 at 0; read at 0; save a=v2 at 1; heal; save a=v3 at 0 refusing',

@@ -1,4 +1,4 @@
-// The laws of merging, as a user would state them. They know only what clients have sent, what those were answered, and which writes have
+// The laws of merging, as a user would state them. They know only what clients have sent, which responses they got, and which writes have
 // reached a replica. They look into no record and no context.
 
 export const LAWS = {
@@ -19,7 +19,7 @@ export type Body = Readonly<Record<string, string | number>>;
 export interface Value {
   readonly body: Body;
   readonly endMs: number;
-  /** The names of the fields that the answer lists as conflicts. */
+  /** The names of the fields that the response lists as conflicts. */
   readonly conflicts: readonly string[];
 }
 

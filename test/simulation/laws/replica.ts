@@ -60,7 +60,7 @@ export class Replica {
       : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress);
   }
 
-  /** The context in the answer to this store's last write. */
+  /** The context in the response to this store's last write. */
   contextAfter(sent: Context): Context {
     return contextAfter(this.record!, sent, { store: this.#store, sequence: this.#sequence as Sequence });
   }

@@ -23,7 +23,7 @@ export const WRITE_MS = 15_000;
 /** Clocks run so much too fast or too slow. Two of them then differ by nearly what leases allow. */
 export const DRIFT = 0.1;
 
-/** `grants` and `replies` are the answers to `leases` and to `questions` about registers. `news` tell what was chosen. */
+/** `grants` and `replies` are the replies to `leases` and to `questions` about registers. `news` tell what was chosen. */
 export type Kind = 'accepts' | 'questions' | 'replies' | 'leases' | 'grants' | 'news' | 'removals' | 'all';
 
 /** What happens to one kind of messages in one direction. */
@@ -53,7 +53,7 @@ export class LeaseCluster extends TestCluster {
   lostDisks = 0;
   firstSetting: LocalReads | undefined;
   #troubles: readonly Trouble[] = [];
-  /** The kinds of the answers to calls, by caller and id. */
+  /** The kinds of the replies to calls, by caller and id. */
   readonly #responses = new Map<string, Kind>();
   /** The highest version that any client has been told. Whatever begins now must not show a lower one. */
   #known = 0;
@@ -128,7 +128,7 @@ export class LeaseCluster extends TestCluster {
     }
   }
 
-  /** Returns whether it was answered. */
+  /** Returns whether it got a response. */
   async read(node: string, process = this.member(node).process): Promise<boolean> {
     const [least, { overwritten }] = [this.#known, this.#deletes];
     const get: Request<KeyReadResult> = async (options) => process!.node.service.keyValues.get(NAMESPACE, KEY, options);
@@ -181,7 +181,7 @@ export class LeaseCluster extends TestCluster {
     );
   }
 
-  /** Returns whether it was answered. */
+  /** Returns whether it got a response. */
   async #change(node: string, timeoutMs: number, write: Request<{ readonly head: ResultHead } | undefined>) {
     const [least, { begun, answered }] = [this.#known + 1, this.#deletes];
     const response = await this.#ask(this.member(node).process, timeoutMs, write);
@@ -192,7 +192,7 @@ export class LeaseCluster extends TestCluster {
     return true;
   }
 
-  /** `undefined` if the request fails. A process that is killed meanwhile never answers. */
+  /** `undefined` if the request fails. A process that is killed meanwhile never responds. */
   async #ask<Result>(process: Process | undefined, timeoutMs: number, request: Request<Result>) {
     if (!process || process.clock.isPaused) return undefined;
     const answered = request(optionsOf({ isDefaultLevel: true, timeoutMs })).catch(() => undefined);

@@ -30,7 +30,7 @@ export async function withoutLease(cluster: LeaseCluster): Promise<() => void> {
   };
 }
 
-/** The grantor comes back, and the write begins as soon as it can answer. */
+/** The grantor comes back, and the write begins as soon as it can respond. */
 async function writeAfterStart(cluster: LeaseCluster): Promise<void> {
   await cluster.start(GRANTOR);
   const isBack = () =>

@@ -101,7 +101,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('backups'),
   },
   'older-disk-continues-copy': {
-    rule: 'a disk that was put back does not continue the copy of its later self',
+    rule: 'a disk that was rolled back does not continue the copy of its later self',
     edits: [
       {
         file: 'packages/server/src/node/backup/own-segments.ts',
@@ -255,7 +255,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('recoveries', 'restoreForgetsHarmlessLoss'),
   },
   'refusal-names-no-time': {
-    rule: 'a refusal prints the time that works',
+    rule: 'a rejection prints the time that works',
     edits: [
       {
         file: 'packages/server/src/restore/plan/alternatives.ts',
@@ -288,7 +288,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('operators', 80),
   },
   'restore-stops-at-damage': {
-    rule: 'a restore goes on past a damaged object',
+    rule: 'a restore continues past a corrupt object',
     edits: [
       {
         file: 'packages/server/src/restore/merge/merged-rows.ts',
@@ -359,7 +359,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('backup-months'),
   },
   'undo-lowers-versions': {
-    rule: 'a namespace that is put back gives out higher versions than the one that it replaces',
+    rule: 'a namespace that is restored gives out higher versions than the one that it replaces',
     edits: [
       {
         file: 'packages/core/src/cluster/definitions/namespace-changes.ts',

@@ -44,7 +44,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('bursts', 'anUnavailableKeyFailsOnlyItsUpdate'),
   },
   'batch-first-tries-without-turn': {
-    rule: 'a batch on a hot key asks for a turn at once',
+    rule: 'a batch on a hot key asks for a reservation at once',
     edits: [{ file: QUEUES, find: 'batch?.read.some(isHot) === true', replacement: 'false' }],
     foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
   },

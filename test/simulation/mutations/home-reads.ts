@@ -11,7 +11,7 @@ export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('registers+home-reads+missed-registers'),
   },
   'reader-ignores-home': {
-    rule: 'a reader answers alone only for the values of its region',
+    rule: 'a reader serves local reads only for the values of its region',
     edits: [{ file: `${LEASES}/confirmed-keys.ts`, find: '=> covers(scope, home)', replacement: '=> true' }],
     foundBy: seeds('home-leases'),
   },
@@ -92,7 +92,7 @@ export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('lease-scenarios', 140),
   },
   'home-before-upgrade': {
-    rule: '`localReads: home` is refused until the upgrade is finished',
+    rule: '`localReads: home` is rejected until the upgrade is finished',
     edits: [
       {
         file: 'packages/core/src/protocol/protocol.ts',

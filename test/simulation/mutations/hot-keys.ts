@@ -2,7 +2,7 @@ import { type Mutation, scenario } from './mutation.ts';
 
 const STRONG = 'packages/server/src/node/strong';
 
-/** The region in which a busy key meets. */
+/** The meeting region of a hot key. */
 export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'busy-key-leaves-its-region': {
     rule: 'a key that only one region uses meets there',
@@ -46,7 +46,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('busy-keys-by-region', 'regionJoinsAndLeavesUpdates'),
   },
   'turns-stay-behind': {
-    rule: 'a node ends its turns on a key that has moved to another region',
+    rule: 'a node ends its reservations on a key that has moved to another region',
     edits: [{ file: `${STRONG}/contention/hot-keys.ts`, find: 'this.#reservations.vacate(key);', replacement: ';' }],
     foundBy: scenario('busy-keys-by-region', 'regionJoinsAndLeavesUpdates'),
   },
@@ -74,7 +74,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('busy-keys-by-region', 'regionsThatMissEachOthersNoticesMeet'),
   },
   'waiting-region-forgotten': {
-    rule: 'a region whose request waits for a turn counts as a user',
+    rule: 'a region whose request waits for a reservation counts as a user',
     edits: [
       {
         file: `${STRONG}/contention/hot-keys.ts`,
@@ -96,7 +96,7 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('busy-keys-by-region', 'regionWithoutAReplicaCountsAsAUser'),
   },
   'long-turn-left-behind': {
-    rule: 'a write stays with its turn when the key has cooled down',
+    rule: 'a write stays with its reservation when the key has cooled down',
     edits: [
       {
         file: `${STRONG}/registers/register-requests.ts`,

@@ -85,7 +85,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('laws', 60),
   },
   'delete-takes-unknown-counts': {
-    rule: 'a delete is refused if it would take increments that its client has not seen',
+    rule: 'a delete is rejected if it would take increments that its client has not seen',
     edits: [
       {
         file: 'packages/core/src/record/write/record-writer.ts',

@@ -36,7 +36,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('leases'),
   },
   'refusal-informs': {
-    rule: 'a reader that refuses has not accepted',
+    rule: 'a reader that rejects a proposal has not accepted it',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/readers.ts',
@@ -47,7 +47,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('lease-scenarios', 120),
   },
   'higher-acceptance-confirms': {
-    rule: 'a replica that has accepted something above the answer confirms nothing',
+    rule: 'a replica that has accepted something above the result confirms nothing',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/local-read.ts',
@@ -227,7 +227,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('lease-scenarios', 120),
   },
   'new-disk-at-once': {
-    rule: 'a new disk gets nothing from a store that has not noted its id',
+    rule: 'a new disk gets nothing from a store that has not recorded its id',
     edits: [
       {
         file: 'packages/server/src/node/replication/sender.ts',

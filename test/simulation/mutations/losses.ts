@@ -18,12 +18,12 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('cluster-files', 'allNodesGetAnotherFileInTurn'),
   },
   'lost-majority-unnoticed': {
-    rule: 'strong keys whose majority came back empty are refused',
+    rule: 'strong keys whose majority came back empty are rejected',
     edits: [{ file: `${NODE}/repair/lost-majority.ts`, find: 'if (namespaces.length > 0)', replacement: 'if (false)' }],
     foundBy: scenario('lost-majority', 'largerRegionComesBackEmpty'),
   },
   'older-majority-unnoticed': {
-    rule: 'strong keys whose majority came back from older copies are refused',
+    rule: 'strong keys whose majority came back from older copies are rejected',
     edits: [{ file: `${NODE}/repair/lost-majority.ts`, find: ' || bootstrap.rollback', replacement: '' }],
     foundBy: scenario('older-majority', 'majorityComesBackOlder'),
   },
@@ -43,7 +43,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('lost-majority', 'emptyStoresFillInTurn'),
   },
   'lost-disk-let-in': {
-    rule: 'a disk whose loss was accepted is shut out',
+    rule: 'a disk whose loss was accepted is fenced',
     edits: [{ file: `${NODE}/layout/accept-loss.ts`, find: 'replacedIds(context, loss.stores)', replacement: '[]' }],
     foundBy: scenario('lost-majority', 'lostDiskTurnsUpAfterAcceptance'),
   },

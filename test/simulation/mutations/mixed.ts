@@ -270,7 +270,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'put-refuses-overlap-unasked': {
-    rule: 'a write with an old context is refused only if its client has asked for that',
+    rule: 'a write with an old context is rejected only if its client has asked for that',
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',

@@ -1,6 +1,6 @@
 import { type Mutation, scenario } from './mutation.ts';
 
-/** Writes in one round trip, and turns on busy keys. */
+/** Writes in one round trip, and reservations on hot keys. */
 export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'no-near-promise': {
     rule: 'A: the near replica promises before the offer is made',
@@ -14,7 +14,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('offers', 'twoOffersCross'),
   },
   'base-ignored': {
-    rule: 'B: a replica that holds a later value refuses an offer',
+    rule: 'B: a replica that holds a later value rejects an offer',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/acceptor.ts',
@@ -25,7 +25,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
   },
   'offer-revives-removed-value': {
-    rule: 'B: a replica without a value refuses an offer whose base may have been removed there',
+    rule: 'B: a replica without a value rejects an offer whose base may have been removed there',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/acceptor.ts',
@@ -53,7 +53,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
   },
   'unanswered-offer-forgotten': {
-    rule: 'D: an offer is in doubt unless all have refused it',
+    rule: 'D: an offer is in doubt unless all have rejected it',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
@@ -64,7 +64,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('offers', 'answersToOfferAreLost'),
   },
   'declined-offer-in-doubt': {
-    rule: 'D: an offer that all have refused is not in doubt',
+    rule: 'D: an offer that all have rejected is not in doubt',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
@@ -86,7 +86,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),
   },
   'base-answers-client': {
-    rule: 'E: the value of the near replica alone answers nobody',
+    rule: 'E: the value of the near replica alone is never returned to a client',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/proposal-rounds.ts',
@@ -108,7 +108,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('transactions', 'overtakenIntentIsKeptByAFence'),
   },
   'turn-never-grows': {
-    rule: 'a caller that has outlasted its turn gets a longer one',
+    rule: 'a caller that has outlasted its reservation gets a longer one',
     edits: [
       {
         file: 'packages/server/src/node/strong/contention/reservations.ts',

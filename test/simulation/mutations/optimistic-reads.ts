@@ -4,52 +4,52 @@ const UPDATE = 'packages/server/src/node/kv/update.ts';
 const GUESSES = 'packages/server/src/node/strong/registers/optimistic-reads.ts';
 const TRANSACTIONS = 'packages/server/src/node/kv/strong-transactions.ts';
 
-/** Only an applied commit proves a guess. */
+/** Only an applied commit confirms an optimistic read. */
 export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'guess-trusted-without-write': {
-    rule: 'an update that writes nothing checks its guess',
+    rule: 'an update that writes nothing checks its optimistic read',
     edits: [{ file: UPDATE, find: 'outcome = { result };', replacement: 'return { result };' }],
     foundBy: seeds('strong-steps+calm+plain'),
   },
   'guess-trusted-after-throw': {
-    rule: 'an update whose function throws checks its guess',
+    rule: 'an update whose function throws checks its optimistic read',
     edits: [
       { file: UPDATE, find: 'if (isSent && !isRejection(error))', replacement: 'if (!isSent || !isRejection(error))' },
     ],
     foundBy: scenario('guesses', 'anUpdateThatThrows'),
   },
   'guess-trusted-after-refusal': {
-    rule: 'an update whose commit is refused checks its guess',
+    rule: 'an update whose commit is rejected checks its optimistic read',
     edits: [{ file: UPDATE, find: 'if (isSent && !isRejection(error))', replacement: 'if (isSent)' }],
     foundBy: scenario('guesses', 'anUpdateBeyondTheQuota'),
   },
   'guess-compared-without-version': {
-    rule: 'a guess is right only if the key still has its version',
+    rule: 'an optimistic read is valid only if the key still has its version',
     edits: [{ file: UPDATE, find: ' && head.etag === before.head.etag', replacement: '' }],
     foundBy: scenario('guesses', 'anUpdateThatWritesNothing'),
   },
   'guess-not-told': {
-    rule: 'the answer to a transaction says that it is a guess',
+    rule: 'the result of a transaction says that it is an optimistic read',
     edits: [{ file: TRANSACTIONS, find: 'isGuess: true', replacement: 'isGuess: false' }],
     foundBy: seeds('transactions+calm+plain'),
   },
   'guess-of-several-keys': {
-    rule: 'a transaction gets a guess of one key only, so that it sees one moment',
+    rule: 'a transaction gets an optimistic read of one key only, so that it sees one moment',
     edits: [{ file: TRANSACTIONS, find: "(kind === 'step' || steps.length === 1)", replacement: 'kind' }],
     foundBy: scenario('guesses', 'severalKeysOfATransaction'),
   },
   'guess-of-busy-key': {
-    rule: 'no guess jumps the turns of a busy key',
+    rule: 'no optimistic read bypasses the reservations on a hot key',
     edits: [{ file: GUESSES, find: '(!hasReservation && this.#isContended(key)) || ', replacement: '' }],
     foundBy: scenario('guesses', 'signsOfAWrongGuess'),
   },
   'guess-while-cut-off': {
-    rule: 'a replica that is cut off makes no guess',
+    rule: 'a replica that is cut off serves no optimistic read',
     edits: [{ file: GUESSES, find: ' || !this.#isSteadilyConnected(key)', replacement: '' }],
     foundBy: scenario('guesses', 'aReplicaThatIsCutOff'),
   },
   'guess-near-majority': {
-    rule: 'a replica near a majority makes no guess',
+    rule: 'a replica near a majority serves no optimistic read',
     edits: [{ file: GUESSES, find: ' || this.#isMajorityNear(key)', replacement: '' }],
     foundBy: scenario('guesses', 'aMajorityInOneRegion'),
   },

@@ -3,7 +3,7 @@ import { type Mutation, scenario } from './mutation.ts';
 /** A client holds up no key that it may only read. */
 export const RIGHTS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'turn-by-right-on-other-key': {
-    rule: 'a turn needs the right to change its own key',
+    rule: 'a reservation needs permission to change its own key',
     edits: [
       {
         file: 'packages/server/src/node/service/permissions.ts',
@@ -25,7 +25,7 @@ export const RIGHTS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('rights', 'readsForUpdate'),
   },
   'retry-takes-turn-on-read-only-keys': {
-    rule: 'an update that has lost a conflict takes its turn only on the keys that it may change',
+    rule: 'an update that has lost a conflict reserves only the keys that it may change',
     edits: [
       {
         file: 'packages/server/src/node/kv/update.ts',

@@ -41,7 +41,7 @@ export function itPassesRecordedRuns(...tiers: readonly Tier[]): void {
         const { module, names } = kindOf(kind);
         const outcome = await (await importRunSeed(module))(seed, names);
         expect(failureOf(outcome)).toBeUndefined();
-        // A cluster that refuses everything would break no invariant.
+        // A cluster that rejects everything would break no invariant.
         if (names) expect(outcome.counts?.acknowledged).toBeGreaterThan(20);
       });
     }

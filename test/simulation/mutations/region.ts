@@ -146,7 +146,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('late-writes', 'aLateWriteLeavesItsBatch'),
   },
   'writes-ignore-turns': {
-    rule: 'writes wait for an update that has its turn',
+    rule: 'writes wait for an update that holds a reservation',
     edits: [
       {
         file: 'packages/server/src/node/eventual/key-reservations.ts',

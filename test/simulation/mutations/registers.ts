@@ -3,7 +3,7 @@ import { type Mutation, scenario, seeds } from './mutation.ts';
 /** Bugs in consensus. */
 export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'answer-before-sync': {
-    rule: 'a replica stores a promise or an acceptance before it answers',
+    rule: 'a replica stores a promise or an acceptance before it replies',
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
@@ -42,7 +42,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('many-idempotency-keys', 'eachOrderCountsOnce'),
   },
   'promise-not-stored': {
-    rule: 'a replica stores a promise before it answers',
+    rule: 'a replica stores a promise before it replies',
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/durable-acceptor.ts',
@@ -191,7 +191,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('lost-disk', 'witnessFillsNewDiskLast'),
   },
   'answers-before-filled': {
-    rule: 'a store that is being bootstrapped answers no quorum',
+    rule: 'a store that is being bootstrapped takes part in no quorum',
     edits: [
       {
         file: 'packages/core/src/cluster/node-status.ts',
@@ -344,7 +344,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('erasure', 'erasedKeysLeaveNoRow'),
   },
   'turn-at-one-node': {
-    rule: 'a turn holds at all nodes of a store',
+    rule: 'a reservation holds at all nodes of a store',
     edits: [
       {
         file: 'packages/server/src/node/eventual/key-reservations.ts',

@@ -234,7 +234,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('eventual+two-stores+bad-network+plain'),
   },
   'skip-write-back': {
-    rule: 'a strong read writes its result back unless all replicas that answered have it',
+    rule: 'a strong read writes its result back unless all replicas that replied have it',
     edits: [
       {
         file: 'packages/server/src/node/eventual/quorum-reads.ts',

@@ -58,7 +58,7 @@ export const SETTING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+usual-faults+small-caches+plain'),
   },
   'memo-hides-conflicts': {
-    rule: 'an object that was remembered without its losers does not answer a read that wants them',
+    rule: 'an object that was remembered without its losers does not serve a read that wants them',
     edits: [
       {
         file: 'packages/core/src/record/view/object-versions.ts',

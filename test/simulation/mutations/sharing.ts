@@ -69,7 +69,7 @@ export const SHARING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('hot-key+unheard-writes+plain'),
   },
   'shared-answers-are-mixed-up': {
-    rule: 'each question of a shared call gets its own answer',
+    rule: 'each question of a shared call gets its own reply',
     edits: [
       {
         file: 'packages/server/src/node/cluster/shared-calls.ts',

@@ -50,7 +50,7 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('slow-backups', 'restartBeforeFirstCut'),
   },
   'age-ignores-absent-store': {
-    rule: 'the age of a backup is known only if the stores that answer have all keys',
+    rule: 'the age of a backup is known only if the stores that respond have all keys',
     edits: [{ file: ALL_STORES, find: 'areEnoughFor(namespaces, stores,', replacement: 'areEnoughFor([], stores,' }],
     foundBy: scenario('slow-backups', 'ageWithStoreDown'),
   },

@@ -36,7 +36,7 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('stalled-databases', 'stalledDatabaseCompletesMajority'),
   },
   'queues-serve-the-hopeless': {
-    rule: 'a queue refuses those whose time is nearly over',
+    rule: 'a queue rejects requests whose time is nearly over',
     edits: [
       {
         file: 'packages/server/src/node/runtime/waiting.ts',

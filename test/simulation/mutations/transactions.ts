@@ -59,7 +59,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
   'no-note': {
-    rule: '5: a resolved intent leaves a note',
+    rule: '5: a resolved intent leaves a commit marker',
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/markers.ts',
@@ -70,7 +70,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
   'write-drops-notes': {
-    rule: '5: a single write carries notes along',
+    rule: '5: a single write carries commit markers along',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/change.ts',
@@ -158,7 +158,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
   'refusal-unconfirmed': {
-    rule: '7: a refusal needs a snapshot',
+    rule: '7: a rejection needs a snapshot',
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
@@ -169,7 +169,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
   'refused-means-aborted': {
-    rule: '8: a refused intent may still commit',
+    rule: '8: a rejected intent may still commit',
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
@@ -247,7 +247,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('transaction-races', 'intentAtOneReplica'),
   },
   'note-dropped-early': {
-    rule: '5: a note stays until no key has the intent',
+    rule: '5: a commit marker stays until no key has the intent',
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/markers.ts',
@@ -318,7 +318,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('transaction-backups', 'backupOfAnIntent'),
   },
   'no-hold': {
-    rule: '11: a held store accepts no value with a note',
+    rule: '11: a held store accepts no value with a commit marker',
     edits: [
       {
         file: 'packages/server/src/node/store/metadata/backup-holds.ts',

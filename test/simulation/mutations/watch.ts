@@ -287,7 +287,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('watch', 'restartBehindTransaction'),
   },
   'busy-key-stays-in-doubt': {
-    rule: 'a busy key gets fresher with each version that its row shows',
+    rule: 'a hot key gets fresher with each version that its row shows',
     edits: [
       {
         file: 'packages/server/src/node/watch/unshown-values.ts',
@@ -325,7 +325,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('watch+usual-faults+plain'),
   },
   'rights-are-checked-once': {
-    rule: 'rights are checked again before each batch',
+    rule: 'permissions are checked again before each batch',
     edits: [
       {
         file: 'packages/server/src/node/watch/watcher.ts',

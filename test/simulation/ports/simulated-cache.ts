@@ -175,7 +175,7 @@ export class SimulatedCache implements Cache {
     this.#isClosed = true;
   }
 
-  /** Sends a call, lets the server act, and returns its answer. */
+  /** Sends a call, lets the server act, and returns its reply. */
   #exchange<Result>(act: () => Result): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new CacheFailedError('closed'));
     if (this.#server.isAway || this.isCutOff) return Promise.reject(new CacheFailedError('away'));

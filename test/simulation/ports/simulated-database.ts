@@ -55,7 +55,7 @@ const LAG_MS = 200;
 export interface DatabaseBugs {
   /** Transactions do not wait for each other, so two may begin on the same state. */
   readonly turnsOverlap?: boolean;
-  /** The client retries a commit that got no answer, without a check whether it succeeded. */
+  /** The client retries a commit that got no response, without a check whether it succeeded. */
   readonly doubtTriedAgain?: boolean;
 }
 
@@ -197,7 +197,7 @@ export class SimulatedServer {
     for (const server of [this, other]) server.#breakAll();
   }
 
-  /** No commit ends in this time, and the first one keeps the lock. Reads are still answered. */
+  /** No commit ends in this time, and the first one keeps the lock. Reads are still served. */
   stallCommits(forMs: number): void {
     this.#stalledUntilMs = this.#clock.monotonicMs() + forMs;
   }
@@ -416,7 +416,7 @@ export class SimulatedDatabase implements SharedDatabase {
       await this.#wait(TRIP_MS);
       return after;
     }
-    // No answer came, so the client reads whether the commit succeeded.
+    // No response came, so the client reads whether the commit succeeded.
     await this.#wait(RETRY_MS);
     return this.#bugs.doubtTriedAgain ? undefined : after;
   }

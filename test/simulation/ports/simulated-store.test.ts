@@ -117,7 +117,7 @@ describe('a simulated disk at a crash', () => {
     expect(reopened.sequence).toBe(1);
   });
 
-  it('ignores the calls of a dead process, and never answers them', async () => {
+  it('ignores the calls of a dead process, and never completes them', async () => {
     const { clock, disk, open } = lab();
     const dead = open();
     disk.crash(LOSES_ALL);
@@ -158,7 +158,7 @@ describe('a simulated disk at a crash', () => {
 });
 
 describe('a faulty disk', () => {
-  it('removes records while it is full, although the writes beside them are refused', async () => {
+  it('removes records while it is full, although the writes beside them are rejected', async () => {
     const { clock, disk, open } = lab();
     const store = open();
     put(store, 'a');

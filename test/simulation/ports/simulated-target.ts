@@ -8,7 +8,7 @@ export class SimulatedTarget implements BackupTarget, Backup {
   onWrite: (name: string, bytes: Uint8Array, store: () => void) => Promise<void> = async (_name, _bytes, store) =>
     store();
 
-  /** Objects that a disk has damaged. The checksum of a real segment shows that. */
+  /** Objects that a disk has corrupted. The checksum of a real segment shows that. */
   readonly corrupt = new Set<string>();
 
   /** The credentials may not list, or may not change, objects with these prefixes. */

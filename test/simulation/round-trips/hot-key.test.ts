@@ -1,4 +1,4 @@
-// What an update costs on a busy key that only Tokyo uses. Its read in a turn takes a guess.
+// What an update costs on a hot key that only Tokyo uses. Its read under a reservation is optimistic.
 
 import { expect, it } from 'vitest';
 import { optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -32,19 +32,22 @@ it.each([
   }),
 );
 
-it('a read in a turn at another node says that it is a guess, only if one was allowed', { tags: 'ci' }, () =>
-  withApplications({ ...THREE_REGIONS, sa: 1 }, async (world) => {
-    await createNamespace(world.cluster, { placement: { us: 1, eu: 1, ap: 1 } });
-    const { keyValues } = world.cluster.node('sa-1').service;
-    for (const allowsOptimisticRead of [true, false]) {
-      await world.client('eu', NAMESPACE).put(`${allowsOptimisticRead}`, 1);
-      await world.cluster.time.sleep(1_000);
-      const { head } = await keyValues.get(
-        NAMESPACE,
-        `${allowsOptimisticRead}`,
-        optionsOf({ level: 'strong', turn: 'mine', allowsOptimisticRead }),
-      );
-      expect(head.isGuess).toBe(allowsOptimisticRead);
-    }
-  }),
+it(
+  'a read under a reservation at another node says that it is optimistic, only if that was allowed',
+  { tags: 'ci' },
+  () =>
+    withApplications({ ...THREE_REGIONS, sa: 1 }, async (world) => {
+      await createNamespace(world.cluster, { placement: { us: 1, eu: 1, ap: 1 } });
+      const { keyValues } = world.cluster.node('sa-1').service;
+      for (const allowsOptimisticRead of [true, false]) {
+        await world.client('eu', NAMESPACE).put(`${allowsOptimisticRead}`, 1);
+        await world.cluster.time.sleep(1_000);
+        const { head } = await keyValues.get(
+          NAMESPACE,
+          `${allowsOptimisticRead}`,
+          optionsOf({ level: 'strong', turn: 'mine', allowsOptimisticRead }),
+        );
+        expect(head.isGuess).toBe(allowsOptimisticRead);
+      }
+    }),
 );

@@ -13,11 +13,11 @@ export interface Setup {
   readonly from: readonly string[];
   /** The size of the values. Default: they are small numbers. */
   readonly bytes?: number;
-  /** How many calls on different keys a figure is the slowest of. Default: 1. */
+  /** How many calls on different keys a measurement is the slowest of. Default: 1. */
   readonly samples?: number;
 }
 
-/** For each call, its figures from each region, with spaces between them, or one figure if all are the same. */
+/** For each call, its measurements from each region, with spaces between them, or one measurement if all are the same. */
 export type Table = Partial<Record<keyof typeof CALLS, string>>;
 
 /** One call from `region`, on keys that `writer` has written last. */

@@ -1,5 +1,5 @@
-// How many round trips between regions each call of a strong namespace takes. `measure` says how to read a figure. The figures are exact,
-// so a change that lowers one updates it here, and one that raises it says why.
+// How many round trips between regions each call of a strong namespace takes. `measure` says how to read a measurement. The numbers are
+// exact, so a change that lowers one updates it here, and one that raises it says why.
 
 import { describe, expect, it } from 'vitest';
 import { measure, type Setup, type Table } from './measure.ts';

@@ -10,7 +10,7 @@ import { createNamespace, NAMESPACE } from './measure.ts';
 
 const ADD = "return redis.call('SET', KEYS[1], redis.call('GET', KEYS[1]) + 1)";
 
-/** `see` notes a value that the caller's function has got. */
+/** `see` records a value that the caller's function has got. */
 type Call = (scene: Pick<Scene, 'db' | 'redis' | 'key'> & { see: (value?: number) => number }) => Promise<unknown>;
 
 const CALLS = {
@@ -36,7 +36,7 @@ const OVERTAKING = {
   transact: (db: MeridianClient, key: string) => db.transact([{ op: 'put', key, value: 10 }]),
 };
 
-it('a wrong guess changes no result, and keeps its number of round trips', { tags: 'ci' }, async () => {
+it('a stale optimistic read changes no result, and keeps its number of round trips', { tags: 'ci' }, async () => {
   const told: Record<string, string> = {};
   await withApplications(THREE_REGIONS, async (world) => {
     const { cluster } = world;

@@ -32,7 +32,7 @@ describe('the plan of a run', () => {
     expect(plans('large-cluster', 'outages').flat()).toEqual(expect.arrayContaining(['bounded-reads', 'client']));
   });
 
-  it('is refused with the reason', () => {
+  it('is rejected with the reason', () => {
     expect(rejectionOf(['mixed', 'upgrade'])).toBe('"mixed" and "upgrade" cannot be in one run.');
     expect(rejectionOf(['calm', 'crashes'])).toBe('"calm" and "crashes" cannot be in one run.');
     expect(rejectionOf(['split'])).toBe('There is no workload, fault or setting called "split".');

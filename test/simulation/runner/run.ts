@@ -20,7 +20,7 @@ import type { RunResult } from './run-result.ts';
 import { configure, layoutWith, localReadsWith, memoLimitsWith } from './settings.ts';
 
 const SETUP_MS = 10_000;
-/** In half of the runs, clients go on for this long after the faults, and meet what the last split has kept apart. */
+/** In half of the runs, clients go on for this long after the faults, and meet what the last partition has kept apart. */
 const AFTER_FAULTS_MS = 2_000;
 
 /**

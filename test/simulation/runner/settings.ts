@@ -58,7 +58,7 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     share: 0.08,
     round: 4,
     needs: ['lease-reads'],
-    // It is refused then. `local-read-changes` sets it once the upgrade is finished.
+    // It is rejected then. `local-read-changes` sets it once the upgrade is finished.
     excludes: ['upgrade'],
   },
   'large-cluster': {

@@ -487,7 +487,7 @@ export function slowScriptsDoNotDelayEarlierOnes(): Promise<void> {
   return inDemo(async (cluster) => {
     const { time } = cluster;
     const { severalKeys } = cluster.node('ap-1').service;
-    // As a long Lua script does, it gives up on a guess.
+    // As a long Lua script does, it gives up on an optimistic read.
     const script = (ms: number) => () => {
       const decide: KeysUpdater<string>['decide'] = async (_found, _namespace, isOptimistic) => {
         if (isOptimistic) throw new OptimisticReadDeclined();

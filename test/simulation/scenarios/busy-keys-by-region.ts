@@ -1,4 +1,4 @@
-// Where a busy key is decided: in the one region that uses it, or in Washington, which is nearest to all. The delays are the demo's.
+// Where a hot key is decided: in the one region that uses it, or in Washington, which is nearest to all. The delays are the demo's.
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
@@ -229,7 +229,7 @@ export function regionThatWaitsCountsAsAUser(): Promise<void> {
   });
 }
 
-/** A function has earned a long turn by being slow, and its key cools down meanwhile. */
+/** A function has earned a long reservation by being slow, and its key cools down meanwhile. */
 export function writeAfterALongTurnEndsIt(): Promise<void> {
   return inDemo(async (cluster) => {
     const inTurn = { ...STRONG, turn: 'slow' };

@@ -69,7 +69,7 @@ export function fiveRegionsBeginToWriteOneKey(): Promise<void> {
   return inBank(play, {}, withDemoDelays, FIVE_REGIONS);
 }
 
-/** An increment that competes with later ones moves to the meeting node, or takes a turn there if a replica may have accepted it. */
+/** An increment that competes with later ones moves to the meeting node, or takes a reservation there if a replica may have accepted it. */
 export function incrementsCountOnceWhileKeyBecomesHot(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     for (let round = 0; round < 16; round++) {
@@ -93,7 +93,9 @@ export function incrementsCountOnceWhileKeyBecomesHot(): Promise<void> {
   return inBank(play, {}, withDemoDelays, FIVE_REGIONS);
 }
 
-/** The meeting node of one namespace must not change with the traffic of another, or turns are taken at one node and used at another. */
+/**
+ * The meeting node of one namespace must not change with the traffic of another, or reservations are taken at one node and used at another.
+ */
 export function busyNamespacesInOtherPlacesLeaveEachOtherAlone(): Promise<void> {
   return inDemo(async (cluster) => {
     await createNamespace(cluster, 'west', { mode: 'strong', placement: { us: 1, eu: 1 } });
@@ -137,7 +139,7 @@ export function transactionsReadInOppositeOrders(): Promise<void> {
   });
 }
 
-/** A function in Tokyo takes longer than a first turn, while quick ones keep changing its key. */
+/** A function in Tokyo takes longer than a first reservation, while quick ones keep changing its key. */
 export function slowFunctionsCommit(): Promise<void> {
   return inDemo(async (cluster) => {
     const quick = ratesOf(cluster, 3, 35, (node, name) => update(cluster, node, name));
@@ -188,7 +190,7 @@ export function refusedCreatesDoNotHoldUpRenewals(): Promise<void> {
   });
 }
 
-/** A client reads under the name of a turn again and again, and never writes. */
+/** A client reads under the name of a reservation again and again, and never writes. */
 export function turnWithoutAWriteHoldsUpOthersOnce(): Promise<void> {
   return inDemo(async (cluster) => {
     for (const pauseMs of [100, 1_500]) {

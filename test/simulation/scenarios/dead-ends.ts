@@ -145,7 +145,7 @@ export function onlyStoreGoesBackUnderRunningNodes(): Promise<void> {
   });
 }
 
-/** The other store has gone on without it, but it still has the only copy of a key. */
+/** The other store has continued without it, but it still has the only copy of a key. */
 export function fencedDiskIsOpenedAsCopy(): Promise<void> {
   return onCluster({ us: 1, eu: 1 }, async (cluster) => {
     const { simulated } = cluster;

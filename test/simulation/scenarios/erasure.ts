@@ -74,7 +74,7 @@ export function erasedKeysLeaveNoRow(): Promise<void> {
   });
 }
 
-/** A transaction can be repeated for an hour, and must then get its answer again. */
+/** A transaction can be repeated for an hour, and must then get its result again. */
 export function erasureSaysThatAnswersStay(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     const untilMs = () => cluster.node('eu-1').service.erasure.status().answersUntilMs;

@@ -1,4 +1,4 @@
-// Tokyo has not heard of the last write of a key, so its guesses are wrong. No caller may notice that.
+// Tokyo has not heard of the last write of a key, so its optimistic reads are stale. No caller may notice that.
 
 import { deepStrictEqual, rejects } from 'node:assert';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -104,7 +104,10 @@ export function aRightGuessIsDecidedOnce(): Promise<void> {
   });
 }
 
-/** The run on the guess asks for a further key. The run on the true value must not take that for a key which was read, and is empty. */
+/**
+ * The run on the optimistic read asks for a further key. The run on the true value must not take that for a key which was read, and is
+ * empty.
+ */
 export function aScriptThatFindsItsKeys(): Promise<void> {
   return whileBehind(async (clients) => {
     await clients.put('us-1', 'old', 'there');

@@ -1,4 +1,4 @@
-// A quorum joins answers from different moments. Here a deleted key is removed between the first answer and the last.
+// A quorum combines replies from different moments. Here a deleted key is removed between the first reply and the last.
 
 import { deepStrictEqual } from 'node:assert';
 import { MERGE, READ, READ_MANY, REGISTER, SCAN, TOMBSTONES } from '@meridian/core/protocol/calls';

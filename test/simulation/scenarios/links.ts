@@ -34,7 +34,7 @@ async function importInto(cluster: TestCluster, namespace: string, bytes: number
   return body;
 }
 
-/** A strong value takes four seconds to cross, far longer than a round waits for an answer. */
+/** A strong value takes four seconds to cross, far longer than a round waits for a reply. */
 function crossWithLargeStrongValue(regions: Regions): Promise<void> {
   return onLinks(2, regions, async (cluster) => {
     await createLocks(cluster);
@@ -245,7 +245,7 @@ export function newDiskGetsDataOnceFromEachRegion(): Promise<void> {
   });
 }
 
-/** A node answers pings, but its syncs take many seconds. */
+/** A node responds to pings, but its syncs take many seconds. */
 export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
   return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
     const putAll = () =>
@@ -257,7 +257,7 @@ export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
     await cluster.time.sleep(2_250);
     ok((await putAll()).every(Boolean), 'writes at its neighbour fail');
     ok((await problems()).includes('takes seconds'), 'the node does not report its disk');
-    // As beside a dead node, a write that needs it is refused before anything is written.
+    // As beside a dead node, a write that needs it is rejected before anything is written.
     deepStrictEqual(await codeOf(cluster.put('us-1', 'key', 'value', { ...LOCKS, in: 'pair' })), 'QUORUM_UNAVAILABLE');
     cluster.disk('us-2').slowness = 1;
     await cluster.time.sleep(60_000);
@@ -265,7 +265,7 @@ export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
   });
 }
 
-/** All regions update a large value at once, each in its turn. */
+/** All regions update a large value at once, each under its own reservation. */
 export function racingUpdatesOfLargeValueCostLittle(): Promise<void> {
   return onLinks(2, THREE_REGIONS, async (cluster) => {
     await createLocks(cluster);

@@ -1,4 +1,4 @@
-// So many disks are lost that acknowledged writes may be gone. No client may be answered as if nothing had happened.
+// So many disks are lost that acknowledged writes may be gone. No client may get a response as if nothing had happened.
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
 import { KIND } from '@meridian/core/protocol/message-fields';
@@ -158,7 +158,7 @@ async function loseLargerRegion(
   };
 }
 
-/** Clients have gone on without the lost writes, so these must not come back. */
+/** Clients have continued without the lost writes, so these must not come back. */
 export function lostDiskTurnsUpAfterAcceptance(): Promise<void> {
   return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
     const startOld = await loseLargerRegion(clients, cluster);

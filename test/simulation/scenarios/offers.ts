@@ -70,7 +70,7 @@ export const oneTripWithSeveralStoresInARegion = () => expectOneTrip({ us: 2, eu
 export const oneTripWithASharedStore = () => expectOneTrip({ us: 1, eu: 1, ap: { sharing: 2 } });
 export const oneTripWithTwoOfFiveReplicasNear = () => expectOneTrip({ us: 2, eu: 1, ap: 2 }, { us: 2, eu: 1, ap: 2 });
 
-/** ap-1 hears nothing of the others' writes from now on, but gets answers. Its ballots are far above theirs. */
+/** ap-1 hears nothing of the others' writes from now on, but gets replies. Its ballots are far above theirs. */
 async function leaveBehind(cluster: TestCluster): Promise<void> {
   await Promise.all(Array.from({ length: 100 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', BANK)));
   cluster.passes = (_from, to, [kind]) =>
@@ -90,7 +90,7 @@ export function writerBuildsOnOutdatedValue(): Promise<void> {
     for (const key of keys) for (let at = 0; at < 2; at++) await increment(cluster, 'us-1', key);
     await increment(cluster, 'ap-1', 'a');
     await transact(cluster, 'ap-1', [add('b', 1), add('d', 1)]);
-    // This is refused, and leaves a ballot unused that only ap-1 has promised.
+    // This is rejected, and leaves a ballot unused that only ap-1 has promised.
     await unlessRejected(transact(cluster, 'ap-1', [add('c', -5, 0), add('e', 1)]));
     await increment(cluster, 'ap-1', 'c');
     deepStrictEqual(await numbersIn(cluster, 'eu-1', [...keys, 'd']), [4, 4, 4, 1]);
@@ -135,7 +135,7 @@ function putBelowFloorOfOtherStores(down?: string): Promise<void> {
     if (down) cluster.crash(down);
     for (const key of KEYS) {
       const ms = await msOf(cluster, () => cluster.put('us-1', key, 'value', LOCKS));
-      // Once both regions have refused the first offer, a second one follows at once.
+      // Once both regions have rejected the first offer, a second one follows at once.
       ok(down || ms < rttMs('us-1', 'ap-1') + 1.5 * rttMs('us-1', 'eu-1'), `${key} takes ${ms} ms`);
     }
   };
@@ -175,7 +175,7 @@ export function lateOfferMeetsRemovedKey(): Promise<void> {
   return onCluster(THREE_REGIONS, play, removeSoon);
 }
 
-/** The other regions take an offer, but their answers are lost. The client must not hear that nothing was written. */
+/** The other regions take an offer, but their replies are lost. The client must not hear that nothing was written. */
 export function answersToOfferAreLost(): Promise<void> {
   return inBank(async (cluster) => {
     await cluster.put('us-1', 'key', '1', BANK);

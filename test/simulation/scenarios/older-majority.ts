@@ -1,4 +1,4 @@
-// Disks are put back from older copies. No fencing token may come twice, and no operator is asked unless writes may be lost.
+// Disks are rolled back to snapshots. No fencing token may come twice, and no operator is asked unless writes may be lost.
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';

@@ -28,7 +28,7 @@ const merge =
 
 const USER = { admin: true, address: { city: 'Ulm' } };
 
-/** What eu does, what us does later in the same split, and the path at which eu is overruled. */
+/** What eu does, what us does later in the same partition, and the path at which eu is overruled. */
 const RACES: Readonly<Record<string, readonly [eu: readonly Write[], us: readonly Write[], path?: readonly string[]]>> =
   {
     'created again': [[deleteKey, merge({ admin: false }, true)], []],

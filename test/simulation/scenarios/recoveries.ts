@@ -19,7 +19,7 @@ export function restoreForgetsHarmlessLoss(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority', isCopiedLast: true, goesOn: true, laterMs: 8 * 24 * 3_600_000 });
 }
 
-/** At the time that the operator has noted, the last snapshot is minutes old, and the survivor has later transfers. */
+/** At the time that the operator has written down, the last snapshot is minutes old, and the survivor has later transfers. */
 export function slowOperatorIsToldTheTime(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority', slowMs: 300_000 });
 }
@@ -30,12 +30,12 @@ export function snapshotKnowsNoLaterLoss(): Promise<void> {
   return keepsLaws({ ...plot, isContinuous: true }, 16_414);
 }
 
-/** The copies of the lost disks have transfers that the shop has gone on without. */
+/** The copies of the lost disks have transfers that the shop has continued without. */
 export function latestMomentRestoresBesideLostWrites(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, goesOn: true });
 }
 
-/** No account shows any longer that the shop has gone on without transfers. */
+/** No account shows any longer that the shop has continued without transfers. */
 export function rewrittenAccountsHideNoLostTransfers(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, goesOn: true, rewritesAll: true });
 }
@@ -50,7 +50,7 @@ export function latestMomentRestoresAfterUncopiedTransfers(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority' });
 }
 
-/** The shop has gone on with half a transfer, and the copy of the lost disk is gone. */
+/** The shop has continued with half a transfer, and the copy of the lost disk is gone. */
 export function halfTransferIsToldAfterPruning(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'only-replica', goesOn: true, laterMs: 8 * 24 * 3_600_000, isPruned: true });
 }
@@ -75,7 +75,7 @@ export function latestMomentRestoresWithoutAnySnapshot(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, lacksCut: 'first-transfers' });
 }
 
-/** The shop has gone on without the lost transfers, and only copies that belong to no snapshot have them. */
+/** The shop has continued without the lost transfers, and only copies that belong to no snapshot have them. */
 export function lostTransfersWithoutSnapshotAreOffered(): Promise<void> {
   return keepsLaws({
     ...QUICK,

@@ -64,7 +64,9 @@ export function retiredStoreRejoinsWithDeletedRegister(): Promise<void> {
   });
 }
 
-/** A store is reachable again, but has not heard that it was retired. A read that no other replica answers must not take its old value. */
+/**
+ * A store is reachable again, but has not heard that it was retired. A read that no other replica replies to must not take its old value.
+ */
 export function onlyRetiredStoreAnswersRead(): Promise<void> {
   return afterDeleteWithoutRetired(async (cluster) => {
     cluster.passes = (from, to, message) => {

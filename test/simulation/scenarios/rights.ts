@@ -66,7 +66,7 @@ export function readsForUpdate(): Promise<void> {
   });
 }
 
-/** The script loses its first attempt to a write of the price, so its second one asks for a turn. */
+/** The script loses its first attempt to a write of the price, so its second one asks for a reservation. */
 async function slowScript(cluster: TestCluster): Promise<void> {
   const value = { body: Uint8Array.of(49), contentType: 'application/json' };
   const held: Promise<readonly string[]>[] = [];

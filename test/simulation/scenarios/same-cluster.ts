@@ -1,4 +1,4 @@
-// The check of the cluster's identity splits and blocks no real cluster. Each scenario ends with all nodes serving all data.
+// The check of the cluster's identity neither partitions nor blocks a real cluster. Each scenario ends with all nodes serving all data.
 
 import { deepStrictEqual, equal, ok } from 'node:assert';
 import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';

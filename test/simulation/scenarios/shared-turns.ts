@@ -3,7 +3,7 @@
 import { ok } from 'node:assert';
 import { codeOf, onCluster, optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 
-/** A client has its turn on a key through one node. A write through another node must wait for it, or the client could starve. */
+/** A client holds a reservation on a key through one node. A write through another node must wait for it, or the client could starve. */
 export function turnHoldsAtAllNodesOfStore(): Promise<void> {
   return onCluster({ us: { sharing: 3 } }, async (cluster) => {
     await cluster.put('us-2', 'count', '0');

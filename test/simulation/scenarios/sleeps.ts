@@ -94,7 +94,7 @@ export function counterGoesOnAfterSleep(): Promise<void> {
 export function leaseIsGrantedDuringSleep(): Promise<void> {
   return onCluster({ us: { sharing: 2 }, ap: 1 }, async (cluster) => {
     const { namespaces } = cluster.node('us-1').service;
-    // An acceptor does this before it answers.
+    // An acceptor does this before it replies.
     const vote = () => cluster.member('us-2').process?.store.shared?.refreshMetadata(LEASE_HELD_MS);
     const knowsLease = (node: string) =>
       cluster.member(node).process?.store.metadataEntry(SHARED_LEASES_ENTRY)?.includes('ap-1');

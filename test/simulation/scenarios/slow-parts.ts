@@ -111,7 +111,7 @@ export function slowReplicaCompletesMajority(): Promise<void> {
 /** So many even out the random pauses before retries. */
 const TIES = 10;
 
-/** Two regions change a key at the same moment, so each refuses the other. Only the third replica could break the tie. */
+/** Two regions change a key at the same moment, so each rejects the other's proposal. Only the third replica could break the tie. */
 async function tieIsNotLeftToSlowReplica(
   send: (cluster: TestCluster, node: string, key: string) => Promise<unknown>,
 ): Promise<void> {
@@ -287,7 +287,7 @@ export function briefConnectionsCountAsOutages(): Promise<void> {
   });
 }
 
-/** A limit on processor time has the period of the pings. */
+/** A limit on CPU time has the period of the pings. */
 export function throttledNodeIsNamed(): Promise<void> {
   return onCluster({ us: 3 }, async (cluster) => {
     const { time, simulated } = cluster;

@@ -135,7 +135,7 @@ export class Stage {
     return true;
   }
 
-  /** Starts a request at a node, and returns once the other replicas have answered that node's question about the key. */
+  /** Starts a request at a node, and returns once the other replicas have replied to that node's question about the key. */
   async afterReading<Result>(
     node: string,
     key: string,

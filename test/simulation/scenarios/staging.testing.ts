@@ -81,7 +81,7 @@ export function untilRemoved(cluster: TestCluster, nodes: readonly string[], key
   return until(cluster, `${key} is removed`, () => !nodes.some(hasRow));
 }
 
-/** The answer to a request, or `undefined` if the cluster has answered with an error. */
+/** The result of a request, or `undefined` if the cluster has returned an error. */
 export async function unlessRejected<Result>(request: Promise<Result>): Promise<Result | undefined> {
   try {
     return await request;

@@ -1,4 +1,4 @@
-// A database answers reads, but its commits take seconds or never end, as when PostgreSQL waits for a synchronous standby.
+// A database serves reads, but its commits take seconds or never end, as when PostgreSQL waits for a synchronous standby.
 
 import { deepStrictEqual } from 'node:assert';
 import {
@@ -86,7 +86,7 @@ export function regionWithoutReplicaAvoidsStalledDatabase(): Promise<void> {
   });
 }
 
-/** The database would answer these reads, but it lacks the writes that went to another region. */
+/** The database would serve these reads, but it lacks the writes that went to another region. */
 export function clientsSeeTheirWritesBesideStalledDatabase(): Promise<void> {
   return onCluster({ us: PAIR, eu: 1, ap: 1 }, async (cluster) => {
     await stall(cluster, US, 12_000);
@@ -125,7 +125,7 @@ export function stalledDatabaseTakesWhatOthersReject(): Promise<void> {
   });
 }
 
-/** A serverless database answers nothing while it wakes. That wait says nothing about its commits. */
+/** A serverless database does not respond while it wakes. That wait says nothing about its commits. */
 export function wokenDatabaseIsUsedAtOnce(): Promise<void> {
   return onCluster({ us: PAIR, eu: 1 }, async (cluster) => {
     const server = cluster.member('us-1').disk as SimulatedServer;

@@ -13,7 +13,7 @@ import {
 const NOTICED_MS = 10_000;
 const JUDGED_MS = 15_000;
 
-/** It was the meeting node of two busy keys, and its own clients go on. Neither they nor its clean-ups may hold up the other regions. */
+/** It was the meeting node of two hot keys, and its own clients go on. Neither they nor its clean-ups may hold up the other regions. */
 export async function starvedNodeLeavesBusyKeysAlone(): Promise<void> {
   for (const pauseMs of [1_400, 2_600, 3_600])
     await inBank((cluster) => transferBesidePauses(cluster, pauseMs), {}, withDemoDelays);

@@ -34,7 +34,7 @@ export function incrementOvertakesHalfOfTransfer(): Promise<void> {
 }
 
 /**
- * A transfer uses cached ballots, and one of them is refused after a fence has taken over its intent. All of it is so quick that the
+ * A transfer uses cached ballots, and one of them is rejected after a fence has taken over its intent. All of it is so quick that the
  * coordinator takes the fence for a write that it had not heard of. The transfer has committed, and must not be made again.
  */
 export function overtakenIntentIsKeptByAFence(): Promise<void> {
@@ -57,7 +57,7 @@ export function overtakenIntentIsKeptByAFence(): Promise<void> {
     const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
     const news = stage.lose(({ message }) => message[KIND] === DECIDED);
     await cluster.node('eu-1').service.keyValues.edit('bank', b, { kind: 'increment', by: 100 }, options);
-    // The notice that the fence is chosen must come before the refusals.
+    // The notice that the fence is chosen must come before the rejections.
     await cluster.time.sleep(10);
     for (const rule of [blind, late, news]) rule.end();
     await transfer;

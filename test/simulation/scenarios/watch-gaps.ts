@@ -56,7 +56,7 @@ export function connectionBreaksRightAfterReset(): Promise<void> {
 }
 
 /**
- * A read waits for a key in a distant region, and a write comes at each moment around its start. It must be answered promptly each time.
+ * A read waits for a key in a distant region, and a write comes at each moment around its start. It must return promptly each time.
  */
 export function writeComesWhileReadBeginsToWait(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {

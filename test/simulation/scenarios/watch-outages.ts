@@ -38,7 +38,7 @@ export function watchersNodeIsInMinority(): Promise<void> {
   });
 }
 
-/** A replica whose disk fails soon after its start goes on answering pings, but its stream cannot bring what it has last proposed. */
+/** A replica whose disk fails soon after its start keeps responding to pings, but its stream cannot bring what it has last proposed. */
 export function replicaCannotWrite(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     await createLocks(cluster);

@@ -233,7 +233,7 @@ export function moveInNewNamespace(): Promise<void> {
   });
 }
 
-/** The only node crashes right after it has answered a write, so its row does not show the value yet. */
+/** The only node crashes right after it has acknowledged a write, so its row does not show the value yet. */
 function restartBehind(write: (cluster: TestCluster) => Promise<unknown>): Promise<void> {
   return onCluster({ us: 1 }, async (cluster) => {
     await createStrong(cluster);
@@ -279,7 +279,7 @@ export function busyKeyIsFresh(): Promise<void> {
   });
 }
 
-/** Each side of a split says how much it reaches, and a node refuses a watcher that would gain nothing by coming. */
+/** Each side of a partition says how much it reaches, and a node rejects a watcher that would gain nothing by coming. */
 export function splitShowsReach(): Promise<void> {
   return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
     const followers = await Promise.all(['us-1', 'eu-1'].map((node) => new Follower().connect(cluster, node)));

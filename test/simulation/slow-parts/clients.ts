@@ -11,7 +11,7 @@ export interface Result {
   readonly operation: string;
   readonly node: string;
   readonly atMs: number;
-  /** It is infinite while there is no answer. */
+  /** It is infinite while there is no response. */
   ms: number;
   code: string;
 }
@@ -56,7 +56,7 @@ const OF_ALL: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   },
 };
 
-/** Whoever holds a lock or a turn is meant to hold up the others, so only clients of healthy nodes take them. */
+/** Whoever holds a lock or a reservation is meant to hold up the others, so only clients of healthy nodes take them. */
 const OF_HEALTHY: typeof OF_ALL = {
   update: ({ cluster, node, name }) => update(cluster, node, name),
   lock: async ({ cluster, node, name }) => {
@@ -77,7 +77,7 @@ const OF_HEALTHY: typeof OF_ALL = {
 
 export const OPERATIONS = Object.keys({ ...OF_ALL, ...OF_HEALTHY });
 
-/** Clients that send each kind of request at a steady rate, whether or not the earlier ones were answered. */
+/** Clients that send each kind of request at a steady rate, whether or not the earlier ones got a response. */
 export class Clients {
   /** Only those of healthy nodes. */
   readonly answers: Result[] = [];
@@ -98,7 +98,7 @@ export class Clients {
         void this.#repeat({ cluster, node, watcher, random: random.fork(), name: operation }, send, isHealthy);
   }
 
-  /** Waits for the last answers, and closes the watches. */
+  /** Waits for the last responses, and closes the watches. */
   async leave({ time }: TestCluster): Promise<void> {
     await until(time, 'clients to finish', RECOVERY_MS, () => this.answers.every(({ ms }) => Number.isFinite(ms)));
     for (const watcher of this.#watchers) watcher.leave();

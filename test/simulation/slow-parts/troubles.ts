@@ -93,7 +93,7 @@ function stutteringDisk(random: SeededRandom): Trouble {
   return { about, isOfLinks: false, isSevere: ms >= 500, begin: byTurns(syncsOf(ms), 1_000, goodMs), needs: ['put'] };
 }
 
-/** As under a limit on processor time. */
+/** As under a limit on CPU time. */
 function starvedProcessor(random: SeededRandom): Trouble {
   const ms = between(random, 10, 4_000);
   const pause: Begin = (cluster, { node }) => {

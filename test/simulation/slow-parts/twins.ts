@@ -126,7 +126,7 @@ async function play(
       ...cluster.simulated.log,
       ...clients.answers.filter((one) => hasFailed(one) || one.ms > 1_000).map(lineOf),
     );
-    // An answer that comes during the last checks is too late.
+    // A response that comes during the last checks is too late.
     const responses = structuredClone({ before, during, after });
     played = { ...responses, isNamed, atEnd: await findingsAtEnd(cluster, clients, random) };
   };

@@ -78,7 +78,7 @@ describe('a soak', () => {
     ['--minutes=soon', '--minutes takes a number above 0, not "soon".'],
     ['--jobs=1.5', '--jobs takes a whole number above 0, not "1.5".'],
     ['--kind=leases,lease', 'There is no workload, fault or setting called "lease".'],
-  ])('refuses %s', (option, reason) => {
+  ])('rejects %s', (option, reason) => {
     expect(soakWith(option)).toMatchObject({ status: 2, stderr: expect.stringContaining(reason) });
   });
 });

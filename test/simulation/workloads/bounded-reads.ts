@@ -103,7 +103,7 @@ export class BoundedReadWorkload implements Workload {
     }
   }
 
-  /** Each answer was judged when it came. */
+  /** Each result was judged when it came. */
   async verify(): Promise<void> {}
 
   counts(): Readonly<Record<string, number>> {

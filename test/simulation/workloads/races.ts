@@ -72,7 +72,7 @@ interface Raced {
 
 /**
  * Several clients add fields to one object at the same time, at any nodes. However they overlap, the key ends up with every field whose
- * write was acknowledged, and with none whose write was refused. A strong key never has siblings, and without faults no client starves.
+ * write was acknowledged, and with none whose write was rejected. A strong key never has siblings, and without faults no client starves.
  */
 export class RaceWorkload implements Workload {
   readonly namespaces: readonly [SimulatedNamespace];

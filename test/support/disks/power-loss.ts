@@ -6,7 +6,7 @@ import type { Survivors } from './recorded-files.ts';
 import { type StoreCommand, StoreProcess } from './store-process.ts';
 import { readCalls, recordingTo, type SystemCall } from './system-calls.ts';
 
-/** Short turns, so that LevelDB takes rows all the time. */
+/** Frequent flushes, so that LevelDB takes rows all the time. */
 export const FREQUENT_FLUSHES = { rowsMax: 40, segmentBytes: 64 * 1024 };
 const UPDATES_BEFORE_KILL = 200;
 
@@ -19,7 +19,7 @@ export interface Recording {
 }
 
 /**
- * Records what processes do to the store `storeName` in a folder. Each gets its commands. Then it updates the store until
+ * Records what processes do to the store `storeName` in a directory. Each gets its commands. Then it updates the store until
  * it is killed; only the last one ends in order.
  */
 export async function record(
@@ -52,7 +52,7 @@ export async function record(
 const MOMENTS = /sync|rename|unlink|mkdir|truncate|pwrite/;
 
 /**
- * Loses the power so many times. `check` gets the folder that is left each time, and what was acknowledged before.
+ * Loses the power so many times. `check` gets the directory that is left each time, and what was acknowledged before.
  * @throws when the power was lost, if `check` failed
  */
 export async function losePower(

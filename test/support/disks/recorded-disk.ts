@@ -28,16 +28,16 @@ interface OpenFile {
   position: number;
 }
 
-/** What a folder holds while programs use it, and what a power loss leaves of that. */
+/** What a directory holds while programs use it, and what a power loss leaves of that. */
 export class RecordedDisk {
   readonly path: string;
-  /** Its only entry is the folder. */
+  /** Its only entry is the directory. */
   readonly #top = new RecordedDirectory();
   readonly #open = new Map<number, OpenFile>();
   #calls = 0;
   #callsBefore = 0;
 
-  /** Begins with what is in the folder, as if all of it was synced. */
+  /** Begins with what is in the directory, as if all of it was synced. */
   constructor(path: string) {
     this.path = path;
     this.#top.load(basename(path), loaded(path));
@@ -99,7 +99,7 @@ export class RecordedDisk {
       : { folder: undefined, name, entry: undefined };
   }
 
-  /** Writes what a power loss leaves to a new folder. */
+  /** Writes what a power loss leaves to a new directory. */
   afterLoss(path: string, survivors: Survivors): void {
     for (const root of this.#top.names.values()) write(path, root, survivors, 0);
   }
@@ -129,7 +129,7 @@ function loaded(path: string): RecordedDirectory {
   return directory;
 }
 
-/** `journaledUpTo`: that of the folder in which the entry is. */
+/** `journaledUpTo`: that of the directory in which the entry is. */
 function write(path: string, entry: Entry, survivors: Survivors, journaledUpTo: number): void {
   if (entry instanceof RecordedFile) {
     writeSparse(path, entry.afterLoss(journaledUpTo, survivors));

@@ -1,8 +1,8 @@
 /** What of the changes that were not synced is on the disk after a power loss. */
 export interface Survivors {
   /**
-   * Names in a folder, and the lengths of its files, are as they were before this call: file systems keep the order of
-   * these changes. Asked for each folder.
+   * Names in a directory, and the lengths of its files, are as they were before this call: file systems keep the order of
+   * these changes. Asked for each directory.
    */
   readonly journaledUpTo: () => number;
   /** How many of so many writes a sector has: always the first ones. Asked for each, because a disk writes them in any order. */
@@ -14,7 +14,7 @@ const SECTOR_BYTES = 512;
 
 export type Entry = RecordedFile | RecordedDirectory;
 
-/** A folder as its last sync left it, and what was changed since. Changes have the number of their call. */
+/** A directory as its last sync left it, and what was changed since. Changes have the number of their call. */
 export class RecordedDirectory {
   /** As programs see them. */
   readonly names = new Map<string, Entry>();

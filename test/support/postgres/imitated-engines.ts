@@ -13,7 +13,7 @@ export interface Imitation {
   readonly indexSeconds?: number;
 }
 
-/** Commits before each definition, and refuses large messages. */
+/** Commits before each definition, and rejects large messages. */
 export function cockroach({ hasReadCommitted = true, indexSeconds = 0 }: Imitation = {}): Rewrite {
   const rewrite = ofQueries('CockroachDB CCL v25.2.0', indexSeconds, (text) =>
     text.replace(/^CREATE /, 'COMMIT; $&').replace('READ COMMITTED', hasReadCommitted ? '$&' : 'SERIALIZABLE'),

@@ -5,7 +5,7 @@ import { BEGIN, COMMIT } from '@meridian/server/adapters/postgres/statements';
 /**
  * The fault of the next commit:
  * - `request lost`: the connection breaks before the server gets the commit
- * - `answer lost`: the server commits, and the connection breaks before the client gets the answer
+ * - `answer lost`: the server commits, and the connection breaks before the client gets the response
  * - `away after it`: like `answer lost`, and no new connection is accepted until `accept`
  * - `frozen`: the connection stays open, but passes nothing in either direction
  * - an SQLSTATE: the server rolls back, and the client gets this error

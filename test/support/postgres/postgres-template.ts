@@ -9,7 +9,7 @@ const CACHE = fileURLToPath(new URL('../../../node_modules/.cache/postgres/', im
 const execute = promisify(execFile);
 
 /**
- * Fills the data folder of a new server with a copy of an earlier one, because `initdb` takes several times the processor
+ * Fills the data directory of a new server with a copy of an earlier one, because `initdb` takes several times the CPU
  * time of a copy. `make` creates the data if there is none, and must have stopped the server.
  */
 export async function copyTemplate(name: string, directory: string, make: () => Promise<void>): Promise<void> {

@@ -26,7 +26,7 @@ export interface PostgresServerOptions {
   readonly settings?: Readonly<Record<string, string>>;
 }
 
-/** A PostgreSQL server on the loopback interface, with its data in a temporary folder. Call `remove` at the end. */
+/** A PostgreSQL server on the loopback interface, with its data in a temporary directory. Call `remove` at the end. */
 export class PostgresServer {
   readonly port: number;
   readonly #root: string;
@@ -47,7 +47,7 @@ export class PostgresServer {
 
   static async start({ settings = {} }: PostgresServerOptions = {}): Promise<PostgresServer> {
     const root = await mkdtemp(join(tmpdir(), 'meridian-postgres-'));
-    // If the tests run as root, the server runs as another user, who must be able to enter the folder.
+    // If the tests run as root, the server runs as another user, who must be able to enter the directory.
     await chmod(root, 0o755);
     const server = new PostgresServer(root, await freeBasePort(1), settings);
     await copyTemplate(TEMPLATE, join(root, 'data'), () => server.#makeTemplate());

@@ -21,7 +21,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   G: ['*', 'a*', '?', '[^a]*', '[a-b]', '*\xc3*', '\\a'],
 };
 
-/** The keys `number` and `numbers` get only small numbers, and `one` only one member, so that no answer depends on chance. */
+/** The keys `number` and `numbers` get only small numbers, and `one` only one member, so that no reply depends on chance. */
 const ON_KEYS = [
   'GET K|SET K V|SET K V|SET K V C|SET K V C GET|SET K V EX T|SET K V EXAT A|SET K V KEEPTTL|SET K V C C|SETNX K V|SETEX K T V',
   'SET K V EX T EX T|SET K V KEEPTTL KEEPTTL|SET K V EX T KEEPTTL|SET K V EX T PXAT A|SET K V GET GET|SET K V EX',

@@ -25,7 +25,7 @@ const LOOK: readonly Command[] = [
 ];
 const UNORDERED = /^(?:KEYS|HGETALL|HKEYS|HVALS|SMEMBERS|SUNION|SINTER|SDIFF)$/;
 
-/** Tests that Meridian answers seeded random commands as another server does. */
+/** Tests that Meridian replies to seeded random commands as another server does. */
 export function itRepliesAsTheOtherServer({ ports, namespace, protocol, runs, comparesTexts }: Comparison): void {
   /** Lists of members count without their order, and TTLs without the time that the test takes. */
   function compared([name = '']: Command, reply: RespReply | undefined): unknown {
@@ -55,16 +55,16 @@ export function itRepliesAsTheOtherServer({ ports, namespace, protocol, runs, co
     await fc.assert(fc.asyncProperty(cases, isSame), { numRuns });
   }
 
-  it('answers pipelines alike', () => expectSame(pipelines, runs, sent));
+  it('replies to pipelines alike', () => expectSame(pipelines, runs, sent));
 
-  it('answers transactions alike', () =>
+  it('replies to transactions alike', () =>
     expectSame(fc.tuple(steps, watches), runs / 2, async (client, [{ before, together }, { keys, meanwhile }]) => {
       const watch = keys.length === 0 ? [] : [['WATCH', ...keys]];
       const queuing = await sent(client, [...before, ...watch, ...meanwhile, ['MULTI'], ...together]);
       return [...queuing, ...told(together, await client.send('EXEC'))];
     }));
 
-  it('answers scripts alike', () =>
+  it('replies to scripts alike', () =>
     expectSame(fc.tuple(steps, scripts), runs / 2, async (client, [{ before, together }, { keys, call }]) => {
       const first = await sent(client, before);
       const reply = await client.send(['EVAL', scriptOf(together, call), String(keys.length), ...keys]);

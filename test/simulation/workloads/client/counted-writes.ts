@@ -57,7 +57,7 @@ export class CountedWrites {
     return { ...completion, call: `${name} in ${this.#options.namespace}`, key: counted.key };
   }
 
-  /** Calls of one turn, which the client batches. Ends like the first that has failed, if one has. */
+  /** Calls of one event loop turn, which the client batches. Ends like the first that has failed, if one has. */
   async together(db: MeridianClient): Promise<Ended> {
     const calls = Array.from({ length: 2 + this.#random.below(BATCH_MAX) }, () =>
       this.#random.chance(0.3) ? this.read(db) : this.write(db, this.#random.chance(0.2)),

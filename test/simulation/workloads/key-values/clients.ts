@@ -30,7 +30,7 @@ const LONG_TTL_MS = 1_800_000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Clients of a simulated cluster. They write, read and use sessions, and check each answer against the earlier ones. */
+/** Clients of a simulated cluster. They write, read and use sessions, and check each result against the earlier ones. */
 export class Clients {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
@@ -86,7 +86,7 @@ export class Clients {
     return this.#requests.options(level, session);
   }
 
-  /** The answer. `undefined` if the node refused, or did not answer. */
+  /** The result. `undefined` if the node rejected the request, or did not respond. */
   async #ask<Result>(member: Member, request: (node: MeridianNode) => Promise<Result>): Promise<Result | undefined> {
     const told = await this.#requests.ask(member, request);
     return told.kind === 'answered' ? told.answer : undefined;

@@ -12,7 +12,7 @@ const HOT_KEYS = ['r0', 'r1', 'r2'];
 const NAMESPACES = [...ALL_NAMESPACES, SINGLE_NAMESPACE, SINGLE_NAMESPACE, SINGLE_NAMESPACE];
 
 /**
- * Writes keys while the layout changes that nobody uses again. The next request would repair what a change has lost of a busy key. At the
+ * Writes keys while the layout changes that nobody uses again. The next request would repair what a change has lost of a hot key. At the
  * end of a run, the oracle looks for all writes.
  */
 export class QuietKeys implements KeysInChange {

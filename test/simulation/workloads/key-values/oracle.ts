@@ -291,7 +291,7 @@ export class Oracle implements StoreWatcher {
       const isOn = ({ disk }: Member) => disk.durableRecord(key) !== undefined && covers(vectorOf(disk, key), dot);
       if (holdersOf(key).some((holder) => holder.disk !== lost.disk && isOn(holder))) continue;
       this.#acknowledged.delete(name);
-      // It was acknowledged, or may be soon: the database's answer can still be on its way.
+      // It was acknowledged, or may be soon: the database's response can still be on its way.
       if (this.#bodyOfDot.has(name) || isOn(lost)) this.#goneWithDisk.add(name);
     }
   }

@@ -161,7 +161,7 @@ export class RegisterOracle {
     });
   }
 
-  /** The value that was chosen as this version. If none is known yet, the client's answer proves one that fits `isTold`. */
+  /** The value that was chosen as this version. If none is known yet, the client's result proves one that fits `isTold`. */
   #chosenAs(key: RecordKey, version: number, isTold: (value: RegisterValue) => boolean): Known | undefined {
     const register = this.#register(key);
     if (!register.chosen.has(version)) this.#lookAtDisks(register, key);
@@ -322,7 +322,7 @@ export class RegisterOracle {
       .join('; ');
   }
 
-  /** A database can fail over between a commit and its answer. That answer was true, but the disk no longer shows it. */
+  /** A database can fail over between a commit and its response. That response was true, but the disk no longer shows it. */
   onWipe(): void {
     this.#asked.clear();
   }
@@ -338,7 +338,7 @@ export class RegisterOracle {
     if (message[KIND] !== RESPONSE || message[RESPONSE_FIELD.failure] !== null) return;
     const asked = this.#asked.get(`${to} ${message[RESPONSE_FIELD.id]}`);
     this.#asked.delete(`${to} ${message[RESPONSE_FIELD.id]}`);
-    // `lossy-calls` sends answers late. One from a disk that was lost meanwhile says nothing about the new disk.
+    // `lossy-calls` sends replies late. One from a disk that was lost meanwhile says nothing about the new disk.
     if (
       !asked ||
       (from.process &&

@@ -23,7 +23,7 @@ const READS = 3;
 
 /**
  * Checks invariant 6 where a retired store comes back and does not know it yet. It has the value of a key that was deleted and removed while it
- * was away. No read may take the value from it, not even if others do not answer.
+ * was away. No read may take the value from it, not even if others do not reply.
  */
 export async function checkReturnedStore(
   cluster: SimulatedCluster,

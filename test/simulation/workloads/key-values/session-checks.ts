@@ -29,7 +29,7 @@ export class SessionChecks {
     this.#oracle = oracle;
   }
 
-  /** After several refusals the client drops its token, which may name writes that were lost with a disk. */
+  /** After several rejections the client drops its token, which may name writes that were lost with a disk. */
   rejected(): void {
     this.#rejections += 1;
     if (this.#rejections < REJECTIONS_MAX) return;

@@ -48,7 +48,7 @@ interface Change {
 
 /**
  * Clients of registers: keys of strong namespaces, and keys of eventual namespaces that are used only at level `strong`. Records
- * each operation in a history, and compares answers with the chosen values.
+ * each operation in a history, and compares results with the chosen values.
  */
 export class StrongClients {
   readonly #cluster: SimulatedCluster;
@@ -280,7 +280,7 @@ export class StrongClients {
     const first = this.#beginChange(place, change, member);
     for (let attempt = 1; ; attempt++) {
       const where = attempt === 1 ? member : this.#member();
-      // A refused retry tells what the key holds now. The first attempt may still take effect.
+      // A rejected retry tells what the key holds now. The first attempt may still take effect.
       const again = attempt === 1 ? undefined : this.#beginChange(place, { ...change, ttlSeconds: 0 }, where);
       const outcome = await this.#send(where, place, change, idempotencyKey, session);
       if (outcome.kind === 'answered' && isDone(change, outcome.answer)) {

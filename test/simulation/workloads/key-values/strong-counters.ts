@@ -14,7 +14,7 @@ const KEY = 'tally';
 const AT_ONCE_MAX = 4;
 const ATTEMPTS_MAX = 3;
 
-/** Counts in strong namespaces. Every read shows each acknowledged increment once, and no two increments are answered with the same number. */
+/** Counts in strong namespaces. Every read shows each acknowledged increment once, and no two increments return the same number. */
 export class StrongCounters {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;

@@ -23,7 +23,7 @@ export interface NewOperation {
 
 export interface PendingOperation {
   ok(value: unknown, tag?: string): void;
-  /** A refusal because of the key's value tells what it holds. Any other refusal tells that nothing happened. */
+  /** A rejection because of the key's value tells what it holds. Any other rejection tells that nothing happened. */
   failed(code: string): void;
   unknown(): void;
 }
@@ -42,7 +42,7 @@ export class StrongHistory {
 
   /**
    * Begins a create or a delete on a register of Attiya, Bar-Noy and Dolev, which can only read and write. If it succeeds it
-   * counts as a write, whatever was there before. If it is refused it counts as a read.
+   * counts as a write, whatever was there before. If it is rejected it counts as a read.
    */
   beginBlind({ key, value, at }: Omit<NewOperation, 'f'>): PendingOperation {
     const write = this.begin({ f: 'write', key, value, at });
@@ -114,7 +114,7 @@ function shownAgain(
   }));
 }
 
-/** Checks the versions in answers: a read sees no lower version than operations that ended before it began, and a change a higher one. */
+/** Checks the versions in results: a read sees no lower version than operations that ended before it began, and a change a higher one. */
 function checkVersions(key: string, operations: readonly Operation[]): void {
   const named = operations.filter(
     ({ tag, f, outcome }) => outcome === 'ok' && f !== 'relaxed-read' && versionOf(tag) !== undefined,

@@ -31,7 +31,7 @@ export async function takeBackup(front: Front): Promise<void> {
   throw new InvariantBroken(11, 'a backup does not end');
 }
 
-/** A restore must find each key as its history says. This uses a real folder, so it runs after virtual time has stopped. */
+/** A restore must find each key as its history says. This uses a real directory, so it runs after virtual time has stopped. */
 export async function checkBackup({ cluster }: Front, judge: EventualJudge): Promise<void> {
   const point = pointAt((await listBackup(cluster.backups)).segments, NEVER);
   const merged = await MergedRows.open(tmpdir(), () => true);

@@ -64,7 +64,7 @@ export class EventualJudge {
     return history;
   }
 
-  /** Sends a request, and judges all that it reads, writes and answers. */
+  /** Sends a request, and judges all that it reads, writes and returns. */
   async run(namespace: MixedNamespace, operation: Operation, route: Route, mayWrite: boolean): Promise<Verdict> {
     const histories = operation.keys.map((key) => this.historyOf(namespace, key));
     const nowMs = () => this.#timeAt(route.member, histories);

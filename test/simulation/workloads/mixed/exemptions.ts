@@ -8,7 +8,7 @@ export const EXEMPTIONS = {
   'other-order-of-members': 'A context names an object whose members now have another order.',
   'unjudged-key-in-request': 'The value may come from another key of the request, which is not judged.',
 
-  // The oracle takes a note from the product's record.
+  // The oracle takes a piece of metadata from the product's record.
   'copied-life': 'The record says that a put has joined an earlier incarnation of the key.',
   'copied-unknown-wins': 'The record says that a put cannot know its wins.',
   'copied-dispute': 'The record says that a put disputes a field.',

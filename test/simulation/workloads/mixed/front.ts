@@ -49,7 +49,7 @@ export class Front {
     this.#trace = trace;
   }
 
-  /** By a right clock. */
+  /** By a correct clock. */
   get nowMs(): number {
     return Math.floor(EPOCH_MS + this.cluster.time.nowMs);
   }

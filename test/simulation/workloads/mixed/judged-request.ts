@@ -133,7 +133,7 @@ export class JudgedRequest implements Listener {
     this.#isOneStep = true;
   }
 
-  /** The context of a PUT's answer covers what its client had seen and its own value, and no more. */
+  /** The context of a PUT's result covers what its client had seen and its own value, and no more. */
   onPut(key: string, { head }: KeyWriteResult): void {
     this.session = head.session;
     const contact = this.#contact(key);

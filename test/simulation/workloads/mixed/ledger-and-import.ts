@@ -28,7 +28,7 @@ export async function checkLedger(
   random: SeededRandom,
 ): Promise<Operation | undefined> {
   const { member, namespace } = route;
-  // A store of its own answers at once, so its record is the one on its disk.
+  // A store of its own responds at once, so its record is the one on its disk.
   if (!(member.disk instanceof SimulatedDisk) || !isWhole(member) || !judge.holdersOf(history).includes(member))
     return undefined;
   const held = await member.process?.store.get(history.key);

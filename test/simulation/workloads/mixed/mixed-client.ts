@@ -40,7 +40,7 @@ const TWINS = ['GETDEL', 'SPOP', 'HSETNX', 'APPEND', 'RENAMENX', 'SMOVE', 'MSETN
 
 /**
  * The only client of one namespace. It works on a pair of keys for a while, one request at a time and at any node, so the requests of a key
- * are concurrent only through lag and splits.
+ * are concurrent only through lag and partitions.
  */
 export class MixedClient {
   readonly namespace: MixedNamespace;
@@ -124,7 +124,7 @@ export class MixedClient {
     else if (!this.#strong) await this.#runErrand(name, choice, route);
     if (this.#strong || this.#only) return;
     if (random.chance(0.6)) await this.send(get(choice), this.#routeTo(route.member, 'eventual'), false);
-    // Keys that are no longer written still change, as splits heal and TTLs end.
+    // Keys that are no longer written still change, as partitions heal and TTLs end.
     const key = random.chance(0.7) ? choice.key : random.pick(this.allKeys.slice(-6));
     const reader = random.pick(this.#front.awake);
     if (reader && random.chance(0.4))

@@ -37,9 +37,9 @@ export interface Operation {
   readonly play: (draftOf: (key: string) => Draft, told: unknown) => Expected;
   /** Takes the place of `play` where the commands of a transaction run as a pipeline. */
   readonly playApart?: Operation['play'];
-  /** It is done wholly or not at all. It has no level, and is refused where the node's store lacks one of its keys. */
+  /** It is done wholly or not at all. It has no level, and is rejected where the node's store lacks one of its keys. */
   readonly isOneStep?: boolean;
-  /** It answers `null`, and does nothing, if one of these keys has changed since it first read them. */
+  /** It returns `null`, and does nothing, if one of these keys has changed since it first read them. */
   readonly watched?: readonly string[];
   /** Redis has no levels. */
   readonly isRedis?: boolean;
@@ -74,7 +74,7 @@ export interface Choice {
   /** What the keys in use begin with. */
   readonly prefix: string;
   readonly nowMs: number;
-  /** Of earlier answers about `key`, the latest last. */
+  /** Of earlier results about `key`, the latest last. */
   readonly contexts: readonly KeptContext[];
   /** A number that no other operation gets. */
   readonly unique: () => number;
@@ -82,7 +82,7 @@ export interface Choice {
 
 export type Operations = Readonly<Record<string, (choice: Choice) => Operation>>;
 
-/** Long splits outlast all of them, and also the time for which expired records are kept. */
+/** Long partitions outlast all of them, and also the time for which expired records are kept. */
 export function someTtlMs(random: SeededRandom): number {
   return random.pick([200, 500, 1_000, 1_000, 2_000, 4_000]);
 }
@@ -92,7 +92,7 @@ export function someFraction(random: SeededRandom): number {
   return random.pick([0.25, 0.5, 1.5, -0.75, 2]);
 }
 
-/** The reply of a part of the model, which may be a refusal. */
+/** The reply of a part of the model, which may be a rejection. */
 export function replyOf(play: () => Expected): Expected {
   try {
     return play();
@@ -125,7 +125,7 @@ export function isFailure(reply: Reply): boolean {
   return typeof reply === 'string' && /^-[A-Z]/.test(reply) && !OBSERVATIONS.includes(reply);
 }
 
-/** Whether the request, or one of its commands, was refused with `412`. */
+/** Whether the request, or one of its commands, was rejected with `412`. */
 export function isFailedCondition(reply: Reply): boolean {
   return Array.isArray(reply) ? reply.some(isFailedCondition) : reply === '-CONDITION_FAILED';
 }

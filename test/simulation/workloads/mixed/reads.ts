@@ -31,7 +31,7 @@ export function shownOf(value: SeenValue): Shown {
   };
 }
 
-/** The values of an answer must be those that the writes in its context make, at some time during the read. */
+/** The values of a result must be those that the writes in its context make, at some time during the read. */
 export function checkRead(
   history: KeyHistory,
   { context, values }: { readonly context: string; readonly values: readonly SeenValue[] },

@@ -25,7 +25,7 @@ const SETTINGS = { valueBytesMax: 1024 * 1024, connectionsMax: 1, connectionsPer
 const NO_PAUSES = new Pauses(0);
 NO_PAUSES.close();
 
-/** Takes the place of a client's `WorkQueue`, which shares the processor by the real clock. */
+/** Takes the place of a client's `WorkQueue`, which shares the CPU by the real clock. */
 const AT_ONCE = {
   isBusy: false,
   call: (task: () => unknown) => task(),

@@ -69,7 +69,7 @@ export class Script {
     cluster.simulated.watchers.push({ onUpdate: (member, keys) => this.judge.watch(member, keys) });
   }
 
-  /** Returns the context of the answer. */
+  /** Returns the context of the result. */
   async put(node: string, content: Fields | string, context?: KeptContext, ttlMs?: number) {
     const value: Value = typeof content === 'string' ? text(content) : { type: 'json', fields: content };
     await this.send(node, putOf(this, value, ttlMs, context));
@@ -120,7 +120,7 @@ export class Script {
     this.cluster.split('us-1', 'eu-1');
   }
 
-  /** Ends all splits, and waits until the replicas have all writes. */
+  /** Ends all partitions, and waits until the replicas have all writes. */
   heal(): Promise<void> {
     this.cluster.heal();
     return this.cluster.settle();

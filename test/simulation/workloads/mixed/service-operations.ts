@@ -142,7 +142,7 @@ export function remove(choice: Target, context?: KeptContext): Operation {
   );
 }
 
-/** An edit answers with the end of the key. An increment also tells what `countedIn` takes from its result. */
+/** An edit returns the end of the key. An increment also tells what `countedIn` takes from its result. */
 function edit(
   choice: Target,
   sent: Edit,
@@ -303,7 +303,7 @@ export function deletePage({ namespace, key, other, prefix }: Target & Pick<Choi
   };
 }
 
-/** The judge sees the answers of all reads by itself, so this has no reply. */
+/** The judge sees the results of all reads by itself, so this has no reply. */
 export function get({ namespace, key }: Target): Operation {
   return {
     text: `${key}: get`,

@@ -102,7 +102,7 @@ function describeParts(parts: readonly Part[]): string {
   return parts.map(({ key, text }) => `${key}: ${text}`).join(', ');
 }
 
-/** The index of the first part that is refused, or -1. The drafts stay as they are. */
+/** The index of the first part that is rejected, or -1. The drafts stay as they are. */
 function rejectedAmong(parts: readonly Part[], draftOf: (key: string) => Draft): number {
   const copyOf = ({ before, nowMs, defaultEndMs }: Draft) => new Draft(before, nowMs, defaultEndMs - nowMs);
   const copies = new Map(parts.map(({ key }) => [key, copyOf(draftOf(key))]));
@@ -117,7 +117,7 @@ function rejectedAmong(parts: readonly Part[], draftOf: (key: string) => Draft):
   });
 }
 
-/** Two to four operations on two or three keys. An eventual namespace must refuse it. */
+/** Two to four operations on two or three keys. An eventual namespace must reject it. */
 function transaction(choice: Choice): Operation {
   const { random, namespace, key, other, third } = choice;
   const keys = [key, other, ...(namespace.mode === 'strong' && random.chance(0.5) ? [third] : [])];

@@ -4,10 +4,10 @@ import { resultOf } from '@meridian/server/node/service/outcome';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { SeveralKeysService } from '@meridian/server/node/service/several-keys';
 
-/** How much of a key an answer shows: all its values, only the first, or only when they end. */
+/** How much of a key a result shows: all its values, only the first, or only when they end. */
 export type Extent = 'all' | 'winner' | 'ends' | 'end of winner';
 
-/** Hears what the service answers within one request. A Redis reply does not say which writes it has seen, and these answers do. */
+/** Hears what the service returns within one request. A Redis reply does not say which writes it has seen, and these results do. */
 export interface Listener {
   /** Set when the request is sent. */
   requestId?: string;

@@ -16,19 +16,22 @@ describe('the search for a serial order', () => {
   it.each([
     ['a snapshot beside a write', [call(0, 9, both, [null, null]), call(1, 2, [get('a'), get('b')], [1, 2])]],
     [
-      'a write without an answer that shows late',
+      'a write without a response that shows late',
       [call(0, 1, both), call(2, 3, [get('a')], [null]), call(4, 5, [get('b')], [2])],
     ],
   ])('accepts %s', (_what, history) => expect(hasSerialOrder(history)).toBe(true));
 
   it.each([
     ['a torn snapshot', [call(0, 9, both, [null, null]), call(1, 2, [get('a'), get('b')], [1, null])]],
-    ['half a write without an answer', [call(0, 1, both), call(2, 3, [get('a')], [1]), call(4, 5, [get('b')], [null])]],
+    [
+      'half a write without a response',
+      [call(0, 1, both), call(2, 3, [get('a')], [1]), call(4, 5, [get('b')], [null])],
+    ],
     ['a stale read', [call(0, 1, both, [null, null]), call(2, 3, [get('a')], [null])]],
     [
       'write skew',
       [call(0, 9, [absent('a'), put('b', 1)], [null, null]), call(0, 9, [absent('b'), put('a', 2)], [null, null])],
     ],
-    ['a refusal without a reason', [call(0, 1, [absent('a'), put('a', 1)], 'refused')]],
-  ])('refuses %s', (_what, history) => expect(hasSerialOrder(history)).toBe(false));
+    ['a rejection without a reason', [call(0, 1, [absent('a'), put('a', 1)], 'refused')]],
+  ])('rejects %s', (_what, history) => expect(hasSerialOrder(history)).toBe(false));
 });

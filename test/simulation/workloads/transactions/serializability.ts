@@ -1,5 +1,5 @@
 // Decides whether a history is strictly serializable. It knows only what clients sent and got, and searches for one order in which a plain
-// map gives the same answers, with each call between its begin and its end. No number is written twice, so a number stands for its version.
+// map gives the same results, with each call between its begin and its end. No number is written twice, so a number stands for its version.
 
 export type Step = { readonly key: string } & (
   | { readonly op: 'get' | 'delete' }
@@ -16,7 +16,7 @@ export interface Call {
   readonly id?: string | undefined;
   readonly fromMs: number;
   readonly toMs: number;
-  /** Without an answer, a call may take effect at any later time, or never. */
+  /** Without a response, a call may take effect at any later time, or never. */
   readonly answer: Answer | undefined;
 }
 

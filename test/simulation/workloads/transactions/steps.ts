@@ -66,7 +66,7 @@ export async function watch(redis: Redis, keys: readonly string[]): Promise<read
 }
 
 /**
- * Returns the answer to the writes. `EXEC` may also give up for a change that no value shows, so that tells nothing.
+ * Returns the reply to the writes. `EXEC` may also give up for a change that no value shows, so that tells nothing.
  * @throws MeridianError that promises that nothing was done, if it has given up
  */
 export async function execute(redis: Redis, writes: readonly Step[]): Promise<readonly (number | null)[]> {

@@ -8,7 +8,7 @@ import { hasSerialOrder } from './serializability.ts';
 
 const RESOLVED_MS = 60_000;
 
-/** Transactions, single requests and listings on the same keys. A checker searches for a serial order that explains all answers. */
+/** Transactions, single requests and listings on the same keys. A checker searches for a serial order that explains all results. */
 export class TransactionWorkload implements Workload {
   readonly namespaces: readonly SimulatedNamespace[];
   readonly #run: Run;

@@ -3,13 +3,15 @@ import { isInScope, type WatchScope } from '@meridian/core/replication/watch/sco
 import type { KeyEvent } from '@meridian/server/node/service/watch';
 import { watchBroken } from './watcher-copy.ts';
 
-/** Judges what watchers say of their freshness, by the writes that clients were answered. It is for runs in which no disk is lost. */
+/**
+ * Judges what watchers say of their freshness, by the writes that were acknowledged to clients. It is for runs in which no disk is lost.
+ */
 export class AcknowledgedWrites {
   /** Of each key, the writes since the last one that may have ended it. Its record can be removed after that, and begin anew. */
   readonly #byKey = new Map<string, { readonly atMs: number; readonly context: string }[]>();
   readonly #mayHaveEnded = new Set<string>();
 
-  /** Call it before a write is sent. Returns what must be called with its answer. */
+  /** Call it before a write is sent. Returns what must be called with its result. */
   onSent(key: string, mayEndKey: boolean): (atMs: number, context: string) => void {
     const writes = (!mayEndKey && this.#byKey.get(key)) || [];
     this.#byKey.set(key, writes);

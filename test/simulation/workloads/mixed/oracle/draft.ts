@@ -41,7 +41,7 @@ export interface FieldStep {
   readonly endMs?: number | undefined;
 }
 
-/** A request is refused because of what its key holds. */
+/** A request is rejected because of what its key holds. */
 export class Rejection extends Error {}
 
 /** The sequential model: one key in one place, on which the steps of a request are taken one after the other. */

@@ -53,11 +53,12 @@ export interface Writer {
   /** Whether the record has this fact in its past after the write. A context may name a value that its store cannot get. */
   readonly knows: (fact: Fact) => boolean;
   /**
-   * The earliest incarnation that the product has noted. It decides only whether a PUT has joined the incarnation that its client has read.
+   * The earliest incarnation that the product has recorded. It decides only whether a PUT has joined the incarnation that its client has
+   * read.
    */
   readonly joinedMs: number | undefined;
   readonly lacksWins: boolean;
-  /** Whether the product has noted a field as disputed. It decides only where a stored field may have been blanked. */
+  /** Whether the product has recorded a field as disputed. It decides only where a stored field may have been blanked. */
   readonly disputes: (change: FieldChange) => boolean;
   /** Counts that the oracle has relied on a part of this causal metadata. */
   readonly exempt: (name: Exemption, applies: boolean) => boolean;
@@ -138,7 +139,7 @@ class Write {
       this.#overwrite(step);
       return;
     }
-    // Until this step has noted both incarnations, dropping an expired value would end the earlier one, with changes that still show.
+    // Until this step has recorded both incarnations, dropping an expired value would end the earlier one, with changes that still show.
     const values = this.#values();
     this.#dropUnshown();
     if (step.kind === 'touch') this.#setTtl(step.endMs, values.length === 0);
