@@ -22,8 +22,8 @@ const EVERY_MS = 5_000;
 export function App({ endpoint }: { readonly endpoint: string }): VNode {
   const [token, setToken] = useState<string>();
   const connection = useMemo(() => new Connection(endpoint, token), [endpoint, token]);
-  const ask = useCallback(() => fetchAccess(connection), [connection]);
-  const { value: access, error } = usePolling(ask, EVERY_MS);
+  const load = useCallback(() => fetchAccess(connection), [connection]);
+  const { value: access, error } = usePolling(load, EVERY_MS);
   const isLocked = needsToken(error);
   return (
     <>
@@ -66,8 +66,8 @@ interface ViewsProps extends Access {
 
 function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsProps): VNode {
   const [place, go] = usePlace();
-  const usual = namespaces.find(({ name }) => name === 'default') ?? namespaces[0];
-  const namespace = place.namespace ?? usual?.name ?? 'default';
+  const defaultNamespace = namespaces.find(({ name }) => name === 'default') ?? namespaces[0];
+  const namespace = place.namespace ?? defaultNamespace?.name ?? 'default';
   const allowed = VIEWS.filter((view) => isAllowed(view, permissions, namespaces));
   const view = place.view && allowed.includes(place.view) ? place.view : allowed[0];
   return (

@@ -13,19 +13,19 @@ export interface Polled<Value> {
   readonly error: unknown;
   /** Polls immediately. Resolves when the response has arrived. */
   readonly refresh: () => Promise<void>;
-  /** Shortens the next pause to `pauseMs`. Several calls are coalesced into one request, which starts after the last of them. */
+  /** Shortens the next pause to `pauseMs`. Several calls may share one request, but it starts after all of them. */
   readonly refreshSoon: (pauseMs: number) => void;
 }
 
 /**
- * Polls `ask` while the page is visible, pausing `everyMs` after each response. Restarts if `ask`
+ * Polls `load` while the page is visible, pausing `everyMs` after each response. Restarts if `load`
  * changes. Stops when the node requires another token.
  */
-export function usePolling<Value>(ask: () => Promise<Value>, everyMs: number): Polled<Value> {
+export function usePolling<Value>(load: () => Promise<Value>, everyMs: number): Polled<Value> {
   const [state, setState] = useState<Outcome<Value>>({});
   const current = useRef<Poller<Value>>(undefined);
   useEffect(() => {
-    const poller = new Poller(ask, (outcome) => setState((before) => ({ ...before, ...outcome })));
+    const poller = new Poller(load, (outcome) => setState((before) => ({ ...before, ...outcome })));
     const onVisibility = (): void => {
       if (!document.hidden) void poller.run();
     };
@@ -37,8 +37,8 @@ export function usePolling<Value>(ask: () => Promise<Value>, everyMs: number): P
       poller.stop();
       document.removeEventListener('visibilitychange', onVisibility);
     };
-  }, [ask]);
-  useEffect(() => current.current?.repeatEvery(everyMs), [ask, everyMs]);
+  }, [load]);
+  useEffect(() => current.current?.repeatEvery(everyMs), [load, everyMs]);
   const refresh = useCallback(async () => current.current?.run(), []);
   const refreshSoon = useCallback((pauseMs: number) => current.current?.shortenPause(pauseMs), []);
   return { value: state.value, error: state.error, refresh, refreshSoon };
@@ -50,35 +50,35 @@ interface Outcome<Value> {
 }
 
 class Poller<Value> {
-  readonly #ask: () => Promise<Value>;
+  readonly #load: () => Promise<Value>;
   readonly #onOutcome: (outcome: Outcome<Value>) => void;
   #everyMs = RETRY_MS;
-  /** Applies to the next pause only. */
+  /** An upper limit on the current or next pause, set by `shortenPause`. Each request resets it. */
   #pauseMsMax = Number.POSITIVE_INFINITY;
-  /** `undefined` while a request is in flight, or once polling has stopped. */
+  /** When the current pause began. `undefined` while a request is in flight, or once polling has stopped. */
   #pausedAtMs: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #requests = 0;
-  #isOver = false;
+  #isStopped = false;
 
-  constructor(ask: () => Promise<Value>, onOutcome: (outcome: Outcome<Value>) => void) {
-    this.#ask = ask;
+  constructor(load: () => Promise<Value>, onOutcome: (outcome: Outcome<Value>) => void) {
+    this.#load = load;
     this.#onOutcome = onOutcome;
   }
 
   async run(): Promise<void> {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     clearTimeout(this.#timer);
     this.#pausedAtMs = undefined;
     this.#pauseMsMax = Number.POSITIVE_INFINITY;
     this.#requests++;
     const number = this.#requests;
-    const outcome = await this.#ask().then(
+    const outcome = await this.#load().then(
       (value) => ({ value, error: undefined }),
       (error: unknown) => ({ error }),
     );
     // Discards the outcome if a later request has started.
-    if (this.#isOver || number !== this.#requests) return;
+    if (this.#isStopped || number !== this.#requests) return;
     this.#onOutcome(outcome);
     if (needsToken(outcome.error)) return;
     this.#pausedAtMs = performance.now();
@@ -96,7 +96,7 @@ class Poller<Value> {
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     clearTimeout(this.#timer);
   }
 

@@ -1,3 +1,6 @@
+// Mirrors: in-process copies of some keys, which a watch keeps up to date, so that reading them needs no request.
+// A client's write to a mirrored key waits briefly until the mirror has it (`untilShown`), for read-your-writes.
+
 import { refusal, warnOnce } from '../given-options.ts';
 import type { Requests } from '../requests.ts';
 import type { Entry, ValueSeen } from '../types.ts';
@@ -6,12 +9,13 @@ import { type Connected, sentEvents } from './stream.ts';
 import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from './types.ts';
 import type { Versioned } from './versions.ts';
 
+/** The interval at which the node sends `progress` events, which report how stale the mirror is. */
 const PROGRESS_MS = 1_000;
 /** The longest that a write by the mirror's own client waits to become visible in the mirror. */
-const SHOWN_WITHIN_MS = 1_000;
+const VISIBLE_WITHIN_MS = 1_000;
 /**
  * Writes do not wait for a mirror that has received nothing for longer than this. An edge runtime may
- * have dropped it along with the request that opened it.
+ * have dropped the mirror's connection when the request that opened it ended.
  */
 const SILENT_MS_MAX = 3 * PROGRESS_MS;
 /** A node reports its time in whole seconds, so the local clock is used unless it differs by more than this. */
@@ -38,7 +42,7 @@ export interface Mirror<Value = unknown> extends Iterable<readonly [key: string,
   close(): void;
 }
 
-interface Held<Value> {
+interface MirroredEntry<Value> {
   readonly entry: PutEvent<Value>;
   /** When the first of the entry's values expires. */
   readonly changesAtMs: number;
@@ -91,12 +95,13 @@ class WatchedCopy<Value> implements Mirror<Value> {
   readonly #options: MirrorOptions;
   readonly #order: EventOrder<Value>;
   readonly #closing = new AbortController();
-  readonly #held = new Map<string, Held<Value>>();
+  readonly #entriesByKey = new Map<string, MirroredEntry<Value>>();
   readonly #listeners = new Set<(event: KeyEvent<Value>) => void>();
   /** Callbacks run after each event, for the writes that are waiting to become visible. */
   readonly #checks = new Set<() => void>();
   #connection: Connected | undefined;
   #isReady = false;
+  /** How far the node's clock is ahead of the local one. Values expire by the node's clock. */
   #clockAheadMs = 0;
   #lastEventAtMs = 0;
   /**
@@ -121,15 +126,15 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   entry(key: string): Entry<Value> | undefined {
-    const held = this.#held.get(key);
-    if (!held && !this.#isWatched(key))
+    const mirrored = this.#entriesByKey.get(key);
+    if (!mirrored && !this.#isWatched(key))
       warnOnce(
         'outside of a mirror',
-        'A mirror was asked for a key that it does not follow. Name the whole key, with the prefix.',
+        'A mirror was asked for a key that it does not watch. Pass the full key, including the prefix.',
       );
-    if (!held || held.changesAtMs === Number.POSITIVE_INFINITY) return held?.entry;
+    if (!mirrored || mirrored.changesAtMs === Number.POSITIVE_INFINITY) return mirrored?.entry;
     const nowMs = Date.now() + this.#clockAheadMs;
-    return nowMs < held.changesAtMs ? held.entry : withoutExpired(held.entry, nowMs);
+    return nowMs < mirrored.changesAtMs ? mirrored.entry : withoutExpired(mirrored.entry, nowMs);
   }
 
   get size(): number {
@@ -137,7 +142,7 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   *entries(): IterableIterator<readonly [key: string, value: Value]> {
-    for (const key of this.#held.keys()) {
+    for (const key of this.#entriesByKey.keys()) {
       const entry = this.entry(key);
       if (entry) yield [key, entry.value];
     }
@@ -208,10 +213,14 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   #change(event: KeyEvent<Value>): void {
-    const before = this.#held.get(event.key)?.entry;
-    if (event.type === 'delete') this.#held.delete(event.key);
-    else this.#held.set(event.key, { entry: frozen(event), changesAtMs: Math.min(...valuesIn(event).map(expiryMsOf)) });
-    // Skips unchanged keys, since a reset resends all keys.
+    const before = this.#entriesByKey.get(event.key)?.entry;
+    if (event.type === 'delete') this.#entriesByKey.delete(event.key);
+    else
+      this.#entriesByKey.set(event.key, {
+        entry: frozen(event),
+        changesAtMs: Math.min(...valuesIn(event).map(expiryMsOf)),
+      });
+    // After a `reset` event the node resends all keys. Listeners are called only for those that have changed.
     if (event.type === 'delete' ? !before : before?.context === event.context && isSameValue(before, event)) return;
     for (const listener of this.#listeners) {
       try {
@@ -234,20 +243,21 @@ class WatchedCopy<Value> implements Mirror<Value> {
 
   untilShown(key: string, write: Versioned): Promise<boolean> {
     return new Promise((resolve) => {
-      const end = (isShown: boolean): void => {
+      const end = (isVisible: boolean): void => {
         clearTimeout(timer);
         this.#checks.delete(check);
-        resolve(isShown);
+        resolve(isVisible);
         try {
-          // Reconnects if the client has switched to another node, which the mirror's node may be unable to reach.
-          if (!isShown && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
+          // The write did not arrive in time. If the client now writes to another node, the mirror's node may be
+          // unable to reach that one, so drop the connection: the mirror then reconnects to the client's node.
+          if (!isVisible && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
         } catch {
           // In Cloudflare Workers, one request cannot abort another request's connection.
         }
       };
       const check = (): void => void (this.#order.has(key, write) && end(true));
       const isSilent = performance.now() - this.#lastEventAtMs > SILENT_MS_MAX;
-      const timer = setTimeout(() => end(false), isSilent ? 0 : SHOWN_WITHIN_MS);
+      const timer = setTimeout(() => end(false), isSilent ? 0 : VISIBLE_WITHIN_MS);
       this.#checks.add(check);
       check();
     });

@@ -1,4 +1,6 @@
 // The event stream of a watch: connects, detects dead connections, and reconnects from the last cursor.
+// A node's *reach* is the fraction of the namespace's replicas that it can contact. If the watch goes stale because
+// its node's reach is low, `BetterNode` searches for a node with a higher reach, and the stream moves there.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 import { ensureSuccess } from '../answers.ts';
@@ -49,31 +51,34 @@ export async function* sentEvents(
   const { signal, progressMs = PROGRESS_MS } = options;
   let { cursor } = options;
   const troubles = new Troubles(options.onError);
-  let [failures, hasBegun, wasReady, wasRejected] = [0, false, false, false];
-  let dropping = new AbortController();
+  let [failures, hasEverConnected, wasReady, wasRejected] = [0, false, false, false];
+  let connectionAbort = new AbortController();
   const better = new BetterNode(
     (reachAbove, searching) => connect(requests, watched, { ...options, cursor, signal: searching }, reachAbove),
-    () => dropping.abort(),
+    () => connectionAbort.abort(),
   );
   try {
     for (; ; failures++) {
       let isConnected = false;
       try {
         const response = better.end() ?? (await connect(requests, watched, { ...options, cursor }));
-        [isConnected, hasBegun] = [true, true];
+        [isConnected, hasEverConnected] = [true, true];
         const { endpoint } = requests.connection;
         const delays = new Delays();
-        dropping = new AbortController();
+        connectionAbort = new AbortController();
         const timeMs = Date.parse(response.headers.get('date') ?? '');
-        options.onConnected?.({ endpoint, timeMs, drop: () => dropping.abort() });
-        const ended = AbortSignal.any([signal, dropping.signal]);
+        options.onConnected?.({ endpoint, timeMs, drop: () => connectionAbort.abort() });
+        const ended = AbortSignal.any([signal, connectionAbort.signal]);
         let isReady = false;
         for await (const sent of eventsIn(response, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
           if (sent.type === 'error') throw errorIn(sent);
+          // Adds the time in transit to the staleness that the event reports. If this machine may have slept, that
+          // time can no longer be measured on this connection.
           const [event, freshness] = delays.corrected(sent);
-          if (delays.mayHaveSlept) dropping.abort();
+          if (delays.mayHaveSlept) connectionAbort.abort();
           if (event.type === 'ready') [failures, isReady, wasReady, wasRejected] = [0, true, true, false];
-          // The better node's stream would resume from before the reset.
+          // A `reset` restarts the watch from the full state. A stream that is already open to a better node would
+          // resume from a cursor before the reset, so it is discarded.
           if (event.type === 'reset') discard(better.end());
           yield event;
           signal.throwIfAborted();
@@ -86,9 +91,10 @@ export async function* sentEvents(
         signal.throwIfAborted();
         if (better.isFound) continue;
         better.end();
-        // A rejection within the stream is final only if the next connection fails too, since that may have a new token.
+        // `isPassing` means transient. A non-transient error in an open stream, such as an expired token, is final
+        // only if the next connection fails too, because that connection may send a new token.
         const isFinal = !isPassing(error) && (!isConnected || wasRejected);
-        if (!hasBegun || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
+        if (!hasEverConnected || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
         wasRejected ||= !isPassing(error);
         troubles.onFailure(error as Error);
       }

@@ -24,7 +24,10 @@ export class Troubles {
     this.#report(error, !isPassing(error) || performance.now() - this.#failingSinceMs >= LASTING_MS);
   }
 
-  /** Call when the watch has caught up with its node. */
+  /**
+   * Records that the watch has caught up with its node, which ends a series of failures. Reports once if the watch is
+   * stale because the node is cut off from the majority. `reach` is the fraction of the replicas that it can contact.
+   */
   onFreshness(freshness: Freshness, endpoint: string): void {
     this.#failingSinceMs = undefined;
     const { reach = 1 } = freshness;
@@ -44,7 +47,8 @@ export class Troubles {
 
 /**
  * Whether the error is transient, so that the same request may succeed later. This includes all 5xx
- * errors: a node with a new disk may not know yet that the upgrade is finished.
+ * errors, even those that advise against a retry: a node with a new disk may reject a new feature only because it has
+ * not yet learned that the cluster's upgrade is finished.
  */
 export function isPassing(error: unknown): boolean {
   if (error instanceof MeridianRequestError)

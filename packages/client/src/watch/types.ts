@@ -6,7 +6,7 @@ import type { Entry } from '../types.ts';
 export type Watched =
   { readonly prefix: string; readonly key?: undefined } | { readonly key: string; readonly prefix?: undefined };
 
-interface Following {
+interface CommonOptions {
   /** Overrides the client's namespace. */
   readonly namespace?: string | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -14,7 +14,7 @@ interface Following {
   readonly onError?: ((error: Error) => void) | undefined;
 }
 
-export interface WatchOptions extends Following {
+export interface WatchOptions extends CommonOptions {
   /** The `cursor` of an earlier event, to resume from there. `'now'` skips the initial state. */
   readonly cursor?: string | undefined;
   /** `false` omits the values. */
@@ -23,7 +23,7 @@ export interface WatchOptions extends Following {
   readonly progressMs?: number | undefined;
 }
 
-export type MirrorOptions = Following;
+export type MirrorOptions = CommonOptions;
 
 interface AtCursor {
   /**
@@ -71,7 +71,7 @@ export type WatchEvent<Value = unknown> =
       /** The fraction of the namespace's replicas that the node can reach, if less than 1. */
       readonly reach?: number;
     })
-  /** The watch reads from different stores after this event. */
+  /** The watch has switched to other stores as its source of changes. Some earlier events may repeat. */
   | (AboutStream & { readonly type: 'moved' });
 
 /** The events of a watch, for `for await`. The watch connects when the first event is requested, and ends with the loop. */

@@ -11,13 +11,17 @@ export interface Versioned {
 
 /** Whether `one` includes all writes to the key that `other` includes. */
 export function includes(one: Versioned, other: Versioned): boolean {
+  // Strong key: the highest number in a context is the key's version. Eventual key: compare the version vectors.
   if (one.version !== undefined) return Number(one.version) >= Math.max(0, ...writesIn(other.context).values());
   if (one.context === other.context) return true;
-  const own = writesIn(one.context);
-  return [...writesIn(other.context)].every(([store, sequence]) => sequence <= (own.get(store) ?? 0));
+  const oneVector = writesIn(one.context);
+  return [...writesIn(other.context)].every(([store, sequence]) => sequence <= (oneVector.get(store) ?? 0));
 }
 
-/** Decodes a context into a version vector. A context starts with the latest write of each store, optionally followed by one more write. */
+/**
+ * Decodes a context into a version vector. A context encodes a list of (store id, latest sequence number). One more
+ * such pair may follow, for the client's own write, and is merged into the result.
+ */
 function writesIn(context: string): ReadonlyMap<string, number> {
   const reader = new ByteReader(payloadOf(context));
   const writes = new Map<string, number>();

@@ -20,7 +20,7 @@ const ERRORS: readonly Line[] = [
   { name: 'failed', colour: 'failed', valueIn: (period) => perSecond(period.failed, period) },
   { name: 'rejected by a limit', colour: 'third', valueIn: (period) => perSecond(period.refused, period) },
 ];
-/** The replication lag chart shows one region in each of these colours. */
+/** CSS classes. The replication lag chart shows at most this many regions, each in one of these colours. */
 const COLOURS = ['first', 'second', 'third'];
 
 export function Charts({ history }: { readonly history: NodeHistory }): VNode {

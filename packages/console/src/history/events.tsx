@@ -9,13 +9,13 @@ const EVENTS_SHOWN = 6;
 const DOTS = { problem: 'dot down', recovery: 'dot', change: 'dot idle' } as const;
 
 export function Events({ history: { node, events, nowMs } }: { readonly history: NodeHistory }): VNode {
-  const [isWhole, setIsWhole] = useState(false);
+  const [isExpanded, setIsExpanded] = useState(false);
   return (
     <section>
       <h2>Recent events at {node}</h2>
       <table>
         <tbody>
-          {(isWhole ? events : events.slice(0, EVENTS_SHOWN)).map(({ atMs, kind, text }) => (
+          {(isExpanded ? events : events.slice(0, EVENTS_SHOWN)).map(({ atMs, kind, text }) => (
             <tr key={`${atMs} ${text}`}>
               <td class="event">
                 <span class={DOTS[kind]} />
@@ -28,8 +28,8 @@ export function Events({ history: { node, events, nowMs } }: { readonly history:
         </tbody>
       </table>
       {events.length > EVENTS_SHOWN && (
-        <button type="button" class="plain" onClick={() => setIsWhole(!isWhole)}>
-          {isWhole ? 'Show fewer' : `Show all ${events.length} events`}
+        <button type="button" class="plain" onClick={() => setIsExpanded(!isExpanded)}>
+          {isExpanded ? 'Show fewer' : `Show all ${events.length} events`}
         </button>
       )}
     </section>

@@ -27,6 +27,7 @@ export interface Branches {
 
 /** Limits the requests per page, because each large folder costs a request. The remaining folders load when the user asks for more. */
 const REQUESTS_MAX = 20;
+/** A page of the tree is complete once it has this many items. */
 const FOUND_ENOUGH = 100;
 
 /** Returns the folder directly below `prefix` that contains the key, or `undefined` if the key is not in such a folder. */
@@ -37,33 +38,33 @@ export function folderOf(key: string, prefix: string): string | undefined {
 
 /** Lists the keys and folders directly below `prefix`. If a page of keys ends inside a folder, the rest of that folder is skipped. */
 export async function branchesPage(
-  ask: (position: Position) => Promise<ListPage>,
+  fetchPage: (position: Position) => Promise<ListPage>,
   prefix: string,
   from: Position = {},
 ): Promise<Branches> {
   const items: Branch[] = [];
   let next = from;
   for (let requests = 0; requests < REQUESTS_MAX && items.length < FOUND_ENOUGH; requests++) {
-    const page = await ask(next);
+    const page = await fetchPage(next);
     items.push(...branchesIn(page, prefix));
     if (page.cursor === undefined) return { items };
     const last = page.items.at(-1);
-    const unfinished = last && folderOf(last.key, prefix);
-    next = unfinished === undefined ? { ...next, cursor: page.cursor } : { start: firstAfter(unfinished) };
+    const unfinishedFolder = last && folderOf(last.key, prefix);
+    next = unfinishedFolder === undefined ? { ...next, cursor: page.cursor } : { start: firstAfter(unfinishedFolder) };
   }
   return { items, next };
 }
 
 /** Lists keys without grouping them into folders. With `matches`, it keeps reading pages until it has found enough. */
 export async function matchesPage(
-  ask: (position: Position) => Promise<ListPage>,
+  fetchPage: (position: Position) => Promise<ListPage>,
   matches: ((key: string) => boolean) | undefined,
   from: Position = {},
 ): Promise<Branches> {
   const items: Branch[] = [];
   let next: Position | undefined = from;
   for (let left = matches ? REQUESTS_MAX : 1; next && left > 0 && items.length < FOUND_ENOUGH; left--) {
-    const page = await ask(next);
+    const page = await fetchPage(next);
     items.push(...page.items.filter(({ key }) => matches?.(key) ?? true).map(leafOf));
     next = page.cursor === undefined ? undefined : { cursor: page.cursor };
   }

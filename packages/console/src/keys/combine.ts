@@ -1,3 +1,6 @@
+// Suggests one value to replace a key's siblings (concurrent values), for the user to review and save. The *winner*
+// is the sibling that a read returns as the key's value.
+
 import { jsonText } from '@meridian/client/json-text';
 import type { ValueSeen } from '@meridian/client/types';
 import { indented } from './json-layout.ts';
@@ -50,8 +53,8 @@ function combinedTexts(texts: readonly string[]): Combination {
 function combined(values: readonly unknown[], path: readonly string[], undecided: (readonly string[])[]): unknown {
   if (values.every((value) => Array.isArray(value))) {
     const union = unionOf(values);
-    // Uses the union only if one array contains all the objects. Otherwise two objects may be versions of
-    // the same item, such as a cart line, which the union would duplicate.
+    // Uses the union only if one of the arrays already contains every object in the union. Otherwise two objects
+    // may be versions of the same item, such as a line of a shopping cart, which the union would duplicate.
     const objectsIn = (items: readonly unknown[]): number => items.filter(isObject).length;
     if (values.some((items) => objectsIn(items) === objectsIn(union))) return union;
   }
@@ -75,7 +78,7 @@ function combined(values: readonly unknown[], path: readonly string[], undecided
   return values[0];
 }
 
-/** Keeps the first list whole, and adds items from the others until each occurs as often as in the list that has it most often. */
+/** The multiset union: the first list, then what the others add. Each item gets its highest count in any list. */
 function unionOf<Item>(lists: readonly (readonly Item[])[]): readonly Item[] {
   const taken = new Map<string, number>();
   return lists.flatMap((list) => {
@@ -91,7 +94,10 @@ function unionOf<Item>(lists: readonly (readonly Item[])[]): readonly Item[] {
   });
 }
 
-/** Checks the prototype, because a number that is kept with its exact digits is also an object, and must not be merged as one. */
+/**
+ * Whether the value is a JSON object. The prototype is checked because the parser wraps numbers that a double cannot
+ * represent in objects, and those must not be merged field by field.
+ */
 function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }

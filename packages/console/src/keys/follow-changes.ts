@@ -7,12 +7,12 @@ import { MeridianRequestError } from '@meridian/client/errors';
 const START_AFTER_MS = 250;
 /** The pause after a rejection, or after too many changes. */
 const RETRY_MS = 30_000;
-/** Only a `progress` event shows that the client has reconnected. */
+/** The interval of `progress` events. While no key changes, only they show that the client has reconnected. */
 const PROGRESS_MS = 5_000;
-/** Above this rate, polling costs the node and the page less than the stream. The full state after a reset counts too. */
+/** Above this rate, polling costs the node and the page less than the stream. Keys resent after a reset count too. */
 const CHANGES_PER_SECOND_MAX = 1_000;
 
-/** The state of the watch. Unless it is `live`, changes may be missed. */
+/** The state of the watch. Unless it is `live`, changes may be missed. `flooded`: paused after too many changes. */
 export type Liveness = 'connecting' | 'live' | 'flooded' | 'unavailable';
 
 export interface Follower {
@@ -48,11 +48,12 @@ async function untilFlooded(
   signal: AbortSignal,
 ): Promise<void> {
   const onError = (error: Error): void => {
-    // An isolated node's stream is still intact, and has all changes that this region can show.
+    // An error with the detail `reach` only warns that the node is cut off from most replicas. The stream is still
+    // open and has all changes that this region can show, so it stays `live`. Any other error means a reconnect.
     if (!(error instanceof MeridianRequestError && 'reach' in error.figures)) onLiveness('connecting');
   };
   const events = client.watch({ prefix }, { cursor: 'now', values: false, progressMs: PROGRESS_MS, signal, onError });
-  let second = { endsAtMs: 0, changes: 0 };
+  let currentSecond = { endsAtMs: 0, changes: 0 };
   let isResetting = false;
   for await (const event of events) {
     if (event.key === undefined) {
@@ -60,9 +61,9 @@ async function untilFlooded(
       if (event.type !== 'moved') onLiveness(isResetting ? 'connecting' : 'live');
       continue;
     }
-    if (performance.now() > second.endsAtMs) second = { endsAtMs: performance.now() + 1_000, changes: 0 };
-    second.changes++;
-    if (second.changes > CHANGES_PER_SECOND_MAX) return;
+    if (performance.now() > currentSecond.endsAtMs) currentSecond = { endsAtMs: performance.now() + 1_000, changes: 0 };
+    currentSecond.changes++;
+    if (currentSecond.changes > CHANGES_PER_SECOND_MAX) return;
     // A reset resends all keys, changed or not.
     if (!isResetting) onChange(event.key);
   }

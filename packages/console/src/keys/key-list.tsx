@@ -15,7 +15,7 @@ import { type Listing, useListing } from './use-listing.ts';
 interface Tree {
   readonly client: MeridianClient;
   readonly changes: Changes;
-  /** The number of changes made from this page, which must appear even without a watch. */
+  /** Counts the user's writes from this page. The lists reload when it increases, even without a watch. */
   readonly ownChanges: number;
   readonly withSizes: boolean;
   readonly selected: string | undefined;
@@ -33,10 +33,10 @@ interface KeyListProps {
 
 /** One level of the tree of keys. */
 export function KeyList({ tree, listing: { value, error, more, refresh }, prefix, isInner }: KeyListProps): VNode {
-  const listedAfter = useRef(tree.ownChanges);
+  const ownChangesWhenListed = useRef(tree.ownChanges);
   useEffect(() => {
-    if (listedAfter.current !== tree.ownChanges) void refresh();
-    listedAfter.current = tree.ownChanges;
+    if (ownChangesWhenListed.current !== tree.ownChanges) void refresh();
+    ownChangesWhenListed.current = tree.ownChanges;
   }, [tree.ownChanges]);
   if (!value) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading keys…'}</p>;
   const { items, next } = value;

@@ -18,7 +18,7 @@ import { SHOWN_MAX, shownValue } from './value-text.ts';
 
 /** The polling interval without a watch. */
 const EVERY_MS = 3_000;
-/** The minimum interval between two reads of a key that keeps changing. */
+/** The minimum interval between two reads of a key that keeps changing: for a normal value, and for a large one. */
 const [PAUSE_MS, LARGE_PAUSE_MS] = [500, 10_000];
 
 interface KeyViewProps {
@@ -26,7 +26,7 @@ interface KeyViewProps {
   readonly name: string;
   /** Whether a watch covers the key, so that `changedAtMs` reflects every change. */
   readonly isWatched: boolean;
-  /** Set only briefly after a change. */
+  /** When the watch last reported a change of this key. Set only for a few seconds after that change. */
   readonly changedAtMs: number | undefined;
   /** Whether the client has this permission on the key. */
   readonly may: (verb: 'read' | 'write' | 'delete') => boolean;
@@ -38,7 +38,7 @@ interface KeyViewProps {
 interface Draft {
   readonly text: string;
   readonly from: ReadEntry;
-  /** Set only if the text started as a combination of concurrent values. */
+  /** Set only if the text started as a merge of concurrent values: the paths of the fields that could not be merged. */
   readonly undecided?: Combination['undecided'];
 }
 
@@ -47,10 +47,10 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
   const { value: found, error, refresh } = useKey(client, name, isWatched, changedAtMs);
   const [draft, setDraft] = useState<Draft>();
   const [failure, setFailure] = useState<unknown>();
-  const [isActing, setIsActing] = useState(false);
-  const act = async (change: () => Promise<unknown>, after?: () => void): Promise<void> => {
+  const [isWriting, setIsWriting] = useState(false);
+  const runWrite = async (change: () => Promise<unknown>, after?: () => void): Promise<void> => {
     setFailure(undefined);
-    setIsActing(true);
+    setIsWriting(true);
     try {
       await change();
       await refresh();
@@ -58,7 +58,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
     } catch (error) {
       setFailure(error);
     }
-    setIsActing(false);
+    setIsWriting(false);
   };
   const entry = found?.entry;
   // The user's draft is kept, whatever happens to the key meanwhile.
@@ -82,7 +82,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
         <Ttl
           expiresAt={entry.expiresAt}
           // Disabled while editing: saving the draft would restore the TTL that the value was read with.
-          onChange={may('write') && !draft ? (seconds) => void act(() => client.touch(name, seconds)) : undefined}
+          onChange={may('write') && !draft ? (seconds) => void runWrite(() => client.touch(name, seconds)) : undefined}
         />
       )}
       {entry?.siblings && (
@@ -93,8 +93,8 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
           onKeep={
             may('write') && !draft
               ? (kept) =>
-                  void act(
-                    () => client.put(name, kept.value, { ...formOf(kept), context: entry.context }),
+                  void runWrite(
+                    () => client.put(name, kept.value, { ...keptAttributesOf(kept), context: entry.context }),
                     () => onChange(name),
                   )
               : undefined
@@ -106,8 +106,8 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
         <Editor
           entry={edited}
           draft={draft?.text}
-          // The watch can report a save before the save's response arrives.
-          isOutdated={!isActing && edited.head.etag !== entry?.head.etag}
+          // Not while saving: the watch can report the user's own save before the save's response arrives.
+          isOutdated={!isWriting && edited.head.etag !== entry?.head.etag}
           onDraft={(text) => {
             setDraft(text === undefined ? undefined : { ...draft, text, from: edited });
             if (text === undefined) setFailure(undefined);
@@ -115,8 +115,8 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
           onSave={
             may('write')
               ? (value) =>
-                  void act(
-                    () => client.put(name, value, { ...formOf(edited), context: edited.context }),
+                  void runWrite(
+                    () => client.put(name, value, { ...keptAttributesOf(edited), context: edited.context }),
                     () => setDraft(undefined),
                   )
               : undefined
@@ -127,7 +127,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       {entry && may('delete') && (
         <Deletion
           onDelete={() =>
-            void act(
+            void runWrite(
               () => client.delete(name, { context: entry.context }),
               () => onChange(),
             )
@@ -149,6 +149,7 @@ function useKey(
   isWatched: boolean,
   changedAtMs: number | undefined,
 ): Omit<Polled<Finding>, 'refreshSoon'> {
+  // A large value is cached in `large`, and polls return that copy until the counter `changes` increases.
   const changes = useRef(0);
   const large = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
   const ask = useCallback(async () => {
@@ -163,7 +164,8 @@ function useKey(
     changes.current++;
     refreshSoon(large.current ? LARGE_PAUSE_MS : PAUSE_MS);
   };
-  // Rereads when the watch starts, since it does not report earlier changes. A key that is opened later is read anyway.
+  // Rereads when the watch starts, since it does not report earlier changes. If the watch was already running when
+  // this view opened, the first read is enough.
   const wasWatched = useRef(isWatched);
   useEffect(() => {
     if (isWatched && !wasWatched.current) readSoon();
@@ -183,7 +185,7 @@ function useKey(
  * The attributes that an edited value keeps. Without the explicit `null`, a value that never expires
  * would get its namespace's default TTL.
  */
-function formOf({
+function keptAttributesOf({
   contentType,
   encoding,
   expiresAt,

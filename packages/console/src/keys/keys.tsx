@@ -66,14 +66,15 @@ function RegionKeys({
   };
   const fragmentAtRender = location.hash;
   const changed = (key?: string): void => {
-    // A change can complete after the user has navigated elsewhere.
+    // A write can complete after the user has navigated elsewhere. In that case, do not navigate back to its key.
     if (location.hash === fragmentAtRender) show(key);
     setOwnChanges((count) => count + 1);
   };
   const linkTo = (key: string): string => fragmentOf({ ...place, key });
-  // A list of conflicts or matches shows only some of the keys that would be deleted.
-  const isWholeList = prefix !== '' && !isOnlyConflicts && !matches && (listing.value?.items.length ?? 0) > 0;
-  const mayDeleteAll = isWholeList && permissions.may('delete', namespace, prefix);
+  // Deleting by prefix is not offered for a list that is filtered by conflicts or by a pattern, because such a list
+  // shows only some of the keys that would be deleted.
+  const listsEntirePrefix = prefix !== '' && !isOnlyConflicts && !matches && (listing.value?.items.length ?? 0) > 0;
+  const mayDeleteAll = listsEntirePrefix && permissions.may('delete', namespace, prefix);
   return (
     <div class={open ? 'keys opened' : 'keys'}>
       <RegionSwitch regions={regions} current={region} place={place} />

@@ -25,7 +25,8 @@ export function useRegions(connection: Connection, mayMonitor: boolean): readonl
 
 async function regionsOf(connection: Connection): Promise<readonly Region[]> {
   const [health, regions] = await Promise.all([connection.client().health(), connection.client().regions()]);
-  // The node embeds its `--cors-origins` in the page. The token is sent to no other address.
+  // The node embeds its `--cors-origins` in the page as `data-origins`. The user's token is sent to another node only
+  // if both that node's origin and this page's origin are in that list.
   const isTrusted = (origin: string) => document.body.dataset.origins?.split(' ').includes(origin);
   return regions.map(({ name, nodes }) => {
     const reachableFirst = nodes.toSorted((one, other) => Number(other.reachable) - Number(one.reachable));

@@ -31,6 +31,7 @@ interface ReplicasProps {
   readonly connection: Connection;
   readonly namespace: string;
   readonly name: string;
+  /** Whether to also show the key's partition on each region's hash ring. */
   readonly hasRings: boolean;
   /** The regions other than the connection's. */
   readonly others: readonly Region[];
@@ -77,7 +78,7 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
  */
 async function withUnreachableReplicas(found: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
   const missing = regions.filter(({ name }) => found.replicas.some(({ region, copy }) => region === name && !copy));
-  const asked = missing.map(({ connection }) =>
+  const inspections = missing.map(({ connection }) =>
     Promise.race([
       connection
         ?.client(found.namespace)
@@ -86,7 +87,7 @@ async function withUnreachableReplicas(found: KeyInspection, regions: readonly R
       new Promise<undefined>((resolve) => setTimeout(resolve, OTHER_REGION_MS)),
     ]),
   );
-  const all = [found, ...(await Promise.all(asked))].flatMap((one) => one?.replicas ?? []);
+  const all = [found, ...(await Promise.all(inspections))].flatMap((one) => one?.replicas ?? []);
   const copyAt = (store: string) => all.find((replica) => replica.store === store && replica.copy)?.copy ?? null;
   return {
     ...found,

@@ -16,11 +16,13 @@ export function searchOf(text: string): Search {
   const start = startOf(parts);
   const prefix = new TextDecoder().decode(Uint8Array.from(start, (byte) => byte.charCodeAt(0)));
   const rest = parts.slice(start.length);
+  // A symbol is the wildcard `*`. If nothing else follows the literal prefix, no filter is needed.
   if (rest.every((part) => typeof part === 'symbol')) return { prefix };
   const matcher = new Matcher(parts);
   return { prefix, matches: (key) => matcher.matches(binaryOf(key)) };
 }
 
+/** The text's UTF-8 bytes as a string with one character per byte, because globs are matched bytewise. */
 function binaryOf(text: string): string {
   return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
 }

@@ -8,6 +8,7 @@ import { SHOWN_MAX, type ShownValue, shownValue } from './value-text.ts';
 
 interface SiblingsProps {
   readonly siblings: readonly SiblingSeen[];
+  /** The paths of the fields that concurrent partial updates set to different values, if any. */
   readonly conflicts: Entry['conflicts'];
   readonly onKeep: ((kept: SiblingSeen) => void) | undefined;
   readonly onCombine: ((combination: Combination) => void) | undefined;
@@ -26,7 +27,8 @@ export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsPro
       </p>
       {conflicts && (
         <p class="conflicts">
-          They conflict in {fieldsText(conflicts)}. Each is the whole object, with all other changes.
+          They conflict in {fieldsText(conflicts)}. Each value below is the complete object, and includes all changes
+          that did not conflict.
         </p>
       )}
       <div class="siblings">
@@ -63,7 +65,10 @@ function withoutComma(line: string): string {
   return line.replace(/,$/, '');
 }
 
-/** The warning shown before the user saves a combination of siblings. */
+/**
+ * The warning shown before the user saves a merge of siblings. `undecided` has the paths of the fields that could not
+ * be merged. An empty path means the entire value.
+ */
 export function CombinationWarning({ undecided }: Pick<Combination, 'undecided'>): VNode {
   if (undecided.some((path) => path.length === 0))
     return <p class="warning">These values cannot be combined, so this is the winner. Saving replaces all of them.</p>;

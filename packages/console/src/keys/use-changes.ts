@@ -6,10 +6,10 @@ import { followChanges, type Liveness } from './follow-changes.ts';
 
 /** Changes are collected for this long, and then rendered together. */
 const BATCH_MS = 200;
-/** How long a change counts as recent: long enough for a new key to be listed, and then noticed. */
+/** How long a changed key is highlighted: long enough for a new key to appear in the list and be noticed. */
 const RECENT_MS = 2_500;
 
-/** A watched key is still polled at this interval, because one of several concurrent values expires without an event. */
+/** A watched key is still polled at this interval, because no event is sent when only one of its siblings expires. */
 export const WATCHED_EVERY_MS = 60_000;
 
 export interface Changes {
@@ -20,7 +20,10 @@ export interface Changes {
 
 const NONE: Omit<Changes, 'liveness'> = { recent: new Map() };
 
-/** Watches a prefix while the page is visible. Use it only once per page: a browser allows only six connections per host. */
+/**
+ * Watches a prefix while the page is visible. Use it only once per page: each watch occupies a connection, and a
+ * browser allows only six per host.
+ */
 export function useChanges(client: MeridianClient, prefix: string, isAllowed: boolean): Changes {
   const [liveness, setLiveness] = useState<Liveness>('connecting');
   const [changes, setChanges] = useState(NONE);

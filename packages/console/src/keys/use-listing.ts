@@ -8,11 +8,11 @@ import type { Search } from './search.ts';
 import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';
 
 /**
- * Both intervals are per page shown: `everyMs` is the polling interval without a watch, and `pauseMs`
- * the minimum pause before a refresh after a change.
+ * `everyMs` is the polling interval without a watch, and `pauseMs` the minimum pause before a refresh after a change.
+ * Both are multiplied by the number of pages shown, because each refresh reloads all pages.
  */
 const LIST = { pageSize: 200, everyMs: 3_000, pauseMs: 1_000 };
-/** A search reads far more keys than it shows. */
+/** A search by pattern or for conflicts is refreshed less often, because it reads far more keys than it shows. */
 const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 
 export interface Listing extends Polled<Branches> {
@@ -39,11 +39,12 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
     () => ({ pages: 1 }),
     [client, prefix, matches, conflicts],
   );
-  const ask = useCallback(() => {
+  const load = useCallback(() => {
     const list = async ({ start, cursor }: Position) => {
       const page = await client.listPage({ prefix, start, pageSize, values: false, conflicts, sizes }, cursor);
       shown.region = page.region;
-      // An overruled delete counts as a conflict too.
+      // Flags every result of a search for conflicts. The search also returns keys without siblings, whose delete
+      // lost to a concurrent write.
       return conflicts ? { ...page, items: page.items.map((item) => ({ ...item, conflict: true })) } : page;
     };
     return firstPages(
@@ -52,7 +53,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
     );
   }, [shown, sizes]);
   const isLive = changes.liveness === 'live';
-  const listing = usePolling(ask, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * shown.pages));
+  const listing = usePolling(load, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * shown.pages));
   const { refresh, refreshSoon } = listing;
   const changedAtMs = useRef(0);
   for (const [key, atMs] of changes.recent)
@@ -68,10 +69,10 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
   return { ...listing, more, region: shown.region };
 }
 
-async function firstPages(ask: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {
-  let all = await ask();
+async function firstPages(load: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {
+  let all = await load();
   for (let pages = 1; pages < count && all.next !== undefined; pages++) {
-    const page = await ask(all.next);
+    const page = await load(all.next);
     all = { ...page, items: [...all.items, ...page.items] };
   }
   return all;

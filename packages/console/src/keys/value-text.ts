@@ -14,7 +14,7 @@ export interface ShownValue {
   readonly isWhole: boolean;
 }
 
-/** A longer text would freeze the page. */
+/** The maximum length of a text that is displayed or edited. A longer text would freeze the page. */
 export const SHOWN_MAX = 200_000;
 const BYTES_SHOWN = 4_096;
 const BYTES_IN_LINE = 16;

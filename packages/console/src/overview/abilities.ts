@@ -37,13 +37,15 @@ export function abilitiesOf(
     usable: new Set(nodes.filter((node) => node.reachable && !isWithoutStore(node)).map(({ store }) => store)).size,
   }));
   if (counted.every(({ stores, usable }) => usable === stores)) return [];
-  const sharesOf = ({ placement = 'all' }: NamespaceInfo): readonly RegionStores[] =>
+  const storesPerRegionOf = ({ placement = 'all' }: NamespaceInfo): readonly RegionStores[] =>
     counted.map((region) => {
       const wanted = placement === 'all' ? 1 : (new Map(Object.entries(placement)).get(region.name) ?? 0);
       return { ...region, replicas: Math.min(wanted, region.stores) };
     });
-  const outcomeOf = (among: readonly NamespaceInfo[], stateOf: (shares: readonly RegionStores[]) => State): Ability =>
-    outcomeBy(Map.groupBy(among, (namespace) => stateOf(sharesOf(namespace))));
+  const outcomeOf = (
+    among: readonly NamespaceInfo[],
+    stateOf: (perRegion: readonly RegionStores[]) => State,
+  ): Ability => outcomeBy(Map.groupBy(among, (namespace) => stateOf(storesPerRegionOf(namespace))));
   const eventual = namespaces.filter(({ mode }) => mode !== 'strong');
   const [reads, writes] = [outcomeOf(eventual, stateOfReads), outcomeOf(eventual, stateOfWrites)];
   const ofEventual =
@@ -74,29 +76,32 @@ function outcomeBy(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Abili
 }
 
 /** Whether all, some or no keys have `needed` usable replicas. In the worst case, a key has its replicas on the unusable stores. */
-function stateWith(needed: number, shares: readonly RegionStores[]): State {
-  const fewest = sumOf(shares, ({ stores, usable, replicas }) => Math.max(0, replicas - (stores - usable)));
-  const most = sumOf(shares, ({ usable, replicas }) => Math.min(replicas, usable));
+function stateWith(needed: number, perRegion: readonly RegionStores[]): State {
+  const fewest = sumOf(perRegion, ({ stores, usable, replicas }) => Math.max(0, replicas - (stores - usable)));
+  const most = sumOf(perRegion, ({ usable, replicas }) => Math.min(replicas, usable));
   if (fewest >= needed) return 'works';
   return most >= needed ? 'partly' : 'fails';
 }
 
-function stateOfReads(shares: readonly RegionStores[]): State {
-  return stateWith(1, shares);
+function stateOfReads(perRegion: readonly RegionStores[]): State {
+  return stateWith(1, perRegion);
 }
 
-function stateOfQuorums(shares: readonly RegionStores[]): State {
-  return stateWith(Math.floor(sumOf(shares, ({ replicas }) => replicas) / 2) + 1, shares);
+function stateOfQuorums(perRegion: readonly RegionStores[]): State {
+  return stateWith(Math.floor(sumOf(perRegion, ({ replicas }) => replicas) / 2) + 1, perRegion);
 }
 
-/** A write needs a majority of the replicas in its own region. It goes to another region only if none of these replicas is usable. */
-function stateOfWrites(shares: readonly RegionStores[]): State {
-  const own = shares.find(({ isHere }) => isHere);
-  if (!own || own.replicas < 2 || own.usable === 0) return stateOfReads(shares);
-  const state = stateOfQuorums([own]);
-  return state === 'fails' && own.stores - own.usable >= own.replicas ? 'partly' : state;
+/**
+ * An eventual write needs a majority of the key's replicas in the local region. If none of them is usable, the write
+ * is forwarded to another region instead. So even if no key has a local majority, some keys may still be writable.
+ */
+function stateOfWrites(perRegion: readonly RegionStores[]): State {
+  const localRegion = perRegion.find(({ isHere }) => isHere);
+  if (!localRegion || localRegion.replicas < 2 || localRegion.usable === 0) return stateOfReads(perRegion);
+  const state = stateOfQuorums([localRegion]);
+  return state === 'fails' && localRegion.stores - localRegion.usable >= localRegion.replicas ? 'partly' : state;
 }
 
-function sumOf(shares: readonly RegionStores[], count: (share: RegionStores) => number): number {
-  return shares.reduce((sum, share) => sum + count(share), 0);
+function sumOf(perRegion: readonly RegionStores[], count: (share: RegionStores) => number): number {
+  return perRegion.reduce((sum, share) => sum + count(share), 0);
 }

@@ -1,4 +1,5 @@
-// Derives the state of the links between regions from the nodes' status reports.
+// Derives the state of the links between regions from the nodes' status reports. The *queried node* is the one
+// that the console is connected to. In *the demo*, a cluster with an emulated WAN, the user can cut links.
 
 import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
 
@@ -6,8 +7,9 @@ import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types
 export interface Link {
   readonly ends: readonly [RegionStatus, RegionStatus];
   /**
-   * `cut`: both regions are known to be running, or the demo has cut the link. `silent`: one region
-   * responds to no node, so it may be down. `unknown`: neither region can be queried.
+   * - `cut`: no traffic passes, although both regions are known to be running, or because the demo has cut the link.
+   * - `silent`: no traffic passes, and one region responds to no node, so that region may be down.
+   * - `unknown`: neither region can be queried.
    */
   readonly state: 'up' | 'cut' | 'silent' | 'unknown';
   readonly rttMs: number | null;
@@ -42,17 +44,17 @@ export function linksOf(regions: readonly RegionStatus[], here: string, wan?: Wa
   const silent = new Set(regions.filter((region) => isSilent(region, regions)));
   return regions.flatMap((one, at) =>
     regions.slice(at + 1).map((other) => {
-      const away = one.name === here ? other : other.name === here ? one : undefined;
+      const remoteEnd = one.name === here ? other : other.name === here ? one : undefined;
       const isPair = (pair: readonly string[]): boolean => pair.includes(one.name) && pair.includes(other.name);
       const emulatedMs = wan?.rtt[`${one.name}|${other.name}`] ?? wan?.rtt[`${other.name}|${one.name}`];
       const isCutByDemo = [...(wan?.split ?? []), ...(wan?.cut ?? [])].some(isPair);
-      const seen = away ? (away.reachable ? 'up' : 'cut') : stateBetween(one, other);
+      const reportedState = remoteEnd ? (remoteEnd.reachable ? 'up' : 'cut') : stateBetween(one, other);
       const mayBeDown = !isCutByDemo && (silent.has(one) || silent.has(other));
       const troubled = [...troubledLinks(one, other), ...troubledLinks(other, one)];
       return {
         ends: [one, other] as const,
-        state: seen === 'cut' && mayBeDown ? 'silent' : seen,
-        rttMs: away?.rttMs ?? emulatedMs ?? null,
+        state: reportedState === 'cut' && mayBeDown ? 'silent' : reportedState,
+        rttMs: remoteEnd?.rttMs ?? emulatedMs ?? null,
         isCutByDemo,
         isFull: troubled.some(({ fullForSeconds }) => fullForSeconds > 0),
         via: regions.find(({ nodes }) => nodes.some(({ name }) => troubled.some(({ via }) => via === name)))?.name,
@@ -84,13 +86,13 @@ function troubledLinks(from: RegionStatus, to: RegionStatus): NonNullable<NodeSt
 
 /** The link's state as the nodes of both regions report it. Unreachable nodes are ignored, because their reports may be stale. */
 function stateBetween(one: RegionStatus, other: RegionStatus): Link['state'] {
-  const views = [missingFrom(one, other), missingFrom(other, one)].filter((isMissing) => isMissing !== undefined);
+  const views = [cannotReach(one, other), cannotReach(other, one)].filter((isMissing) => isMissing !== undefined);
   if (views.length === 0) return 'unknown';
   return views.includes(true) ? 'cut' : 'up';
 }
 
 /** Whether no node of `one` reaches a store of `other`. `undefined` if no node of `one` has a current report. */
-function missingFrom(one: RegionStatus, other: RegionStatus): boolean | undefined {
+function cannotReach(one: RegionStatus, other: RegionStatus): boolean | undefined {
   const views = one.nodes.flatMap(({ reachable, unreachable }) => (reachable && unreachable ? [unreachable] : []));
   if (views.length === 0) return undefined;
   return views.every((unreachable) => other.nodes.every(({ store }) => unreachable.includes(store)));

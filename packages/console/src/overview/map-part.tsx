@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 
 interface MapPartProps {
+  /** The element's CSS classes. */
   readonly look: string;
   readonly title: string;
   /** If set, the element acts as a button. */

@@ -13,8 +13,9 @@ import { type Isolation, RegionMarks } from './region-marks.tsx';
 interface MapProps {
   readonly regions: readonly RegionStatus[];
   readonly links: readonly Link[];
+  /** The region of the node that the console is connected to. */
   readonly here: string;
-  /** Cuts or heals a link. Only in the demo. */
+  /** Cuts or heals a link. Set only in the demo cluster, whose WAN is emulated. */
   readonly onToggle?: ((link: Link) => void) | undefined;
   readonly isolation?: Isolation | undefined;
 }
@@ -22,13 +23,14 @@ interface MapProps {
 const INITIAL_WIDTH = 900;
 /** The map's height-to-width ratio on a wide and on a narrow page. */
 const [SHAPE_WIDE, SHAPE_NARROW] = [0.44, 0.7];
-const NARROW = 560;
+const NARROW_WIDTH = 560;
 /** With more regions, only the links of this region and those that are cut or relaying are drawn. */
 const REGIONS_WITH_ALL_LINKS = 6;
 
 export function WorldMap({ regions: given, links: between, here, onToggle, isolation }: MapProps): VNode {
-  const isKnown = given.every(({ latitude }) => latitude !== 0);
-  const regions = isKnown ? given : inCircle(given);
+  // The latitude 0 means an unknown location. The regions are then arranged in a circle, without a world map.
+  const areLocationsKnown = given.every(({ latitude }) => latitude !== 0);
+  const regions = areLocationsKnown ? given : inCircle(given);
   const placed = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
   const links = between.map((link): Link => ({ ...link, ends: [placed(link.ends[0]), placed(link.ends[1])] }));
   const box = useRef<HTMLElement>(null);
@@ -42,7 +44,7 @@ export function WorldMap({ regions: given, links: between, here, onToggle, isola
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
-  const view = viewOf(regions, width, width < NARROW ? SHAPE_NARROW : SHAPE_WIDE);
+  const view = viewOf(regions, width, width < NARROW_WIDTH ? SHAPE_NARROW : SHAPE_WIDE);
   const { scale, height, left, top } = view;
   const points = regions.map((region) => pointOf(region, view));
   const isCrowded = regions.length > REGIONS_WITH_ALL_LINKS;
@@ -57,7 +59,7 @@ export function WorldMap({ regions: given, links: between, here, onToggle, isola
     <figure class="map" ref={box} aria-label="Map of the regions and their links">
       {/* biome-ignore lint/a11y/noSvgWithoutTitle: a title would cover the map, and the links inside have their own */}
       <svg width={width} height={height}>
-        {isKnown && (
+        {areLocationsKnown && (
           <path
             class="land"
             d={LAND}
@@ -120,6 +122,6 @@ const LABELS = { cut: 'cut', silent: 'no response', unknown: '?' } as const;
 
 function labelOf({ state, rttMs, isFull, via }: Link): string {
   if (state !== 'up') return LABELS[state];
-  const way = via ? `via ${via}` : rttMs === null ? '' : durationText(Math.round(rttMs));
-  return isFull ? [way, 'full'].filter(Boolean).join(', ') : way;
+  const routeText = via ? `via ${via}` : rttMs === null ? '' : durationText(Math.round(rttMs));
+  return isFull ? [routeText, 'full'].filter(Boolean).join(', ') : routeText;
 }

@@ -9,21 +9,21 @@ import { reachOf } from './links.ts';
 
 interface NodesProps {
   readonly regions: readonly RegionStatus[];
-  /** The queried node. */
+  /** The name of the node that the console is connected to. */
   readonly node: string;
 }
 
 /** A large cluster initially shows only this many nodes. Nodes with problems come first. */
 const NODES_SHOWN = 12;
 
-export function Nodes({ regions, node: asked }: NodesProps): VNode {
-  const [isWhole, setIsWhole] = useState(false);
+export function Nodes({ regions, node: connectedNode }: NodesProps): VNode {
+  const [isExpanded, setIsExpanded] = useState(false);
   const all = regions.flatMap(({ name, nodes }) => nodes.map((node) => ({ region: name, node })));
   const sorted =
     all.length > NODES_SHOWN
       ? all.toSorted((one, other) => Number(isWell(one.node)) - Number(isWell(other.node)))
       : all;
-  const shown = isWhole ? sorted : sorted.slice(0, NODES_SHOWN);
+  const shown = isExpanded ? sorted : sorted.slice(0, NODES_SHOWN);
   const hasCache = all.some(({ node }) => node.cache);
   return (
     <section>
@@ -69,9 +69,9 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
                 {hasCache && <td class="figure">{node.cache ? hitRateText(node.cache) : '–'}</td>}
                 <LoadCells load={node.load} />
                 <td class="figure wide">
-                  {node.name === asked ? 'here' : node.reachable ? durationText(node.rttMs) : '–'}
+                  {node.name === connectedNode ? 'here' : node.reachable ? durationText(node.rttMs) : '–'}
                 </td>
-                <td class="figure">{node.name === asked ? '–' : durationText(knownLagMs(node))}</td>
+                <td class="figure">{node.name === connectedNode ? '–' : durationText(knownLagMs(node))}</td>
                 <td class="figure wide">{countText(node.keys)}</td>
                 <td class="figure">{bytesText(node.bytes)}</td>
               </tr>
@@ -80,8 +80,8 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
         </table>
       </div>
       {all.length > NODES_SHOWN && (
-        <button type="button" class="plain" onClick={() => setIsWhole(!isWhole)}>
-          {isWhole ? 'Show fewer' : `Show all ${countText(all.length)} nodes`}
+        <button type="button" class="plain" onClick={() => setIsExpanded(!isExpanded)}>
+          {isExpanded ? 'Show fewer' : `Show all ${countText(all.length)} nodes`}
         </button>
       )}
     </section>

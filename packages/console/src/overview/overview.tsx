@@ -24,7 +24,7 @@ const HISTORY_EVERY_MS = 4_000;
 interface Cluster {
   readonly health: Health;
   readonly regions: readonly RegionStatus[];
-  /** Only in the demo. */
+  /** The state of the emulated links between regions. Only the demo cluster has them. */
   readonly wan: WanStatus | undefined;
 }
 
@@ -45,8 +45,8 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
   const links = linksOf(regions, health.region, wan);
-  const plain = (_look: string, text: string): string => text;
-  const warnings = [...attentionLines({ health, regions }, Date.now(), plain), ...accessLines(health, plain)];
+  const unstyled = (_look: string, text: string): string => text;
+  const warnings = [...attentionLines({ health, regions }, Date.now(), unstyled), ...accessLines(health, unstyled)];
   const abilities = error ? [] : abilitiesOf(regions, namespaces, health.region);
   const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems?.length > 0));
   const summary: Summary = error
@@ -163,7 +163,7 @@ async function fetchCluster(connection: Connection, mayCut: boolean): Promise<Cl
   return { health, regions, wan };
 }
 
-/** Ignores a rejection, because only demo nodes emulate links. */
+/** Ignores a 403 or 404 response to the request for the WAN's state: only demo nodes have that route. */
 function unlessRejected(error: unknown): undefined {
   if (!isRejected(error)) throw error;
 }

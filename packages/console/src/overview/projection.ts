@@ -21,6 +21,7 @@ export interface Viewport {
 
 /** Stretches the map vertically, so that middle latitudes have their true shape. */
 export const STRETCH = 1.3;
+/** The latitudes at which the map ends. */
 const [NORTH, SOUTH] = [82, -56];
 /** The margin around the outermost regions, in degrees. */
 const MARGIN = 22;
@@ -31,10 +32,10 @@ const SPAN_MIN = 70;
  * The tightest viewport of this width that contains all places. `shape` is the height-to-width ratio, unless the places need more height.
  */
 export function viewOf(places: readonly GeoPoint[], width: number, shape: number): Viewport {
-  const easts = places.map(({ longitude }) => longitude);
-  const norths = places.map(({ latitude }) => latitude);
-  const [west, east] = [Math.min(...easts) - MARGIN, Math.max(...easts) + MARGIN];
-  const [south, north] = [Math.min(...norths) - MARGIN, Math.max(...norths) + MARGIN];
+  const longitudes = places.map(({ longitude }) => longitude);
+  const latitudes = places.map(({ latitude }) => latitude);
+  const [west, east] = [Math.min(...longitudes) - MARGIN, Math.max(...longitudes) + MARGIN];
+  const [south, north] = [Math.min(...latitudes) - MARGIN, Math.max(...latitudes) + MARGIN];
   const span = Math.min(360, Math.max(SPAN_MIN, east - west, ((north - south) * STRETCH) / shape));
   const scale = width / span;
   const heightOf = (degrees: number): number => degrees * STRETCH * scale;
@@ -71,14 +72,14 @@ export function pointOf({ latitude, longitude }: GeoPoint, { scale, left, top }:
 const BEND = 0.35;
 
 /**
- * The control point of a link's curve. The curve bends north, like a great-circle route. If that would
- * lead past another region, it bends south, so that no two links overlap.
+ * The control point of a link's Bézier curve. The curve bends north, like a great-circle route. If another region lies
+ * between the two ends and north of the straight line, it bends south instead, so that no two links overlap.
  */
 export function bendOf(one: Point, other: Point, all: readonly Point[]): Point {
   const slope = (other.y - one.y) / (other.x - one.x || 1);
-  const isPassed = ({ x, y }: Point): boolean =>
+  const isNorthOfLine = ({ x, y }: Point): boolean =>
     (x - one.x) * (x - other.x) < 0 && y < one.y + slope * (x - one.x) && x !== one.x && x !== other.x;
-  const up = all.some(isPassed) ? -1 : 1;
+  const up = all.some(isNorthOfLine) ? -1 : 1;
   const distance = Math.hypot(other.x - one.x, other.y - one.y);
   return { x: (one.x + other.x) / 2, y: (one.y + other.y) / 2 - up * distance * BEND };
 }

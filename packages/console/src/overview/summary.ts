@@ -12,11 +12,12 @@ export interface Summary {
   readonly detail: string;
 }
 
-/** A longer lag cannot be explained by the distance between regions. */
+/** A region counts as behind from this replication lag on, which distance alone cannot explain. */
 const LAG_MS_MIN = 1_000;
 
 /**
- * Summarizes the cluster's state as seen by the node in the third argument. `hasWarnings`: further warnings are listed below the summary.
+ * Summarizes the cluster's state as seen by `node`. If `hasWarnings` is set, the page lists warnings below the
+ * summary, so the summary does not call the cluster healthy.
  */
 export function summaryOf(
   regions: readonly RegionStatus[],
@@ -41,7 +42,7 @@ export function summaryOf(
 
 /**
  * Describes cut links and unresponsive regions. From outside, a region that is down is
- * indistinguishable from one that is partitioned from all others, and `doubt` states that.
+ * indistinguishable from one that is partitioned from all others. `doubt` is a sentence that names both possibilities.
  */
 function brokenText(
   regions: readonly RegionStatus[],
@@ -86,15 +87,15 @@ function cutText(cut: readonly Link[], links: readonly Link[]): string {
   const linksAt = (name: string, among: readonly Link[]) =>
     among.filter(({ ends }) => ends.some((end) => end.name === name));
   const names = [...new Set(cut.flatMap(({ ends }) => ends.map(({ name }) => name)))];
-  const isAlone = (name: string): boolean =>
+  const isIsolated = (name: string): boolean =>
     linksAt(name, links).length > 1 && linksAt(name, links).every(({ state }) => state === 'cut');
-  const alone = names.filter(isAlone);
+  const isolated = names.filter(isIsolated);
   // If all links are cut, no region is more isolated than the others.
-  if (alone.length === names.length && names.length > 2) return 'No region can reach another.';
-  const pairs = cut.filter(({ ends }) => !ends.some(({ name }) => alone.includes(name)));
+  if (isolated.length === names.length && names.length > 2) return 'No region can reach another.';
+  const pairs = cut.filter(({ ends }) => !ends.some(({ name }) => isolated.includes(name)));
   return [
-    ...(alone.length > 0
-      ? [`${listText(alone)} ${alone.length === 1 ? 'is' : 'are'} cut off from all other regions.`]
+    ...(isolated.length > 0
+      ? [`${listText(isolated)} ${isolated.length === 1 ? 'is' : 'are'} cut off from all other regions.`]
       : []),
     ...(pairs.length > 0
       ? [

@@ -1,4 +1,6 @@
-// Computes the changes to the demo's emulated WAN for clicks on the map.
+// Computes the changes to the demo's emulated WAN for clicks on the map. Faults apply to pairs of regions. A `cut`
+// takes down only their direct link, so a third region may relay. A `split` is a network partition: nothing passes.
+// `everywhere` applies a change at all nodes.
 
 import type { WanChange, WanStatus } from '@meridian/client/types';
 
@@ -17,7 +19,10 @@ export function linkToggled(link: Pair, { split, cut = [] }: Faults): WanChange 
   return healedExcept(split.filter(isOther), cut.filter(isOther));
 }
 
-/** Isolates a region like `meridian wan split`, or reconnects it. Other isolated regions stay isolated, unless all regions are. */
+/**
+ * Isolates a region like `meridian wan split`, or reconnects it to the regions that are not isolated themselves. If
+ * all regions are isolated, it is reconnected to all of them.
+ */
 export function regionToggled(region: string, faults: Faults): WanChange {
   const others = faults.regions.filter((other) => other !== region);
   if (!isIsolated(region, faults)) return { split: others.map((other) => [region, other]), everywhere: true };

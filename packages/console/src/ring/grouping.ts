@@ -3,9 +3,10 @@ import type { RegionRings } from '@meridian/client/types';
 type Store = Pick<RegionRings['regions'][number]['stores'][number], 'owned' | 'arriving' | 'leaving'>;
 
 /**
- * Assigns each partition a display position, so that partitions with the same first replica are adjacent,
- * with the moving ones last. In their real order, consistent hashing alternates between the stores hundreds
- * of times. Partitions without a replica in the region come after all others.
+ * Assigns each partition a position in the drawing of a region's hash ring. In the real order, the first replica
+ * changes hundreds of times around the ring, which would be unreadable. So the partitions of which a store is the
+ * first replica (`owned`) are drawn together. Within each such group, those that a layout change is moving (`arriving`,
+ * `leaving`) come last. Partitions without a replica in the region come after all others.
  */
 export function groupedPositions(stores: readonly Store[]): (partition: number) => number {
   const moving = new Set(stores.flatMap(({ arriving, leaving }) => [...arriving, ...leaving]));

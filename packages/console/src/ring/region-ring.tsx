@@ -1,4 +1,7 @@
-// Draws one region's hash ring, with each store's share of the partitions.
+// Draws one region's hash ring, with each store's share of the partitions. A store lists the partitions that it holds
+// (`held`), those of which it is the first replica (`owned`), and those that a running layout change adds (`arriving`)
+// or removes (`leaving`). By default, each store's `owned` partitions are grouped into one arc. Once the user chooses a
+// store, the ring shows all of its `held` partitions at their real positions.
 
 import { countText, plural } from '@meridian/client/reports/figures';
 import type { RegionRings } from '@meridian/client/types';
@@ -13,6 +16,7 @@ type Store = Region['stores'][number] & { readonly color: string; readonly label
 interface Positions {
   /** The number of partitions on the ring. */
   readonly count: number;
+  /** The partition to highlight, if any. */
   readonly partition: number | undefined;
 }
 

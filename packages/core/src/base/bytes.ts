@@ -41,6 +41,7 @@ const SHORT_TEXT_LENGTH_MAX = 255;
 
 /** The smallest size to which a buffer grows. Small encodings share a buffer, because allocating one takes longer than filling it. */
 const SHARED_BYTES = 16 * 1024;
+/** `take` returns an encoding of up to this size as a view of the shared buffer, and copies a larger one. */
 const SMALL_BYTES_MAX = 1024;
 /** The largest buffer that a writer keeps for reuse. Larger ones are released, because a writer lives as long as the process. */
 const WRITER_BYTES_KEPT = 64 * 1024;
@@ -71,12 +72,12 @@ export class ByteWriter {
     throw new RangeError(reason);
   }
 
-  /** Moves this encoding to a new buffer, with room for `more` bytes after it. */
-  #grow(more: number): void {
+  /** Moves this encoding to a new buffer, with room for `extraBytes` after it. */
+  #grow(extraBytes: number): void {
     const written = this.view();
     // Discard the current encoding first, so that none of it is left if the allocation below fails for lack of memory.
     this.#end = this.#start;
-    this.#bytes = new Uint8Array(Math.max(SHARED_BYTES, 2 * written.length + more));
+    this.#bytes = new Uint8Array(Math.max(SHARED_BYTES, 2 * written.length + extraBytes));
     this.#buffer = undefined;
     this.#bytes.set(written);
     this.#start = 0;
@@ -93,7 +94,7 @@ export class ByteWriter {
    * @throws RangeError for any other number
    */
   varint(value: number): void {
-    if (!Number.isSafeInteger(value) || value < 0) this.reject('a number is not whole or out of range');
+    if (!Number.isSafeInteger(value) || value < 0) this.reject('a number is not an integer, or is out of range');
     if (this.#end + VARINT_BYTES_MAX > this.#bytes.length) this.#grow(VARINT_BYTES_MAX);
     while (value >= 0x80) {
       // `&` takes the lowest 32 bits of any safe integer. `%` would be a slow division of floating-point numbers.
@@ -144,14 +145,14 @@ export class ByteWriter {
     const bytes = this.#bytes;
     const start = this.#start;
     const end = this.#end;
-    const isKept = bytes.length <= WRITER_BYTES_KEPT;
-    if (isKept && end - start <= SMALL_BYTES_MAX) {
+    const isBufferReusable = bytes.length <= WRITER_BYTES_KEPT;
+    if (isBufferReusable && end - start <= SMALL_BYTES_MAX) {
       this.#start = end;
       this.#buffer ??= bytes.buffer;
       return new Uint8Array(this.#buffer, start, end - start);
     }
     this.#end = start;
-    if (!isKept) {
+    if (!isBufferReusable) {
       this.#bytes = new Uint8Array(SMALL_BYTES_MAX);
       this.#buffer = undefined;
       this.#start = 0;

@@ -36,15 +36,18 @@ export function tagsIn(header: string): string[] {
  */
 export function namesTag(header: string, tag: string): boolean {
   if (header.trim() === '*') return true;
-  return tagsIn(header).some((named) => isTag(named, tag) || isTag(named.replace(CODING, ''), tag));
+  return tagsIn(header).some((requested) => isTag(requested, tag) || isTag(requested.replace(CODING, ''), tag));
 }
 
 /** Whether an `If-Match` header matches this version, by the tag of either its JSON envelope or its raw value. */
 export function namesVersion(header: string, versionTag: string): boolean {
-  return namesTag(header, versionTag) || tagsIn(header).some((named) => isTag(versionTagOf(named), versionTag));
+  return namesTag(header, versionTag) || tagsIn(header).some((requested) => isTag(versionTagOf(requested), versionTag));
 }
 
-/** Also matches the tag format of releases up to 0.4.0, which lacked the writes before the last `~` (`writesInTag`). */
-function isTag(named: string, tag: string): boolean {
-  return named === tag || named === tag.slice(tag.lastIndexOf('~') + 1);
+/**
+ * Whether a tag from a request denotes `tag`. A current tag starts with the latest write of each store, each followed
+ * by `~`. Releases up to 0.4.0 issued only the part after the last `~`, so that part alone matches too.
+ */
+function isTag(requested: string, tag: string): boolean {
+  return requested === tag || requested === tag.slice(tag.lastIndexOf('~') + 1);
 }

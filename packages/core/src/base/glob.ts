@@ -43,40 +43,42 @@ function rangesOf(choices: string): readonly Range[] {
 export class Matcher {
   /** The number of characters in the pattern, excluding its stars. */
   readonly #length: number;
+  /** How many 32-bit words the state and each mask need. */
   readonly #words: number;
-  /** For each byte, the mask of the bits that it can advance to from the preceding bit. */
-  readonly #follows: Int32Array;
-  /** The bits at which a `*` consumes any byte. */
-  readonly #stays: Int32Array;
+  /** One mask per byte value. Bit `n` is set if that byte matches the `n`th character of the pattern. */
+  readonly #byteMasks: Int32Array;
+  /** Bit `n` is set if a `*` follows the first `n` characters. Such a bit of the state stays set for any byte. */
+  readonly #starMask: Int32Array;
   readonly #state: Int32Array;
 
   constructor(parts: readonly Part[]) {
     this.#length = parts.filter((part) => part !== ANY_TEXT).length;
     const words = (this.#length >>> 5) + 1;
     this.#words = words;
-    this.#follows = new Int32Array(BYTES * words);
-    this.#stays = new Int32Array(words);
+    this.#byteMasks = new Int32Array(BYTES * words);
+    this.#starMask = new Int32Array(words);
     this.#state = new Int32Array(words);
     const negated = new Int32Array(words);
     let bit = 0;
     for (const part of parts) {
-      if (part === ANY_TEXT) setBit(this.#stays, 0, bit);
-      else if (typeof part === 'string') setBit(this.#follows, part.charCodeAt(0) * words, ++bit);
+      if (part === ANY_TEXT) setBit(this.#starMask, 0, bit);
+      else if (typeof part === 'string') setBit(this.#byteMasks, part.charCodeAt(0) * words, ++bit);
       else {
         bit += 1;
         if (part.isNegated) setBit(negated, 0, bit);
         for (const [from, to] of part.ranges)
-          for (let byte = from; byte <= to; byte++) setBit(this.#follows, byte * words, bit);
+          for (let byte = from; byte <= to; byte++) setBit(this.#byteMasks, byte * words, bit);
       }
     }
-    for (let at = 0; at < this.#follows.length; at++) this.#follows[at]! ^= negated[at % words]!;
+    for (let at = 0; at < this.#byteMasks.length; at++) this.#byteMasks[at]! ^= negated[at % words]!;
   }
 
   *matching(names: readonly string[]): Coroutine<readonly string[]> {
     const found: string[] = [];
     const pace = new Pace();
     const stepLength = Math.ceil(STEP_LENGTH / this.#words);
-    const isOpenEnded = hasBit(this.#stays, this.#length);
+    // Whether the pattern ends with `*`, so that a name matches as soon as a prefix of it does.
+    const isOpenEnded = hasBit(this.#starMask, this.#length);
     for (const name of names) {
       this.#state.fill(0)[0] = 1;
       let isUndecided = name.length >= this.#length;
@@ -93,20 +95,20 @@ export class Matcher {
 
   matches(name: string): boolean {
     this.#state.fill(0)[0] = 1;
-    if (name.length >= this.#length) this.#read(name, 0, name.length, hasBit(this.#stays, this.#length));
+    if (name.length >= this.#length) this.#read(name, 0, name.length, hasBit(this.#starMask, this.#length));
     return hasBit(this.#state, this.#length);
   }
 
-  /** Returns whether further bytes can change the result. */
+  /** Advances the state over a range of a name's bytes. Returns whether further bytes can change the result. */
   #read(name: string, from: number, to: number, isOpenEnded: boolean): boolean {
-    const [state, follows, stays, words] = [this.#state, this.#follows, this.#stays, this.#words];
+    const [state, byteMasks, starMask, words] = [this.#state, this.#byteMasks, this.#starMask, this.#words];
     for (let at = from; at < to; at++) {
       const row = (name.charCodeAt(at) % BYTES) * words;
       let carry = 0;
       let any = 0;
       for (let word = 0; word < words; word++) {
         const before = state[word]!;
-        const after = (((before << 1) | carry) & follows[row + word]!) | (before & stays[word]!);
+        const after = (((before << 1) | carry) & byteMasks[row + word]!) | (before & starMask[word]!);
         state[word] = after;
         carry = before >>> 31;
         any |= after;

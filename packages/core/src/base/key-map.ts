@@ -1,4 +1,6 @@
-// oxlint-disable-next-line typescript/unbound-method -- `unitAt` gives it its string.
+// A seeded string hash, and a hash map built on it, for fast lookups of keys that come from requests.
+
+// oxlint-disable-next-line typescript/unbound-method -- `unitAt` passes the string as `this`.
 const { charCodeAt } = String.prototype;
 
 /**

@@ -1,15 +1,18 @@
 /** The size thresholds from which the core memoizes its results. They affect only performance, never the result. */
 export interface MemoLimits {
-  /** Most objects are read more often than they are changed, so the serialized form of all but the smallest is cached. */
+  /** The size from which a JSON object's serialized form is cached. Most objects are read more often than changed. */
   readonly objectsFromBytes: number;
-  /** Parsing a collection takes a hundred times as long as comparing its bytes, so large collections are indexed and cached. */
+  /**
+   * The size from which a collection (a Redis hash or set) is indexed and cached. Parsing it takes a hundred times as
+   * long as comparing its bytes with a cached copy.
+   */
   readonly collectionsFromBytes: number;
   /**
-   * Each key of a transaction attempt stores the names of all the attempt's keys, so encoding or
-   * decoding them each time would take quadratic time.
+   * The number of keys from which the encoding of a transaction attempt is cached. Each key of the attempt stores the
+   * names of all its keys, so encoding or decoding them each time would take quadratic time.
    */
   readonly attemptsFromKeys: number;
-  /** The fraction of its memory budget that each `Memo` uses. */
+  /** The fraction of its memory budget that each `Memo` (a cache of such results) uses. */
   readonly memoryShare: number;
 }
 
@@ -23,7 +26,7 @@ export const MEMO_LIMITS: MemoLimits = {
 /** The current limits. Like the memos, they are per process, not per node. */
 export let memoLimits: MemoLimits = { ...MEMO_LIMITS };
 
-/** For the simulator, whose values are small. Changing the limits clears each `Memo`. */
+/** Lets the simulator lower the limits, so that its small values exercise the caches too. Clears each `Memo`. */
 export function setMemoLimits(limits: MemoLimits): void {
   memoLimits = { ...limits };
 }

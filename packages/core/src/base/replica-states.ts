@@ -22,12 +22,13 @@ export function withStates<Replica extends { readonly copy: ComparedCopy | null 
 }
 
 function stateOf(copy: ComparedCopy, all: readonly ComparedCopy[]): ReplicaState {
-  const lacked = all.filter((other) => !includes(copy, other));
-  // Each replica garbage-collects the record of a deleted or expired key at a different time.
+  const copiesWithUnseenWrites = all.filter((other) => !includes(copy, other));
+  // Each replica garbage-collects the record of a deleted or expired key at a different time. So a replica without a
+  // record is not behind if no replica has a live value.
   const isRemoved =
     !copy.version && Object.keys(copy.clock).length === 0 && all.every(({ valueCount }) => valueCount === 0);
-  if (lacked.length === 0 || isRemoved) return 'current';
-  return lacked.some((other) => includes(other, copy)) ? 'behind' : 'concurrent';
+  if (copiesWithUnseenWrites.length === 0 || isRemoved) return 'current';
+  return copiesWithUnseenWrites.some((other) => includes(other, copy)) ? 'behind' : 'concurrent';
 }
 
 function includes(copy: ComparedCopy, other: ComparedCopy): boolean {

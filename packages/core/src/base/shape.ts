@@ -1,3 +1,5 @@
+// Combinators that build validators (*shapes*) for the messages between nodes, and infer the messages' types.
+
 import { MalformedBytes } from './bytes.ts';
 
 /**
@@ -63,11 +65,11 @@ export interface TupleShape<Value, Indexes = unknown> extends Shape<Value> {
  * is a separate object, because the compiler does not track the order of an object's members.
  */
 export function tuple<const Fields extends readonly Field[]>(
-  ...named: Fields
+  ...namedFields: Fields
 ): TupleShape<TupleOf<Fields>, IndexesOf<Fields>> {
-  const fields = named.flatMap((one) => Object.values(one));
-  const field = Object.fromEntries(named.map((one, at) => [Object.keys(one)[0], at]));
-  if (fields.length !== named.length || Object.keys(field).length !== named.length)
+  const fields = namedFields.flatMap((one) => Object.values(one));
+  const field = Object.fromEntries(namedFields.map((one, at) => [Object.keys(one)[0], at]));
+  if (fields.length !== namedFields.length || Object.keys(field).length !== namedFields.length)
     throw new TypeError('Each field of a tuple needs one name of its own.');
   const { name, check } = shape<TupleOf<Fields>>(`(${fields.map((one) => one.name).join(', ')})`, (value) => {
     if (!Array.isArray(value) || value.length !== fields.length) return false;
@@ -77,12 +79,15 @@ export function tuple<const Fields extends readonly Field[]>(
   return { name, check, length: fields.length, field };
 }
 
-/** A tuple with optional trailing fields, which must match the first shapes of `more` in order. */
-export function extended<Value>(of: TupleShape<Value>, ...more: readonly Shape<unknown>[]): Shape<Value> {
-  return shape([of, ...more].map(({ name }) => name).join(' + '), (value) => {
+/** A tuple with optional trailing fields, which must match the first of `optionalFields` in order. */
+export function extended<Value>(of: TupleShape<Value>, ...optionalFields: readonly Shape<unknown>[]): Shape<Value> {
+  return shape([of, ...optionalFields].map(({ name }) => name).join(' + '), (value) => {
     if (of.check(value)) return true;
     if (!Array.isArray(value) || value.length <= of.length) return false;
-    return value.slice(of.length).every((field, at) => more[at]?.check(field)) && of.check(value.slice(0, of.length));
+    return (
+      value.slice(of.length).every((field, at) => optionalFields[at]?.check(field)) &&
+      of.check(value.slice(0, of.length))
+    );
   });
 }
 

@@ -6,13 +6,13 @@
 export interface WriteId {
   /** Random, and the same for all writes of a client. */
   readonly client: string;
-  /** The write slot. A client's concurrent writes to one key use different lanes. A lane is reused once its call has ended. */
+  /** A slot number. A client's concurrent writes to one key use different slots. Reused once the call ends. */
   readonly lane: number;
   /** Increases with each write of the client. */
   readonly sequence: number;
   /** Distinguishes the writes of two processes that were started from the same memory snapshot. */
   readonly nonce: number;
-  /** The ticket's time is that of the first attempt. Only a write with a ticket is retried. */
+  /** A node's permission to retry (see `Ticket`), with the time of the first attempt. Without it, there is no retry. */
   readonly ticket: Ticket | undefined;
   /** Whether the client has sent an earlier attempt whose outcome is unknown. */
   readonly isRetry: boolean;
@@ -20,7 +20,10 @@ export interface WriteId {
   readonly fingerprint?: number | undefined;
 }
 
-/** Issued by a node to indicate that writes to a namespace can be retried on any node. */
+/**
+ * Issued by a node to indicate that writes to a namespace can be retried on any node. The client sends it back in its
+ * write ids. Nodes remember applied writes only for a while, and use the ticket to reject a retry that is too old.
+ */
 export interface Ticket {
   /** The cluster clock's time. */
   readonly timeMs: number;
@@ -28,13 +31,22 @@ export interface Ticket {
   readonly epoch: string;
 }
 
-/** The `parameter` of the error `INVALID_PARAMETER` for an id that cannot be used. That attempt had no effect. */
+/**
+ * The name of the id's parameter in `Accept`. An `INVALID_PARAMETER` error that names it means that the node could not
+ * use the id, and that this attempt had no effect.
+ */
 export const WRITE_ID = 'write-id';
 
-/** Prefixed to the path of a write, this requests the write's result. No node of any release applies such a request. */
+/**
+ * A path prefix. A write that is resent under it only requests the result of the earlier attempt. No node of any
+ * release applies it as a write.
+ */
 export const RESULT_OF = '/result-of';
 
-/** A media range with a parameter matches only types with that parameter (RFC 9110, 12.5.1), so gateways need the plain range too. */
+/**
+ * The header also lists plain `application/json`, for gateways that check `Accept`: a media range with a parameter
+ * matches only types with that parameter (RFC 9110, 12.5.1).
+ */
 const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
 
 /** The `Accept` header of a read that requests a ticket. A proxy that strips write ids strips this too, so its clients never retry. */

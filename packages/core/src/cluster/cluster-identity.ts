@@ -1,5 +1,6 @@
-// Decides whether two stores belong to the same cluster. Their nodes have the same cluster name in
-// their cluster files, or they could not connect.
+// Decides whether two stores belong to the same cluster, so that a node started on another cluster's disk is detected.
+// It compares the identities saved in the stores. The name in the cluster file (`nameInFile`) cannot decide this: it
+// is always the same on both nodes, because nodes with different names there cannot connect.
 
 import type { StoreId } from '../base/ids.ts';
 
@@ -7,9 +8,12 @@ export const FORMER_NAMES_MAX = 32;
 
 /** The cluster identity that a store persists. */
 export interface ClusterIdentity {
-  /** Agreed by consensus, and never changed. `null` in a new cluster, before `upgrade finish`, and in snapshots taken at those times. */
+  /**
+   * Agreed by consensus, and never changed. `null` until then: while a cluster is new, or before an upgraded cluster
+   * has run `meridian upgrade finish`. Disk snapshots from those times also have `null`.
+   */
   readonly id: string | null;
-  /** Differs from the name in the cluster file until the other stores have confirmed a rename. */
+  /** The cluster's name. After a rename in the cluster file, it stays the old name until other stores confirm that. */
   readonly name: string;
   readonly formerNames: readonly string[];
 }
@@ -43,6 +47,7 @@ export function adopted(own: StoreOrigin, other: StoreOrigin, nameInFile: string
   return renamed(merged, other.name === nameInFile ? nameInFile : own.name);
 }
 
+/** The identity under the name `to`. Its previous name is added to `formerNames`. */
 export function renamed({ id, name, formerNames }: ClusterIdentity, to: string): ClusterIdentity {
   const others = new Set([...formerNames, name].filter((former) => former !== to));
   return { id, name: to, formerNames: [...others].sort().slice(0, FORMER_NAMES_MAX) };

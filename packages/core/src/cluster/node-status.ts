@@ -1,5 +1,7 @@
 // Decides when a node may read, write, replicate, vote or be ready. docs/operations/node-states.md has the same
 // table for operators. The server's `node/store/health/live-facts.ts` supplies the facts.
+// To *vote* is to act as a Paxos acceptor. To be *ready* is to pass the readiness check of load balancers.
+// A store's *bootstrap* copies the other replicas' data into it. A *refill* repeats that for a store that lost rows.
 
 /** What a node knows about itself. Reading a fact must have no side effects. */
 export interface NodeFacts {
@@ -16,7 +18,7 @@ export interface NodeFacts {
   readonly isOfOtherCluster: boolean;
   /** The node has been removed from the layout. */
   readonly hasLeft: boolean;
-  /** The node is fenced: an operator has accepted the loss of the disk on which it runs. */
+  /** The node is fenced (barred from the cluster): it runs on a disk that an operator has declared lost. */
   readonly isFenced: boolean;
   /** The node's cluster file places keys in a way that the cluster has not agreed on. */
   readonly isFileDisputed: boolean;
@@ -31,14 +33,16 @@ export interface NodeFacts {
   readonly isEmptyAndAlone: boolean;
   /** So many peers reject the node's connections that the fault is probably its own. */
   readonly isRejected: boolean;
+  /** A network partition has isolated the node from the other regions, and from at least half of its own. */
   readonly isCutOff: boolean;
+  /** The node is fetching the writes that it missed during an outage, so clients should use other nodes. */
   readonly isCatchingUp: boolean;
   /**
    * The store is known to have lost no write made under its current id. After a start, its peers must
    * confirm that, or it must take a new id.
    */
   readonly isVerified: boolean;
-  /** No peer has responded, so the first write will give the store a new id instead of waiting for the peers. */
+  /** No peer has responded to verify the store, so the first write will give it a new id instead of waiting. */
   readonly isNewIdOnDemand: boolean;
   /** The store was verified, and is saving the new id for a refill (a repeated bootstrap). */
   readonly isRefillStarting: boolean;
@@ -52,14 +56,17 @@ export interface NodeFacts {
   readonly store: 'answering' | 'unreachable' | 'stalled';
   /** The outcome of the last write to the store. */
   readonly lastWrite: 'stored' | 'no-room' | 'failed';
-  /** Others can take over the store's work: another node of the same database, or else a majority of the stores. */
+  /** A stand-in can take over the store's work: another node of the same database, or else a majority of the stores. */
   readonly hasStandIn: boolean;
   readonly hasCorruptFiles: boolean;
   /** Corrupt files held keys that have no other replica. */
   readonly hasLostKeys: boolean;
   /** A peer has live values that this store has no record of, although its claims (replication watermarks) show them as merged. */
   readonly isIncomplete: boolean;
-  /** Another store is serving, has its data, and stays ready to serve it. Among incomplete stores, the first by name stays ready. */
+  /**
+   * Another store is serving, has its data, and will keep passing `isReadyWithData`, so this one may fail that check.
+   * If the stores are all incomplete, the first by name keeps passing.
+   */
   readonly hasReadyPeerStore: boolean;
   /** Acknowledged writes may have been lost along with a majority of their replicas, and no operator has accepted the loss. */
   readonly hasOpenLoss: boolean;
@@ -71,9 +78,9 @@ interface Rule {
   readonly when: (facts: NodeFacts) => boolean;
   readonly forbids: readonly Activity[];
   readonly isReady: boolean | ((facts: NodeFacts) => boolean);
-  /** Only one state per subject is reported to operators, because the others mostly follow from it. */
+  /** What the state is about. Only one state per subject is reported, because the others mostly follow from it. */
   readonly subject: 'node' | 'store' | 'keys' | 'rows' | 'cluster';
-  /** `{}` is a placeholder for names of files or stores. */
+  /** The explanation for operators, which follows the node's name. `{}` stands for names of files or stores. */
   readonly reason: string;
 }
 
@@ -198,7 +205,7 @@ const RULES = {
     reason:
       'acknowledged writes may be lost with most or all of their replicas{}, and requests for those strong keys are rejected; to continue: meridian layout accept-loss',
   },
-  // The node keeps voting, or a false positive at one store could remove the majority.
+  // The node keeps voting. Otherwise one store that is wrongly considered incomplete could cost a key its majority.
   incomplete: {
     when: (facts) => facts.isIncomplete,
     forbids: [],
@@ -227,11 +234,12 @@ const RULES = {
     subject: 'node',
     reason: 'it is not ready, because it is catching up on the writes that it has missed',
   },
-  // The store may lack values and promises that a majority relies on.
+  // The store must not vote, because it may lack accepted values and Paxos promises that a majority relies on.
   bootstrapping: {
     when: (facts) => !facts.isBootstrapped,
     forbids: ['vote'],
-    // The short wait lets the first clients of a new cluster use every consistency level.
+    // Not ready at first: in a new cluster the bootstrap ends quickly, and the first clients can then use every
+    // consistency level. If it takes longer, the node becomes ready without waiting for it.
     isReady: (facts) => facts.isBootstrapLate,
     subject: 'node',
     reason: 'its store is bootstrapping, and does not count towards quorums until that is complete',
@@ -296,8 +304,8 @@ class NodeStatus {
   }
 
   /**
-   * Whether the store may send its changes to others. Peers that received a reused sequence number would
-   * assume that they had the lost write.
+   * Whether the store may send its changes to others. An unverified store may not: it may have lost writes and reused
+   * their sequence numbers, and peers that received such a number would assume that they had the lost write.
    */
   get mayReplicate(): boolean {
     return this.#noRuleApplies(NO_REPLICATION);
@@ -321,9 +329,10 @@ class NodeStatus {
   }
 
   /**
-   * Whether the store counts toward a quorum read. A new id that it took without contacting a peer does
-   * not show that its disk is up to date.
-   * A key's only replica need only be bootstrapped, as does the node's own store in a listing.
+   * Whether the store counts toward a quorum read. It must also have met a peer: a store can become verified by taking
+   * a new id alone, but that does not show that its disk is up to date.
+   * Two cases skip this check, and require only a completed bootstrap: a key's only replica, and the node's own store
+   * in a listing.
    */
   get isCounted(): boolean {
     return this.mayVote && this.#facts.hasMetPeer;
@@ -387,9 +396,10 @@ class NodeStatus {
   }
 
   /**
-   * Whether the next machine may be replaced. That machine may have the only copy of what an incomplete
-   * store lacks. A store that is bootstrapped again in place keeps its data, so it does not delay the
-   * replacement. Kubernetes also routes by this, so one store always passes.
+   * Whether the node is ready and has all its data. A rolling replacement of machines waits for this before it removes
+   * the next machine, which may have the only copy of what this store lacks. A refill keeps the store's existing data,
+   * so a running refill does not delay the replacement. Kubernetes also routes requests by this check, so an
+   * incomplete store fails it only if another store passes.
    */
   get isReadyWithData(): boolean {
     const facts = this.#facts;
@@ -401,7 +411,7 @@ class NodeStatus {
   get troubles(): readonly AbnormalState[] {
     return STATE_RULES.filter(({ when }) => when(this.#facts))
       .sort((one, other) => Number(this.#isReadyIn(one)) - Number(this.#isReadyIn(other)))
-      .filter((rule, _at, holding) => rule === holding.find(({ subject }) => subject === rule.subject))
+      .filter((rule, _at, activeRules) => rule === activeRules.find(({ subject }) => subject === rule.subject))
       .map(({ state }) => state);
   }
 

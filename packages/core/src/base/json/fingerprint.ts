@@ -17,15 +17,12 @@ const BRACE_CLOSE = 0x7d;
 const END = 0x100;
 const SEED = 0x11c9dc5;
 /**
- * The stack limit: two numbers per level, with room for an envelope around the deepest value. Only
- * input that is not valid JSON nests deeper.
+ * The maximum length of the stack `#open`, which holds two numbers per nesting level. It allows twice the maximum
+ * depth of a value, because a request body may wrap the value in further levels. Only invalid input nests deeper.
  */
 const OPEN_MAX = 4 * JSON_DEPTH_MAX;
 
-/**
- * The bytes that the escapes `\b`, `\f`, `
- * `, `\r` and `\t` represent.
- */
+/** The bytes that the escapes `\b`, `\f`, `\n`, `\r` and `\t` represent, keyed by the code of their letter. */
 const ESCAPED: Readonly<Record<number, number>> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9 };
 
 /**
@@ -43,7 +40,7 @@ class JsonHasher {
   hash = SEED;
   readonly #bytes: Uint8Array;
   #at = 0;
-  #isInText = false;
+  #isInString = false;
   /** The sum of the hashes of the current object's finished members, which is independent of their order. `undefined` in an array. */
   #members: number | undefined;
   /** `hash` and `#members` of each enclosing level. */
@@ -59,7 +56,7 @@ class JsonHasher {
     const end = Math.min(this.#at + PAUSE_BYTES, bytes.length);
     while (this.#at < end) {
       const byte = bytes[this.#at] as number;
-      if (this.#isInText) this.#text(end);
+      if (this.#isInString) this.#text(end);
       else if (byte === MINUS || isDigit(byte)) this.#number();
       else {
         this.#at++;
@@ -71,7 +68,7 @@ class JsonHasher {
 
   /** Also handles the letters of `true`, `false` and `null`. */
   #punctuation(byte: number): void {
-    if (byte === QUOTE) this.#isInText = true;
+    if (byte === QUOTE) this.#isInString = true;
     else if ((byte === BRACE_OPEN || byte === BRACKET_OPEN) && this.#open.length < OPEN_MAX) {
       this.#open.push(this.hash, this.#members);
       this.hash = SEED;
@@ -103,7 +100,7 @@ class JsonHasher {
     if (bytes[at] === BACKSLASH) this.#escape();
     else {
       this.hash = mixed(hash, END);
-      this.#isInText = false;
+      this.#isInString = false;
       this.#at++;
     }
   }
@@ -123,10 +120,10 @@ class JsonHasher {
       point = 0x10000 + ((point & 0x3ff) << 10) + (low & 0x3ff);
       this.#at += 6;
     }
-    const following = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-    const lead = following === 0 ? 0 : (0xff80 >> following) & 0xff;
-    this.hash = mixed(this.hash, lead | (point >> (6 * following)));
-    for (let left = following - 1; left >= 0; left--)
+    const continuationBytes = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+    const lead = continuationBytes === 0 ? 0 : (0xff80 >> continuationBytes) & 0xff;
+    this.hash = mixed(this.hash, lead | (point >> (6 * continuationBytes)));
+    for (let left = continuationBytes - 1; left >= 0; left--)
       this.hash = mixed(this.hash, 0x80 | ((point >> (6 * left)) & 0x3f));
   }
 
@@ -147,6 +144,7 @@ class JsonHasher {
     const bytes = this.#bytes;
     let at = this.#at;
     let digits = bytes[at] === MINUS ? mixed(SEED, bytes[at++] as number) : SEED;
+    // `zeros` counts zeros that may turn out to be trailing. Those go into the exponent, so that 100 equals 1e2.
     let isZero = true;
     let isFraction = false;
     let zeros = 0;

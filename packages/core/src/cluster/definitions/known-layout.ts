@@ -10,7 +10,7 @@ import { type LayoutDefinition, type RetiredStore, type RunningLayout, retiremen
  * - A store that has returned is treated as retired until both versions mark it as returned.
  */
 export class KnownLayout {
-  /** Kept separately because `latest` may lack it: setting the cluster id creates no new version. */
+  /** Kept separately because `latest` may lack it: setting the id does not raise the version, which `learn` needs. */
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
@@ -34,7 +34,10 @@ export class KnownLayout {
     return this.#latest?.running?.epoch ?? 0;
   }
 
-  /** Whether nodes still place keys by their cluster files, and the agreed layout differs from the layout with the fingerprint `file`. */
+  /**
+   * Whether the agreed layout differs from this node's cluster file, whose layout fingerprint is `file`. Always false
+   * after the first online layout change, because nodes then no longer place keys by their cluster files.
+   */
   isOtherThan(file: string): boolean {
     const latest = this.#latest;
     if (!latest || latest.running) return false;

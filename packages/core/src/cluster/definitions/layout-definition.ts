@@ -26,7 +26,7 @@ export const LAYOUT_NAME = '_layout';
 export interface LayoutDefinition {
   /** The version of this definition. It increases with each change, and is never below the version in the cluster file. */
   readonly version: number;
-  /** Always `stable`. The phase of a change in progress is in `running`. */
+  /** Always `stable`. The phase of a layout change in progress is in `running.phase`. */
   readonly phase: 'stable';
   readonly regions: readonly PlacedRegion[];
   /** The stores that were ever retired, with one entry per store name. */
@@ -35,7 +35,10 @@ export interface LayoutDefinition {
    * Missing until the layout is first changed online. From then on, nodes take the layout from this field, not from their cluster files.
    */
   readonly running?: RunningLayout | undefined;
-  /** An operator has accepted every `Loss` of definitions (catalog data) whose mark is below this value. */
+  /**
+   * Records which losses of catalog data an operator has accepted. A `Loss` (a majority of replicas lost their data)
+   * has a `mark`, a version number from when it was detected. It counts as accepted if that is below this value.
+   */
   readonly lossesAcceptedBelow?: number | undefined;
   /** See `ClusterIdentity.id`. Setting it does not change `version`. */
   readonly clusterId?: string | undefined;

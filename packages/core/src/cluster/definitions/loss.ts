@@ -3,23 +3,25 @@ import { quorumOf, type Replica } from '../placement/by-distance.ts';
 
 /**
  * Records that acknowledged writes may be gone, because a majority of their replicas lost their data at the same time.
- * A loss is accepted in a namespace by raising the namespace's `versionBase` above `mark`. So any node
- * that knows of the acceptance also issues versions above the lost ones.
+ * The affected strong keys are unavailable until an operator *accepts* the loss, and so agrees to continue without
+ * those writes. Accepting raises each namespace's `versionBase`, the lower bound on new versions of its keys, above
+ * `mark`. So any node that knows of the acceptance also issues versions above the lost ones.
  */
 export interface Loss {
+  /** The stores that lost their data. */
   readonly stores: readonly StoreName[];
-  /** The namespaces in which these stores form a majority for some keys. May include the catalog. */
+  /** The namespaces in which these stores form a majority for some keys. May include the catalog (metadata). */
   readonly namespaces: readonly NamespaceId[];
   /** An upper bound on the `versionBase` of these namespaces when the loss was detected. */
   readonly mark: number;
   /** Identifies the placement at that time. Under a different placement, it is unknown which keys the stores held. */
   readonly placedBy: number;
   /**
-   * The ids of the lost disks, which are fenced once the loss is accepted. If such a disk reappears, its
-   * values must not replace newer ones.
+   * The ids of the lost disks, which are fenced (barred from the cluster) once the loss is accepted. If such a disk
+   * reappears, its values must not replace newer ones.
    */
   readonly shutOut?: readonly StoreId[];
-  /** Whether disks were rolled back to a snapshot. A restore does not bring back the writes that the rollback undid. */
+  /** Whether disks were rolled back to a snapshot. Restoring a backup omits the writes that the rollback undid. */
   readonly isRollback?: boolean;
 }
 
@@ -32,13 +34,14 @@ export function rollbackMarks(losses: readonly Loss[]): readonly number[] {
 }
 
 /** Adds the losses that are not already covered, and drops the known losses that they cover. Returns `known` itself if nothing is added. */
-export function withLosses(known: readonly Loss[], more: readonly Loss[]): readonly Loss[] {
+export function withLosses(known: readonly Loss[], reported: readonly Loss[]): readonly Loss[] {
   let all = known;
-  for (const loss of more)
+  for (const loss of reported)
     if (!all.some((other) => covers(other, loss))) all = [...all.filter((other) => !covers(loss, other)), loss];
   return all;
 }
 
+/** Whether `one` makes `other` redundant: it is as recent, and includes all of its stores, namespaces and disks. */
 function covers(one: Loss, other: Loss): boolean {
   if (one.mark < other.mark || one.placedBy !== other.placedBy) return false;
   // Release 0.6.0 forwards a rollback as a plain loss with the same mark. Otherwise neither kind covers the other.

@@ -21,7 +21,9 @@ import {
  * restored, or reaches the end of its retention.
  * A restore must find either all of a dropped namespace's data, or no namespace to restore. So no store
  * deletes that data based on its own clock. Stores keep and replicate the data for as long as the
- * definition lists it, and consensus orders all changes to the definition.
+ * definition lists it in `kept`, and consensus orders all changes to the definition.
+ * A *generation* numbers the successive namespaces of one name. A namespace's *version base* is a lower bound on the
+ * new versions of its strong keys. It is raised so that versions never go back after a restore or a data loss.
  */
 
 /**
@@ -30,15 +32,16 @@ import {
  */
 const KEPT_MAX = 50;
 /**
- * Converts clock time to versions: no key changes this often in a millisecond. Times in this unit are
- * exact as numbers until the year 2255.
+ * The factor that converts clock time to a version number. No key changes this often in a millisecond, so versions
+ * cannot overtake the clock. The products are safe integers until the year 2255.
  */
 const VERSIONS_PER_MS = 1_000;
 /** If the clock is behind a known version base, the next base is this far above it: a day at ten thousand changes per second. */
 const BASE_STEP = 1_000_000_000;
-/** The order in which a change adds settings to a definition. */
-const ADDED = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
-const REPLACEABLE = ADDED.filter(({ changes }) => changes === undefined);
+/** All settings, in the order in which a change adds them to a definition. The stored JSON keeps that order. */
+const SETTINGS_IN_ORDER = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
+/** The settings that a change to an existing namespace simply overwrites. */
+const REPLACEABLE = SETTINGS_IN_ORDER.filter(({ changes }) => changes === undefined);
 
 /** A backup's metadata about the namespace that it contains. */
 export interface BackedUpNamespace {
@@ -64,7 +67,10 @@ function nextVersionBase(others: readonly Pick<BackedUpNamespace, 'versionBase'>
   return byClock > highest ? byClock : highest + BASE_STEP;
 }
 
-/** The definition after a `Loss` with this mark is accepted. Dropped namespaces get the new base too, because they can be restored. */
+/**
+ * The definition after an operator has accepted a data loss (`Loss`). `mark` bounds the version base at the time of
+ * the loss, and the new base is above it. Dropped namespaces get the new base too, because they can be restored.
+ */
 export function withVersionsAbove(definition: Definition, mark: number, nowMs: number): Definition {
   const { kept = [] } = definition;
   const versionBase = nextVersionBase([{ versionBase: mark }, definition, ...kept], nowMs);
@@ -91,7 +97,7 @@ export function withSettings(former: Definition | undefined, change: NamespaceCh
       { field: 'localReads' },
     );
   const before = former?.isDropped ? recreated(former) : (former ?? DEFAULT_DEFINITION);
-  return { ...before, ...storedValues(change, isNew ? ADDED : REPLACEABLE) };
+  return { ...before, ...storedValues(change, isNew ? SETTINGS_IN_ORDER : REPLACEABLE) };
 }
 
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed immediately. */
@@ -136,7 +142,7 @@ export function withRestoreTarget(
 export function restored(definition: Definition, drop: KeptDrop, nowMs: number): Definition {
   const { droppedAtMs: _, keptUntilMs: __, isFilling: ___, ...live } = drop;
   const kept = definition.kept?.filter((other) => other !== drop) ?? [];
-  // If another namespace has had the name meanwhile, it has issued versions too.
+  // If another namespace has had the name meanwhile, the version base must rise above the versions that it issued.
   const versionBase =
     drop.generation === definition.generation
       ? drop.versionBase

@@ -33,6 +33,7 @@ export interface Definition extends Defined {
   readonly lastGeneration?: number;
 }
 
+/** An element of `Definition.kept`: a hidden namespace, whose data the stores keep until `keptUntilMs`. */
 export interface KeptDrop extends Defined {
   readonly generation: number;
   /** When the namespace was dropped. Like `keptUntilMs`, it is by the cluster's clock. */

@@ -5,7 +5,8 @@ type Kind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
 
 /**
  * Returns the namespaces in which some partition passes `test`, in their order. `test` may depend only on a namespace's mode and
- * placements. It runs for only one namespace per distinct combination, so that a thousand tenants cost as much as one.
+ * placements. It runs for only one namespace per distinct combination, so that a thousand similar namespaces cost as
+ * much as one.
  */
 export function withSomePartition<One extends Kind>(
   namespaces: readonly One[],

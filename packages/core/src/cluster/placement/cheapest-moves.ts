@@ -31,7 +31,7 @@ export class CheapestMoves {
    * For each token, the cost of taking it from its owner. That is the affinity (hash score) that the owner loses, plus the cost of the
    * cheapest path that brings the owner a replacement.
    */
-  readonly #freeing = new Float64Array(PARTITIONS);
+  readonly #releaseCost = new Float64Array(PARTITIONS);
 
   /** `affinity[store][token]` is the store's affinity to the token, and `owner[token]` the store that has it now. */
   constructor(affinity: readonly Float64Array[], owner: Uint16Array, isSource: (store: number) => boolean) {
@@ -58,38 +58,39 @@ export class CheapestMoves {
 
   #updateDistances(): void {
     const stale = this.#resetStale();
-    this.#updateFreeing(stale);
-    let nearer = stale.filter((store) => this.#findNearer(store, ALL_TOKENS));
-    while (nearer.length > 0) {
-      const tokens = this.#updateFreeing(nearer);
-      nearer = stale.filter((store) => this.#findNearer(store, tokens));
+    this.#updateReleaseCosts(stale);
+    let improved = stale.filter((store) => this.#relax(store, ALL_TOKENS));
+    while (improved.length > 0) {
+      const tokens = this.#updateReleaseCosts(improved);
+      improved = stale.filter((store) => this.#relax(store, tokens));
     }
   }
 
-  /** Recomputes `#freeing` for the tokens that these stores own, and returns those tokens. */
-  #updateFreeing(stores: readonly number[]): readonly number[] {
-    const [owners, distance, freeing] = [this.#owner, this.#distance, this.#freeing];
+  /** Recomputes `#releaseCost` for the tokens that these stores own, and returns those tokens. */
+  #updateReleaseCosts(stores: readonly number[]): readonly number[] {
+    const [owners, distance, releaseCost] = [this.#owner, this.#distance, this.#releaseCost];
     const isChanged = new Uint8Array(distance.length);
     for (const store of stores) isChanged[store] = 1;
     const tokens: number[] = [];
     for (let token = 0; token < PARTITIONS; token++) {
       const owner = owners[token]!;
       if (isChanged[owner] === 0) continue;
-      freeing[token] = distance[owner]! + this.#affinity[owner]![token]!;
+      releaseCost[token] = distance[owner]! + this.#affinity[owner]![token]!;
       tokens.push(token);
     }
     return tokens;
   }
 
-  #findNearer(store: number, tokens: readonly number[]): boolean {
-    const [affinity, freeing] = [this.#affinity[store]!, this.#freeing];
+  /** The relaxation step: updates the store's path if receiving one of `tokens` is cheaper. Returns whether it did. */
+  #relax(store: number, tokens: readonly number[]): boolean {
+    const [affinity, releaseCost] = [this.#affinity[store]!, this.#releaseCost];
     let distance = this.#distance[store]!;
     let arriving = NO_TOKEN;
     for (let at = 0; at < tokens.length; at++) {
       const token = tokens[at]!;
-      const reached = freeing[token]! - affinity[token]!;
-      if (reached >= distance) continue;
-      distance = reached;
+      const cost = releaseCost[token]! - affinity[token]!;
+      if (cost >= distance) continue;
+      distance = cost;
       arriving = token;
     }
     if (arriving === NO_TOKEN) return false;
@@ -103,7 +104,7 @@ export class CheapestMoves {
   #resetStale(): readonly number[] {
     const isKnown = new Int8Array(this.#distance.length);
     const stale: number[] = [];
-    for (let store = 0; store < isKnown.length; store++) if (!this.#isReached(store, isKnown)) stale.push(store);
+    for (let store = 0; store < isKnown.length; store++) if (!this.#isPathIntact(store, isKnown)) stale.push(store);
     for (const store of stale) {
       this.#distance[store] = this.#isSource(store) ? 0 : Infinity;
       this.#arriving[store] = NO_TOKEN;
@@ -112,13 +113,15 @@ export class CheapestMoves {
   }
 
   /** Whether the recorded path to a store is intact, and so still costs the same. `isKnown` caches the results: 1 for yes, -1 for no. */
-  #isReached(store: number, isKnown: Int8Array): boolean {
+  #isPathIntact(store: number, isKnown: Int8Array): boolean {
     if (isKnown[store] === 0) {
       const token = this.#arriving[store]!;
       const from = this.#from[store]!;
-      const isReached =
-        token === NO_TOKEN ? this.#isPathStart(store) : this.#owner[token] === from && this.#isReached(from, isKnown);
-      isKnown[store] = isReached ? 1 : -1;
+      const isIntact =
+        token === NO_TOKEN
+          ? this.#isPathStart(store)
+          : this.#owner[token] === from && this.#isPathIntact(from, isKnown);
+      isKnown[store] = isIntact ? 1 : -1;
     }
     return isKnown[store] === 1;
   }
@@ -135,20 +138,20 @@ export class CheapestMoves {
   #movesTo(end: number): readonly TokenMove[] {
     const arriving = this.#cheapestPathsTo(end);
     const stores = [...arriving.keys()].sort((one, other) => one - other);
-    const ways = new Map<number, readonly TokenMove[]>(
+    const paths = new Map<number, readonly TokenMove[]>(
       stores.filter((store) => this.#isPathStart(store)).map((store) => [store, []]),
     );
-    while (!ways.has(end)) {
+    while (!paths.has(end)) {
       for (const from of stores) {
-        const way = ways.get(from);
-        if (!way) continue;
+        const path = paths.get(from);
+        if (!path) continue;
         for (const to of stores) {
           const token = arriving.get(to)?.get(from);
-          if (token !== undefined && !ways.has(to)) ways.set(to, [...way, { token, to }]);
+          if (token !== undefined && !paths.has(to)) paths.set(to, [...path, { token, to }]);
         }
       }
     }
-    return ways.get(end)!;
+    return paths.get(end)!;
   }
 
   /**
@@ -156,18 +159,18 @@ export class CheapestMoves {
    * each with the token that the predecessor would hand over. If several tokens cost the same, the lowest is listed.
    */
   #cheapestPathsTo(end: number): ReadonlyMap<number, ReadonlyMap<number, number>> {
-    const ways = new Map<number, Map<number, number>>([[end, new Map()]]);
-    for (const [store, arriving] of ways) {
+    const paths = new Map<number, Map<number, number>>([[end, new Map()]]);
+    for (const [store, arriving] of paths) {
       if (this.#isPathStart(store)) continue;
-      const [affinity, freeing, distance] = [this.#affinity[store]!, this.#freeing, this.#distance[store]!];
+      const [affinity, releaseCost, distance] = [this.#affinity[store]!, this.#releaseCost, this.#distance[store]!];
       for (let token = 0; token < PARTITIONS; token++) {
-        if (freeing[token]! - affinity[token]! !== distance) continue;
+        if (releaseCost[token]! - affinity[token]! !== distance) continue;
         const from = this.#owner[token]!;
         if (from === store || arriving.has(from)) continue;
         arriving.set(from, token);
-        if (!ways.has(from)) ways.set(from, new Map());
+        if (!paths.has(from)) paths.set(from, new Map());
       }
     }
-    return ways;
+    return paths;
   }
 }

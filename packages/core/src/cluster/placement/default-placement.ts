@@ -6,11 +6,12 @@ const COPIES = 3;
 type Region = HostedStores & { readonly name: string };
 
 /**
- * The placement of a new namespace that specifies none: three replicas, if the cluster has three
- * stores. Two regions get equal shares if possible, which makes four replicas, because losing a region
- * that holds a majority by itself would lose the latest strong writes.
+ * The placement of a new namespace that specifies none. It aims for at least three replicas. With three or more
+ * regions, or fewer than three stores, it is `all`: one replica per region. A single region gets three replicas. Two
+ * regions get two each if possible, because if one region held a majority by itself, losing that region would lose
+ * the latest strong writes.
  * A region gets at most one replica per machine, because a second replica on a machine costs CPU time and is
- * lost with the first. Clusters created before that rule get at most one per store.
+ * lost with the first. Clusters created before that rule pass `oneCopyPer: 'store'`, and get at most one per store.
  */
 export function defaultPlacement(regions: readonly Region[], oneCopyPer: 'machine' | 'store'): Placement {
   const stores = regions.reduce((sum, region) => sum + region.stores.length, 0);

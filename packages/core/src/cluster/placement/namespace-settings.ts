@@ -63,14 +63,14 @@ export function settingsOf(from: StoredSettings): StoredSettings {
 
 /** The change that creates a namespace with the same settings as `model`. */
 export function changeLike(model: StoredSettings): NamespaceChange {
-  // Without an explicit `partitionBy`, a new namespace is partitioned by tag.
+  // A stored definition without `partitionBy` means `key`, but a new namespace would default to `tag`, so state it.
   return { ...settingsOf(model), partitionBy: model.partitionBy ?? 'key' };
 }
 
 /** The stored form of each of `settings` that the change specifies. A setting that the change unsets is present as `undefined`. */
 export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
-  const named = settings.filter(({ name }) => change[name] !== undefined);
-  return eachOf(named, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
+  const specified = settings.filter(({ name }) => change[name] !== undefined);
+  return eachOf(specified, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
 }
 
 /**

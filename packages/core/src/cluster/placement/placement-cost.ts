@@ -78,6 +78,7 @@ export function quickestOfThree(
   return present.unknown > 0 || present.totalMs - best.totalMs >= gainMsMin ? best.cost : undefined;
 }
 
+/** The number of regions whose first-write latency is unknown, and the sum and maximum of the known latencies. */
 function rankOf({ costs }: PlacementCost): Readonly<Record<'unknown' | 'totalMs' | 'worstMs', number>> {
   const known = costs.flatMap(({ wait }) => wait?.firstWriteMs ?? []);
   return { unknown: costs.length - known.length, totalMs: sum(known), worstMs: Math.max(0, ...known) };
@@ -100,6 +101,8 @@ function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost
     const ms = hopMs(proposer) ?? unknownMs;
     return { readMs: Math.round(ms + readMs), firstWriteMs: Math.round(ms + firstWriteMs) };
   };
+  // Unmeasured round trips leave open which region is nearest, and how long it takes. So the latency is computed for
+  // each candidate, with the unknown times as 0 and as infinite. It is known if all these results agree.
   const holders = copies.has(region) ? [region] : [...copies.keys()];
   const nearestMs = Math.min(...holders.map((holder) => hopMs(holder) ?? Infinity));
   const possible = holders.filter((holder) => (hopMs(holder) ?? nearestMs) === nearestMs);
@@ -112,7 +115,10 @@ function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost
   return { region, wait: isKnown ? waitMin : null, waitMin };
 }
 
-/** A first write takes one round trip if the proposer's region is at most one vote short of a majority, and otherwise two. */
+/**
+ * The latency of requests that the region `proposer` coordinates. A read takes one round trip to a majority. A first
+ * write takes one if that region's own replicas are at most one vote short of a majority, and otherwise two.
+ */
 function latencyAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
   const replyTimesMs = [...copies]
     .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))

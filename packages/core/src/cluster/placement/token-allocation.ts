@@ -47,19 +47,20 @@ export function* reallocateTokens(
     for (const token of tokens ?? []) affinities[store]![token]! += KEEP_BONUS;
   });
   const allocation = new Allocation(affinities);
-  const held = kept.map((tokens) => tokens?.length);
-  yield* allocation.shiftTowards(nextTokenCounts(stores, held));
+  const currentCounts = kept.map((tokens) => tokens?.length);
+  yield* allocation.shiftTowards(nextTokenCounts(stores, currentCounts));
   return allocation.owner;
 }
 
 class Allocation {
+  /** For each token, the index of the store that owns it. */
   readonly owner = new Uint16Array(PARTITIONS);
-  readonly #held: Int32Array;
+  readonly #tokenCounts: Int32Array;
   readonly #affinity: readonly Float64Array[];
 
   constructor(affinity: readonly Float64Array[]) {
     this.#affinity = affinity;
-    this.#held = new Int32Array(affinity.length);
+    this.#tokenCounts = new Int32Array(affinity.length);
     this.#assignToHighestAffinity();
   }
 
@@ -68,13 +69,17 @@ class Allocation {
    * path, until one of the two groups is empty.
    */
   *shiftTowards(counts: readonly number[]): Coroutine<void> {
-    const cheapest = new CheapestMoves(this.#affinity, this.owner, (store) => this.#held[store]! > counts[store]!);
+    const cheapest = new CheapestMoves(
+      this.#affinity,
+      this.owner,
+      (store) => this.#tokenCounts[store]! > counts[store]!,
+    );
     for (;;) {
-      const moves = cheapest.next((store) => this.#held[store]! < counts[store]!);
+      const moves = cheapest.next((store) => this.#tokenCounts[store]! < counts[store]!);
       if (moves.length === 0) return;
       for (const { token, to } of moves) {
-        this.#held[this.owner[token]!]! -= 1;
-        this.#held[to]! += 1;
+        this.#tokenCounts[this.owner[token]!]! -= 1;
+        this.#tokenCounts[to]! += 1;
         this.owner[token] = to;
       }
       yield;
@@ -90,6 +95,6 @@ class Allocation {
         this.owner[token] = store;
       }
     });
-    for (const store of this.owner) this.#held[store]! += 1;
+    for (const store of this.owner) this.#tokenCounts[store]! += 1;
   }
 }

@@ -1,4 +1,5 @@
-// Binary codec for a transaction attempt: its id, proposer, keys and rounds.
+// Binary codec for one attempt to commit a transaction: its id, its proposer, its keys, and for each key the round
+// number of the Paxos ballot under which the attempt proposes that key's write.
 
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { type ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
@@ -16,20 +17,21 @@ const CACHED_ATTEMPTS_MAX = 256;
 const encodedCache = new WeakMap<TransactionAttempt, Uint8Array>();
 /** Decoded attempts, keyed by the hash of their ids. */
 const decodedCache = new BoundedMap<number, TransactionAttempt>(CACHED_ATTEMPTS_MAX);
-const ownWriter = new ByteWriter();
+const cacheWriter = new ByteWriter();
 
 export function writeAttempt(writer: ByteWriter, attempt: TransactionAttempt): void {
   if (attempt.keys.length < memoLimits.attemptsFromKeys) writeFields(writer, attempt);
   else writer.raw(encodedCache.get(attempt) ?? encodedFor(writer, attempt));
 }
 
+/** Encodes and caches an attempt. On failure, it also discards the encoding in progress in the caller's `writer`. */
 function encodedFor(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array {
   try {
-    writeFields(ownWriter, attempt);
+    writeFields(cacheWriter, attempt);
   } catch (error) {
     writer.reject((error as Error).message);
   }
-  const bytes = ownWriter.take();
+  const bytes = cacheWriter.take();
   encodedCache.set(attempt, bytes);
   return bytes;
 }

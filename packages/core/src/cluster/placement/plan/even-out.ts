@@ -20,6 +20,7 @@ interface Attempt {
   readonly region: LayoutRegion;
   /** For each store, the bytes that it holds divided by its fair share by capacity. 1 is perfectly balanced. */
   readonly fullness: readonly number[];
+  /** The largest deviation of any store's `fullness` from 1. */
   readonly off: number;
 }
 

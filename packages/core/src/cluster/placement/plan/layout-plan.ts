@@ -68,6 +68,7 @@ export interface LayoutPlan {
     readonly keysPerSecond: number;
     readonly bytesPerSecond: number;
   };
+  /** The partitions that would have fewer replicas after the change. */
   readonly thinner: readonly ReducedRedundancy[];
   readonly regions: readonly {
     readonly name: RegionName;
@@ -112,7 +113,10 @@ export function* planLayout(
   return { plan };
 }
 
-/** Whether a region had all keys of the namespace on each of its stores, and would not afterwards. */
+/**
+ * Whether the change would break the namespace's atomic multi-key operations. With `hasLooseKeys` (an eventual
+ * namespace in several partitions), these work only while each store of a region holds all keys.
+ */
 function isSpread(
   before: PlacementTable,
   after: PlacementTable,

@@ -16,23 +16,23 @@ export interface ZoneLoss {
 }
 
 export function zoneLosses(table: PlacementTable, groups: readonly PlacementGroup[]): readonly ZoneLoss[] {
-  const listsOf = groups.map(({ placement, partitions }) => [
+  const replicaListsByGroup = groups.map(({ placement, partitions }) => [
     ...new Set(partitions.map((partition) => table.replicas(placement, partition))),
   ]);
   return table.layout.regions.flatMap(({ name: region, stores }) =>
     [...new Set(stores.flatMap(({ zone }) => zone ?? []))].sort().map((zone) => {
-      const leftOf = (replicas: readonly Replica[]): number =>
+      const survivorCount = (replicas: readonly Replica[]): number =>
         replicas.filter((replica) => replica.region !== region || table.zoneOf(replica.store) !== zone).length;
       const lacksMajority = (replicas: readonly Replica[]): boolean =>
-        replicas.length > 0 && leftOf(replicas) < quorumOf(replicas.length);
+        replicas.length > 0 && survivorCount(replicas) < quorumOf(replicas.length);
       const namesWith = (happens: (replicas: readonly Replica[]) => boolean): readonly string[] =>
-        groups.flatMap(({ names }, at) => (listsOf[at]?.some(happens) ? names : []));
+        groups.flatMap(({ names }, at) => (replicaListsByGroup[at]?.some(happens) ? names : []));
       return {
         region,
         zone,
         slower: namesWith((replicas) => lacksMajority(replicas.filter((replica) => replica.region === region))),
         withoutMajority: namesWith(lacksMajority),
-        withoutReplica: namesWith((replicas) => replicas.length > 0 && leftOf(replicas) === 0),
+        withoutReplica: namesWith((replicas) => replicas.length > 0 && survivorCount(replicas) === 0),
       };
     }),
   );
