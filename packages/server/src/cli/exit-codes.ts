@@ -18,6 +18,7 @@ export const EXIT_CODES_HELP = `Exit codes:
 export interface FailureFields {
   /** An API error code, if one applies. */
   readonly code?: string;
+  /** The node's report of how it served the request, if `--receipt` or `--explain` asked for it. */
   readonly receipt?: Receipt | undefined;
 }
 
@@ -39,9 +40,9 @@ export function exitCodeOf(error: unknown): number {
   if (error instanceof SettingError) return EXIT.usage;
   if (error instanceof MeridianUnreachableError) return EXIT.unreachable;
   if (!(error instanceof MeridianRequestError)) return EXIT.failed;
-  // Other 404s mean that the path is unknown: the endpoint is not a Meridian node, or the node lacks this route.
+  // A 404 without a `_NOT_FOUND` code means an unknown path: the endpoint is not a Meridian node, or lacks this route.
   if (error.status === 404) return error.code.endsWith('_NOT_FOUND') ? EXIT.notFound : EXIT.failed;
-  // Not reported as a conflict: scripts re-read and retry on conflicts, but these changes can never succeed.
+  // These two errors do not count as conflicts: scripts re-read and retry on conflicts, but no retry could succeed.
   if (error.code === 'CONDITION_NEEDS_STRONG_NAMESPACE' || error.code === 'WRONG_TYPE') return EXIT.failed;
   return error.status === 409 || error.status === 412 ? EXIT.conflict : EXIT.failed;
 }

@@ -33,7 +33,7 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
   if (error instanceof MeridianRequestError && error.code === 'UNAUTHENTICATED')
     return ' Name the file of a valid token with --token-file.';
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
-    return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has a needless path, such as /docs.';
+    return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has an extra path, such as /docs.';
   if (error instanceof MeridianRequestError && error.detail === HOME_IS_UNKNOWN)
     return ' "home" needs release 0.8.0. Upgrade all nodes, and run "meridian upgrade finish".';
   const isRefused = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;

@@ -11,7 +11,7 @@ const TASKS: Readonly<Record<string, readonly string[]>> = {
   'Control access:': ['token', 'role'],
 };
 
-/** Headings that are not listed here, such as that of a command's own options, come first. */
+/** The order of headings in `--help`. Unlisted headings, such as that of a command's own options, come first. */
 const HEADINGS = [...Object.keys(TASKS), REQUEST_OPTIONS, CONNECTION_OPTIONS];
 const COMMANDS = Object.values(TASKS).flat();
 const LAST_OPTIONS = ['json', 'help'];
@@ -27,12 +27,12 @@ export const HELP_LAYOUT: HelpConfiguration = {
   visibleCommands: (command) =>
     inOrder(standard.visibleCommands(command), command.parent ? [] : COMMANDS, (one) => one.name()),
   visibleOptions: (command) => inOrder(standard.visibleOptions(command), LAST_OPTIONS, (option) => option.name()),
-  // With their arguments, the top-level commands would take half of each line.
+  // List the top-level commands without their arguments, which would take half of each line.
   subcommandTerm: (command) =>
     command.parent?.parent ? standard.subcommandTerm(command) : [command.name(), ...command.aliases()].join('|'),
 };
 
-/** Call this after all commands have been added. */
+/** Puts each top-level command under its heading from `TASKS`. Call this after all commands have been added. */
 export function groupCommands(root: Command): void {
   // Subcommands have inherited the root's `help` command, and would show it under the root's heading. The root therefore gets a new one.
   root.helpCommand(...HELP_COMMAND);

@@ -4,7 +4,10 @@ import { nearest } from '@meridian/core/base/nearest';
 import type { Command } from 'commander';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 
-/** Each line lists synonyms from Redis, etcd, Consul, DynamoDB and Unix. Those that are Meridian commands are suggested for the others. */
+/**
+ * Each line lists synonyms from Redis, etcd, Consul, DynamoDB and Unix. If the user types one of them, the Meridian
+ * command on the same line is suggested.
+ */
 const SYNONYMS: readonly (readonly string[])[] = [
   'put set create add new insert write store mset setex setnx put-item',
   'get show read describe fetch cat mget exists ttl get-item',
@@ -23,7 +26,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   'token auth login user users',
   'watch subscribe psubscribe tail follow monitor',
   'bench benchmark perf stress ycsb',
-  // The CLI has no equivalent command.
+  // The CLI has no equivalent command. The word is listed so that no similarly spelled command is suggested.
   'publish',
 ].map((line) => line.split(' '));
 
@@ -64,10 +67,10 @@ function unknownCommand(name: string, parent: Command, root: Command): CommandFa
 function commandHint(word: string, parent: Command, root: Command): string {
   const names = parent.commands.map((command) => command.name());
   const synonyms = SYNONYMS.find((words) => words.includes(word));
-  const near = synonyms ? names.find((known) => synonyms.includes(known)) : nearest(word, names);
-  if (near !== undefined) {
-    const below = parent.commands.flatMap((command) => commandsNamed(word, command));
-    return didYouMean([near]) + (below.length > 0 ? ` There is also ${below.join(' or ')}.` : '');
+  const suggestion = synonyms ? names.find((known) => synonyms.includes(known)) : nearest(word, names);
+  if (suggestion !== undefined) {
+    const nestedMatches = parent.commands.flatMap((command) => commandsNamed(word, command));
+    return didYouMean([suggestion]) + (nestedMatches.length > 0 ? ` There is also ${nestedMatches.join(' or ')}.` : '');
   }
   const withFlag = treeOf(parent).filter((command) => flagsOf(command).includes(word));
   return (

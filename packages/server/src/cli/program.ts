@@ -97,7 +97,8 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
   const isJson = asksForJson(argv);
   try {
     const root = program(dependencies, isJson);
-    // For an unknown command name, Commander would print the general help, or suggest `get` for `set`.
+    // Treat `help X` as `X --help`, and check the command names before Commander does. For an unknown name, Commander
+    // would print the general help, or make a poor suggestion, such as `get` for `set`.
     const line = argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv];
     checkCommands(root, line);
     await root.parseAsync(line, { from: 'user' });

@@ -32,8 +32,8 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const stores = new Map<string, RunningStore | undefined>();
       for (const { store, http } of nodes) {
         // The endpoint may be a load balancer, so it is used to reach a store only if the cluster has a single node.
-        const at = nodes.length === 1 ? client : clientAt(`${protocol}//${http}`, flags, dependencies);
-        stores.set(store, stores.get(store) ?? (await storeAt(at)));
+        const nodeClient = nodes.length === 1 ? client : clientAt(`${protocol}//${http}`, flags, dependencies);
+        stores.set(store, stores.get(store) ?? (await storeAt(nodeClient)));
       }
       return stores;
     },
@@ -42,18 +42,25 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
   };
 }
 
-/** Lists the keys in order, with quorum consistency. */
+/**
+ * Lists the keys and their values in order, with quorum consistency. With `quickListing`, lists only the keys with
+ * its prefix, does not retry failed requests, and fails when its signal aborts.
+ */
 export async function* listValues(
   client: MeridianClient,
   namespace: string,
-  quickly?: QuickListing,
+  quickListing?: QuickListing,
 ): AsyncGenerator<LiveKey> {
-  const range = { values: true, pageSize: PAGE_SIZE, ...(quickly && { prefix: quickly.prefix }) };
+  const range = { values: true, pageSize: PAGE_SIZE, ...(quickListing && { prefix: quickListing.prefix }) };
   let cursor: string | undefined;
   const next = () =>
-    client.listPage(range, cursor, { namespace, consistency: 'quorum', ...(quickly && { signal: quickly.signal }) });
+    client.listPage(range, cursor, {
+      namespace,
+      consistency: 'quorum',
+      ...(quickListing && { signal: quickListing.signal }),
+    });
   do {
-    const page = await (quickly ? next() : retrying(next));
+    const page = await (quickListing ? next() : retrying(next));
     for (const item of page.items) {
       const writtenMs = Math.max(...(item.siblings ?? [item]).map(({ time }) => (time ? Date.parse(time) : 0)));
       yield { key: item.key, values: valuesOf(item), writtenMs };
@@ -62,6 +69,7 @@ export async function* listValues(
   } while (cursor !== undefined);
 }
 
+/** Returns a reader for the store of the client's node, or `undefined` if the node is unavailable. */
 async function storeAt(client: MeridianClient): Promise<RunningStore | undefined> {
   const health = await client.health().catch((error: unknown) => {
     if (!isTemporary(error)) throw error;

@@ -39,7 +39,10 @@ export function scratchFull(directory: string): CommandFailure {
   return new CommandFailure(EXIT.failed, `The scratch space in ${dirname(directory)} is full. ${ADVICE}`);
 }
 
-/** Many systems keep `/tmp` in memory, where a large backup does not fit. If the user specifies a directory, there is no fallback. */
+/**
+ * The directories to try for scratch space, best first. `/var/tmp` comes first if `/tmp` is in memory, where a large
+ * backup does not fit. If the user specifies a directory, there is no fallback.
+ */
 export function scratchLocations(env: NodeJS.ProcessEnv, isInMemory = isTmpfs): readonly string[] {
   if (env.TMPDIR || env.TMP || env.TEMP) return [tmpdir()];
   return isInMemory('/tmp') ? ['/var/tmp', '/tmp'] : ['/tmp', '/var/tmp'];

@@ -20,9 +20,9 @@ const NOT_BEGUN = 'Nothing was changed.';
 export class UnfinishedRestore {
   readonly #flags: Flags;
   readonly #dependencies: Dependencies;
-  /** Set once the restore may have changed the cluster. */
-  #command: string | undefined;
-  #remaining: readonly PlannedNamespace[] = [];
+  /** The command line that resumes the restore. Set once the restore may have changed the cluster. */
+  #resumeCommand: string | undefined;
+  #remainingNamespaces: readonly PlannedNamespace[] = [];
 
   constructor(flags: Flags, dependencies: Dependencies) {
     this.#flags = flags;
@@ -31,14 +31,15 @@ export class UnfinishedRestore {
 
   /**
    * Runs the restore.
-   * @throws the restore's errors. If the cluster is the cause, they include the namespace, its unreachable nodes and advice.
+   * @throws the restore's errors. If the cluster caused an error, the message also names the namespace and its
+   * unreachable nodes, and says how to continue.
    */
   async run(work: () => Promise<void>): Promise<void> {
     const release = beforeSignalExit(this.#dependencies.signals, () => this.#onSignal());
     try {
       await work();
     } catch (error) {
-      throw await this.#explained(error);
+      throw await this.#explainError(error);
     } finally {
       release();
     }
@@ -58,16 +59,16 @@ export class UnfinishedRestore {
       at: new Date(atMs).toISOString(),
       resume: all,
     }).flatMap(([name, values]) => [values].flat().map((value) => flagText(name, value)));
-    this.#command = `meridian backup restore ${shellWord(target)}${flags.join('')}`;
-    this.#remaining = namespaces;
+    this.#resumeCommand = `meridian backup restore ${shellWord(target)}${flags.join('')}`;
+    this.#remainingNamespaces = namespaces;
   }
 
   onRestored(namespace: string): void {
-    this.#remaining = this.#remaining.filter(({ into }) => into !== namespace);
+    this.#remainingNamespaces = this.#remainingNamespaces.filter(({ into }) => into !== namespace);
   }
 
   get #advice(): string {
-    return this.#command ? `To continue, run: ${this.#command}` : NOT_BEGUN;
+    return this.#resumeCommand ? `To continue, run: ${this.#resumeCommand}` : NOT_BEGUN;
   }
 
   #onSignal(): void {
@@ -75,29 +76,31 @@ export class UnfinishedRestore {
     const note = `The restore was stopped. ${this.#advice}`;
     // On a terminal, the last line holds a progress bar or a prompt.
     if (stderr.isTTY) stderr.write('\n');
-    void printNotice(stderr, note, this.#flags, { note, command: this.#command });
+    void printNotice(stderr, note, this.#flags, { note, command: this.#resumeCommand });
   }
 
-  async #explained(error: unknown): Promise<unknown> {
+  async #explainError(error: unknown): Promise<unknown> {
     if (error instanceof NamespaceUnreadable) {
       const { namespace, cause } = error;
       if (!isUnavailable(cause)) return cause;
       const live = await findNamespace(clientOf(this.#flags, this.#dependencies), namespace).catch(() => undefined);
       return this.#failure(`The current keys of ${namespace} cannot be read`, cause, live?.placement, NOT_BEGUN);
     }
-    const [current] = this.#remaining;
+    const [current] = this.#remainingNamespaces;
     const failed = `The restore${current ? ` of ${current.into}` : ''} has failed`;
     if (error instanceof RestoreInterrupted) {
       const advice = `Clients see no change of ${error.namespace} yet. ${this.#advice}`;
       return this.#failure(failed, error.cause, current?.placement, advice);
     }
-    return this.#command && isTemporary(error) ? this.#failure(failed, error, current?.placement, this.#advice) : error;
+    return this.#resumeCommand && isTemporary(error)
+      ? this.#failure(failed, error, current?.placement, this.#advice)
+      : error;
   }
 
   async #failure(what: string, cause: unknown, placement: Placement | undefined, advice: string): Promise<Error> {
     const nodes = isUnavailable(cause) ? await this.#unreachableIn(placement ?? 'all') : [];
-    const away = nodes.length > 0 ? ` ${nodes.join(', ')} cannot be reached.` : '';
-    const text = `${what}: ${errorLine(cause).replace(/\.?$/, '.')}${away} ${advice}`;
+    const unreachableText = nodes.length > 0 ? ` ${nodes.join(', ')} cannot be reached.` : '';
+    const text = `${what}: ${errorLine(cause).replace(/\.?$/, '.')}${unreachableText} ${advice}`;
     return new CommandFailure(exitCodeOf(cause), text, jsonFields(cause));
   }
 

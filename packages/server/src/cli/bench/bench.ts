@@ -43,7 +43,10 @@ interface Run {
   readonly stop: AbortSignal;
 }
 
-/** A fixed rate gets more connections, so that slow round trips to another continent do not leave operations waiting for a connection. */
+/**
+ * The default number of connections per endpoint. A run with `--rate` gets more, so that slow round trips to another
+ * continent do not leave operations waiting for a connection.
+ */
 const CONNECTIONS_DEFAULT = { withoutRate: 32, withRate: 256 };
 
 export async function bench(
@@ -51,16 +54,17 @@ export async function bench(
   flags: BenchFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const named = endpoints.length === 0 ? [flags] : endpoints.map((endpoint) => ({ endpoint }));
-  const urls = new Set(named.map((one) => endpointOf(one, dependencies)));
+  const endpointFlags = endpoints.length === 0 ? [flags] : endpoints.map((endpoint) => ({ endpoint }));
+  const urls = new Set(endpointFlags.map((one) => endpointOf(one, dependencies)));
   const clients = [...urls].map((url) => clientAt(url, flags, dependencies)) as [MeridianClient, ...MeridianClient[]];
   const namespace = new TemporaryNamespace(clients);
   const stopping = new AbortController();
   const release = onStopSignals(
     dependencies.signals,
     () => stopping.abort(new CommandFailure(EXIT.failed, 'The run was interrupted.')),
+    // A second signal exits at once, without removing the namespace.
     () => {
-      const left = new Error(`The namespace ${namespace.name} may be left. ${namespace.removalAdvice}`);
+      const left = new Error(`The namespace ${namespace.name} may still exist. ${namespace.removalAdvice}`);
       if (namespace.mayExist) dependencies.stderr.write(failureText(left, flags.json === true));
       release();
       process.kill(process.pid, 'SIGINT');
@@ -79,8 +83,9 @@ async function runAndRemove(run: Run): Promise<void> {
     const report = await runBenchmark(run);
     await printOutcome(reportLines(report, styles(dependencies).out).join('\n'), report, flags, dependencies);
     stop.throwIfAborted();
-    const lost = report.failed + report.notSent;
-    if (lost > 0) throw new CommandFailure(EXIT.failed, `${plural(lost, 'operation')} did not succeed.`);
+    const unsuccessful = report.failed + report.notSent;
+    if (unsuccessful > 0)
+      throw new CommandFailure(EXIT.failed, `${plural(unsuccessful, 'operation')} did not succeed.`);
   } catch (error) {
     // If the cleanup fails too, both errors are shown, and the original error decides the exit code.
     await remove(run).catch((left) => dependencies.stderr.write(failureText(left, flags.json === true)));
@@ -142,7 +147,10 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
   return reportOf(setup, regions, ownLoad, stop.aborted);
 }
 
-/** A strong namespace serves reads at the level `strong`, unless they request `eventual`, or specify no level and allow some staleness. */
+/**
+ * The consistency level at which the benchmark's reads are served, for the report. A strong namespace serves reads
+ * at the level `strong`, unless they request `eventual`, or specify no level and allow some staleness.
+ */
 function levelOfReads(
   isStrong: boolean,
   asked: Setup['consistency'] | undefined,
@@ -168,13 +176,14 @@ async function targetOf(client: MeridianClient): Promise<Target> {
 async function preload({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
   const { stderr } = dependencies;
   const shown = { stderr, json: flags.json === true };
-  const own = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));
-  const first = own[0] as MeridianClient;
+  const namespaceClients = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));
+  const first = namespaceClients[0] as MeridianClient;
   await printNotice(
     stderr,
     `Loading ${plural(loading.count, 'record')} into the new namespace ${namespace.name}.`,
     flags,
   );
+  // Scans need the `list` permission, which loading the records would not check.
   if (WORKLOADS[flags.workload].mix.some(([kind]) => kind === 'scan')) await first.listPage({ limit: 1 });
   let written = 0;
   const loaded = () => ({ share: written / loading.count, text: `${countText(written)} records` });
@@ -184,15 +193,18 @@ async function preload({ flags, dependencies, clients, namespace }: Run, loading
     }),
   );
   let ready = 0;
-  const arrived = () => ({ share: ready / own.length, text: `${ready} of ${plural(own.length, 'endpoint')}` });
-  const lacking = await withProgress(shown, 'Replicating', arrived, async () => {
+  const arrived = () => ({
+    share: ready / namespaceClients.length,
+    text: `${ready} of ${plural(namespaceClients.length, 'endpoint')}`,
+  });
+  const laggingEndpoints = await withProgress(shown, 'Replicating', arrived, async () => {
     const endpoints: string[] = [];
-    for (const client of own) {
+    for (const client of namespaceClients) {
       if (!(await waitUntilReplicated(client, loading))) endpoints.push(client.endpoint);
       ready += 1;
     }
     return endpoints;
   });
-  for (const endpoint of lacking)
+  for (const endpoint of laggingEndpoints)
     await printNotice(stderr, `${endpoint} still lacks records. Reads of them will fail.`, flags);
 }

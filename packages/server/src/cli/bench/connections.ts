@@ -27,6 +27,7 @@ export interface BenchRequest {
 export interface ConnectionOptions extends Pick<ClientOptions, 'ca' | 'clientCertificate'> {
   readonly token: string | undefined;
   readonly timeoutMs: number;
+  /** Whether each user sends the session token from its last response with its next request. */
   readonly carriesSession: boolean;
 }
 
@@ -48,10 +49,16 @@ export class Connections {
   constructor(endpoint: string, { token, timeoutMs, carriesSession, ca, clientCertificate }: ConnectionOptions) {
     const url = new URL(endpoint);
     const { protocol, hostname, port } = urlToHttpOptions(url);
-    const kept = { keepAlive: true, maxFreeSockets: Number.POSITIVE_INFINITY, timeout: timeoutMs + NETWORK_MARGIN_MS };
+    const agentOptions = {
+      keepAlive: true,
+      maxFreeSockets: Number.POSITIVE_INFINITY,
+      timeout: timeoutMs + NETWORK_MARGIN_MS,
+    };
     const tls = { ca: ca && [ca].flat(), cert: clientCertificate?.certificate, key: clientCertificate?.key };
     const isTls = protocol === 'https:';
-    this.#agent = isTls ? new https.Agent({ ...kept, secureContext: createSecureContext(tls) }) : new http.Agent(kept);
+    this.#agent = isTls
+      ? new https.Agent({ ...agentOptions, secureContext: createSecureContext(tls) })
+      : new http.Agent(agentOptions);
     this.#request = isTls ? https.request : http.request;
     this.#target = { hostname, port, path: url.pathname.replace(/\/$/, '') };
     this.#headers = { 'meridian-timeout': String(timeoutMs), ...(token && { authorization: `Bearer ${token}` }) };

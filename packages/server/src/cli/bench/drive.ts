@@ -39,6 +39,7 @@ export async function drive(
 ): Promise<void> {
   const users = new Users(load.connections);
   let firstResponseMs: number | undefined;
+  // The time between the first and the latest successful response.
   let respondingMs = 0;
   const start = (sinceMs: number): void =>
     users.assign(async (user) => {
@@ -82,6 +83,7 @@ async function sendUnthrottled({ startMs, durationMs, users, start, stop }: Run)
   return sentMs;
 }
 
+/** Sends `rate` operations per second on a fixed schedule. An operation waits if all connections are busy. */
 async function sendWhenDue(run: Run, rate: number): Promise<number> {
   const { startMs, durationMs, overtimeMs, users, start, tally, stop } = run;
   const total = Math.ceil((durationMs * rate) / 1_000);

@@ -45,10 +45,10 @@ export class Latencies {
     let step = 0;
     const bound = (): number => ([1, 2, 5][step % 3] as number) * 10 ** Math.floor(step / 3);
     let count = 0;
-    for (const [micros, more] of this.#sorted()) {
+    for (const [micros, countAtLatency] of this.#sorted()) {
       for (; bound() < micros; step++, count = 0)
         if (count > 0 || bins.length > 0) bins.push({ upToMs: bound() / 1_000, count });
-      count += more;
+      count += countAtLatency;
     }
     return count > 0 ? [...bins, { upToMs: bound() / 1_000, count }] : bins;
   }

@@ -21,6 +21,7 @@ export interface MeasureOptions {
   /** The load on each endpoint. */
   readonly load: Load;
   readonly warmUpMs: number;
+  /** Where progress is printed, and whether as JSON. */
   readonly shown: { readonly stderr: Output; readonly json: boolean };
   readonly stop: AbortSignal;
 }
@@ -36,9 +37,9 @@ interface Measurement {
  */
 export async function measure(measureOptions: MeasureOptions): Promise<Measurement> {
   const { targets, connection, operation, load, warmUpMs, shown, stop } = measureOptions;
-  const regions = [...Map.groupBy(targets, ({ region }) => region)].map(([region, own]) => ({
+  const regions = [...Map.groupBy(targets, ({ region }) => region)].map(([region, regionTargets]) => ({
     region,
-    endpoints: own.map(({ endpoint }) => endpoint),
+    endpoints: regionTargets.map(({ endpoint }) => endpoint),
     warmUp: new BenchTally(),
     tally: new BenchTally(),
   }));

@@ -52,7 +52,9 @@ export interface BenchReport extends Setup, BenchStats {
 export interface MeasuredRegion {
   readonly region: string;
   readonly endpoints: readonly string[];
+  /** The results of the warm-up, of which only the errors are reported. */
   readonly warmUp: BenchTally;
+  /** The results of the measured phase. */
   readonly tally: BenchTally;
 }
 
@@ -85,7 +87,7 @@ export function reportOf(
     notSent: sumOf(regions, ({ tally }) => tally.notSent),
     regions: reports,
     benchProcess,
-    warnings: [...ownWarnings(benchProcess), ...regions.flatMap((region) => regionWarnings(setup, region))],
+    warnings: [...benchProcessWarnings(benchProcess), ...regions.flatMap((region) => regionWarnings(setup, region))],
   };
 }
 
@@ -108,14 +110,14 @@ function statsOf(latencies: Latencies, ms: number): BenchStats {
   };
 }
 
-function ownWarnings({ busyShare, stallMsMax }: OwnLoad): readonly string[] {
+function benchProcessWarnings({ busyShare, stallMsMax }: OwnLoad): readonly string[] {
   if (busyShare >= BUSY_SHARE_MAX)
     return [
-      `The bench process was the bottleneck: it was busy ${Math.round(busyShare * 100)}% of the time. The cluster may be faster than shown. Run several at once, on machines without nodes, or lower the load with --rate.`,
+      `The bench process was the bottleneck: it was busy ${Math.round(busyShare * 100)}% of the time. The cluster may be faster than shown. Run several bench processes at once, on machines without nodes, or lower the load with --rate.`,
     ];
   if (stallMsMax < STALL_MS_MAX) return [];
   return [
-    `The bench process itself stalled for up to ${durationText(stallMsMax)}, so the highest latencies may be its own. Its machine may be busy.`,
+    `The bench process itself stalled for up to ${durationText(stallMsMax)}, so it may have caused the highest latencies. Its machine may be busy.`,
   ];
 }
 

@@ -60,7 +60,7 @@ export class TemporaryNamespace {
       if (!(error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND'))
         throw new CommandFailure(
           EXIT.failed,
-          `The namespace ${this.name} may be left: ${errorLine(error)}. ${this.removalAdvice}`,
+          `The namespace ${this.name} may still exist, because dropping it failed: ${errorLine(error)}. ${this.removalAdvice}`,
         );
     }
     this.#mayExist = false;

@@ -19,13 +19,14 @@ const READY_MS_MAX = 1_000;
 export async function chooseNode(command: Command, dependencies: Dependencies): Promise<void> {
   const flags = command.opts<ClientFlags>();
   const reportsNodes = ['meridian status', 'meridian doctor'].includes(nameOf(command));
-  if (!takesAnyNode(command) || flags.endpoint !== undefined || dependencies.env.MERIDIAN_ENDPOINT) return;
+  if (!canUseAnyNode(command) || flags.endpoint !== undefined || dependencies.env.MERIDIAN_ENDPOINT) return;
   if (!reportsNodes && hasSettingsOfOneNode(dependencies)) return;
   const file = localClusterFile(flags, dependencies);
+  // There is no cluster file for this endpoint, or the file cannot be read.
   if (typeof file !== 'object') return;
-  const [usual, ...others] = inOrder(file, endpointOf(flags, dependencies));
-  if (!usual || others.length === 0) return;
-  const first = await probe(usual, flags, dependencies);
+  const [defaultNode, ...others] = inOrder(file, endpointOf(flags, dependencies));
+  if (!defaultNode || others.length === 0) return;
+  const first = await probe(defaultNode, flags, dependencies);
   if (first.unreachableReason === undefined) return;
   const probed = await Promise.all(others.map((node) => probe(node, flags, dependencies)));
   const responding = probed.filter(({ unreachableReason }) => unreachableReason === undefined);
@@ -33,7 +34,7 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   const chosen = responding[areReady.indexOf(true)] ?? responding[0];
   if (chosen) {
     command.setOptionValue('endpoint', chosen.client.endpoint);
-    const note = `${usual.name} does not respond, so this command goes to ${chosen.name}.`;
+    const note = `${defaultNode.name} does not respond, so this command goes to ${chosen.name}.`;
     if (!reportsNodes) await printNotice(dependencies.stderr, note, flags);
   } else if (reportsNodes) {
     const reasons = [first, ...probed].map(({ name, unreachableReason }) => `${name}: ${unreachableReason}`);
@@ -46,7 +47,7 @@ function nameOf(command: Command): string {
 }
 
 /** Whether the command uses the endpoint, and behaves the same at every node. */
-function takesAnyNode(command: Command): boolean {
+function canUseAnyNode(command: Command): boolean {
   const { jobs, compare, cluster } = command.opts();
   if (command.parent?.name() === 'wan') return cluster === undefined;
   switch (nameOf(command)) {
@@ -65,16 +66,28 @@ function takesAnyNode(command: Command): boolean {
   }
 }
 
-/** A script that tests one specific node with a read or a write must fail if that node is down. */
+/**
+ * Whether the environment or the settings file belongs to one specific node. Reads and writes are then not
+ * redirected, because a script that uses them to test that node must fail if the node is down.
+ */
 function hasSettingsOfOneNode(dependencies: Dependencies): boolean {
   return Boolean(dependencies.env.MERIDIAN_CONFIG) || settingsFor(['node'], {}, dependencies).node !== undefined;
 }
 
-/** The node at `endpoint`, then the other nodes of its region, which receive its writes first, and then the rest. */
+/**
+ * The nodes in order of preference: the node at `endpoint`, then the other nodes of its region, which receive its
+ * writes first, and then the rest.
+ */
 function inOrder({ regions }: ClusterFile, endpoint: string): ClusterNode[] {
-  const isUsual = ({ http }: ClusterNode): boolean => http === endpoint.split('/')[2];
-  const near = regions.find(({ nodes }) => nodes.some(isUsual))?.nodes ?? [];
-  return [...new Set([...near.filter(isUsual), ...near, ...regions.flatMap(({ nodes }) => nodes)])];
+  const isDefaultNode = ({ http }: ClusterNode): boolean => http === endpoint.split('/')[2];
+  const sameRegionNodes = regions.find(({ nodes }) => nodes.some(isDefaultNode))?.nodes ?? [];
+  return [
+    ...new Set([
+      ...sameRegionNodes.filter(isDefaultNode),
+      ...sameRegionNodes,
+      ...regions.flatMap(({ nodes }) => nodes),
+    ]),
+  ];
 }
 
 /** Checks whether a node responds. If it does not, `unreachableReason` holds the reason. A rejection counts as a response. */

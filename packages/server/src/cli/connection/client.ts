@@ -30,6 +30,7 @@ export interface ClientFlags {
   readonly certificateKeyFile?: string;
   /** The file that stores the session token between commands. */
   readonly session?: string;
+  /** Prints the receipt: the node's report of how it served the request, such as which replicas responded. */
   readonly receipt?: boolean;
   /** Prints the receipt as a timeline. */
   readonly explain?: boolean;
@@ -131,10 +132,10 @@ const warned = new WeakSet<Dependencies>();
 /** The token of a client command: from `--token-file`, else `MERIDIAN_TOKEN`, else the setting `token-file`. */
 export function tokenFor(flags: ClientFlags, dependencies: Dependencies): string | undefined {
   const { env, folder: directory, stderr } = dependencies;
-  const given = flags.tokenFile === undefined ? env[TOKEN_VARIABLE]?.trim() : undefined;
-  if (given) {
-    if (!isBearerToken(given)) throw new SettingError(TOKEN_VARIABLE, 'expected one token, and nothing else');
-    return given;
+  const envToken = flags.tokenFile === undefined ? env[TOKEN_VARIABLE]?.trim() : undefined;
+  if (envToken) {
+    if (!isBearerToken(envToken)) throw new SettingError(TOKEN_VARIABLE, 'expected one token, and nothing else');
+    return envToken;
   }
   const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder: directory });
   if (tokenFile === undefined) return undefined;

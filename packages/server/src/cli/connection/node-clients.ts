@@ -8,9 +8,9 @@ interface NodeClient {
 }
 
 /**
- * Returns a client for each node, at the node's own address. `respondingNode` is the node that responded at
- * the endpoint. The endpoint may be a load balancer, so it is used for that node only if there is no other
- * node, or if the node is not reachable at its own address, as behind a tunnel.
+ * Returns a client for each node. Each client normally uses the node's own address, because the configured endpoint
+ * may be a load balancer. The exception is `respondingNode`, the node that responded at the endpoint: its client uses
+ * the endpoint if it is the only node, or if it is not reachable at its own address, as behind a tunnel.
  */
 export function clientsOfNodes(
   nodes: readonly { readonly name: string; readonly http: string }[],
@@ -18,13 +18,13 @@ export function clientsOfNodes(
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<readonly NodeClient[]> {
-  const named = clientOf(flags, dependencies);
-  const { protocol } = new URL(named.endpoint);
+  const endpointClient = clientOf(flags, dependencies);
+  const { protocol } = new URL(endpointClient.endpoint);
   const clientFor = async (name: string, http: string): Promise<MeridianClient> => {
-    const own = clientAt(`${protocol}//${http}`, flags, dependencies);
-    if (name !== respondingNode || own.endpoint === named.endpoint) return own;
-    const health = nodes.length === 1 ? undefined : await own.health().catch(() => undefined);
-    return health?.node === name ? own : named;
+    const directClient = clientAt(`${protocol}//${http}`, flags, dependencies);
+    if (name !== respondingNode || directClient.endpoint === endpointClient.endpoint) return directClient;
+    const health = nodes.length === 1 ? undefined : await directClient.health().catch(() => undefined);
+    return health?.node === name ? directClient : endpointClient;
   };
   return Promise.all(nodes.map(async ({ name, http }) => ({ name, client: await clientFor(name, http) })));
 }

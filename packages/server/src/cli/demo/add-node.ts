@@ -38,6 +38,7 @@ function nextSteps({ endpoint, isSecure }: AddedNode, command: string): readonly
   ];
 }
 
+/** Finds the running demo, and returns its control file: the port and token with which it accepts requests. */
 function findDemo(flags: Flags, dependencies: Dependencies): Control {
   const directories = possibleDataDirs(flags, dependencies);
   const running = directories.filter((directory) => isLocked(join(directory, LOCK_FILE), dependencies));
@@ -63,7 +64,10 @@ function findDemo(flags: Flags, dependencies: Dependencies): Control {
   );
 }
 
-/** The control file alone does not prove that a demo is running, because a killed demo leaves it behind. */
+/**
+ * Whether a running demo holds this lock file. The control file alone would not prove that a demo is running,
+ * because a killed demo leaves it behind.
+ */
 function isLocked(path: string, { lockFile }: Dependencies): boolean {
   if (!existsSync(path)) return false;
   const lock = lockFile(path);

@@ -12,14 +12,17 @@ export const CACHE = 'cache';
 export const CACHE_FILES = [`${CACHE}.conf`, `${CACHE}.log`, `${CACHE}.pid`];
 export const CACHE_READY = /ready to accept connections/i;
 const PROGRAMS = ['redis-server', 'valkey-server'];
-/** Above the ports of all databases, and below those of a demo whose base port is 100 higher. */
+/**
+ * The cache's port is the base port plus this offset. That is above the ports of the demo's databases, and below the
+ * database ports of a second demo whose base port is 100 higher.
+ */
 const CACHE_PORT_OFFSET = 2_099;
 
 /**
  * A shell script that execs the server, and kills it when its standard input closes. The server thus
  * never outlives the demo, even if the demo is killed.
  */
-const GUARDED = 'exec 4<&0; (cat <&4; kill $$) > /dev/null 2>&1 3<&- & exec "$0" "$@" 4<&-';
+const KILL_ON_STDIN_CLOSE = 'exec 4<&0; (cat <&4; kill $$) > /dev/null 2>&1 3<&- & exec "$0" "$@" 4<&-';
 
 /** All stores of a demo share one cache server. */
 export function cacheAddress(basePort: number): string {
@@ -47,7 +50,10 @@ function isProgram(path: string): boolean {
   return isFile ?? false;
 }
 
-/** Writes the server's settings to a file, because all users can read a command line. Returns the command. */
+/**
+ * Writes the server's configuration file, and returns the command that starts the server. The settings are not passed
+ * as arguments, because they include a password, and all users can read a command line.
+ */
 export function prepareCache(program: string, dataDir: string, basePort: number): readonly string[] {
   const path = join(dataDir, `${CACHE}.conf`);
   const settings = {
@@ -55,12 +61,13 @@ export function prepareCache(program: string, dataDir: string, basePort: number)
     port: String(basePort + CACHE_PORT_OFFSET),
     requirepass: readFileSync(passwordFileIn(dataDir), 'utf8').trim(),
     save: '',
-    // Never written. With the default name, the server would load a user's dump from the working directory.
+    // This file is never written. With the default name, the server would load a user's dump from the working
+    // directory.
     dbfilename: 'meridian-demo-cache.rdb',
     maxmemory: '128mb',
     'maxmemory-policy': 'allkeys-lru',
   };
   const lines = Object.entries(settings).map(([name, value]) => `${name} ${JSON.stringify(value)}\n`);
   writeFileSync(path, lines.join(''), { mode: 0o600 });
-  return ['/bin/sh', '-c', GUARDED, program, path];
+  return ['/bin/sh', '-c', KILL_ON_STDIN_CLOSE, program, path];
 }

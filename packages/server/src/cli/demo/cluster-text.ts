@@ -41,8 +41,8 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
   const order = nodes.map(({ region }) => region);
   const places = settings.places.toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name));
   const regions = places.map(({ name, latitude, longitude }) => {
-    const own = nodes.filter(({ region }) => region === name);
-    return { name, latitude, longitude, nodes: own.map((node) => nodeEntry(node, own, settings)) };
+    const regionNodes = nodes.filter(({ region }) => region === name);
+    return { name, latitude, longitude, nodes: regionNodes.map((node) => nodeEntry(node, regionNodes, settings)) };
   });
   document.set('regions', regions);
   document.set('wan', { rtt: roundTrips(places, byLinkName(written.wan?.rtt ?? {})) });
@@ -55,12 +55,16 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
   return HEADING + document.toString({ lineWidth: 0 });
 }
 
-/** With PostgreSQL, a region's initial nodes share a database, and each node added later has its own. */
+/**
+ * Builds a node's entry in the cluster file. With PostgreSQL, a region's initial nodes share a database, and each node
+ * added later has its own. `joined` is the revision of the cluster file that added the node, counted from 1.
+ */
 function nodeEntry(node: PlannedNode, ofRegion: readonly PlannedNode[], settings: DemoSettings) {
   const { basePort, dataDir, engine, hasCache, nodesPerRegion } = settings;
   const { name, offset, joined } = node;
-  const first = firstNodesOf({ nodes: ofRegion });
-  const databasePort = basePort + DATABASE_PORT_OFFSET + (first.includes(node) ? (first[0] ?? node) : node).offset;
+  const initialNodes = firstNodesOf({ nodes: ofRegion });
+  const databasePort =
+    basePort + DATABASE_PORT_OFFSET + (initialNodes.includes(node) ? (initialNodes[0] ?? node) : node).offset;
   const password = `password_file=${encodeURIComponent(join(dataDir, PASSWORD_FILE))}`;
   return {
     name,

@@ -9,7 +9,10 @@ import { orUndefined } from '@meridian/core/base/or-undefined';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import type { DemoSettings } from './settings.ts';
 
-/** Only the demo's user can read this file, so no other user or web page can add nodes. */
+/**
+ * Holds the channel's port and secret token (`Control`). Only the demo's user can read this file, so no other user or
+ * web page can add nodes.
+ */
 export const CONTROL_FILE = 'demo.control';
 
 export interface Control {

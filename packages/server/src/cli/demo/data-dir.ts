@@ -14,7 +14,11 @@ interface Flags {
   readonly reset?: boolean;
 }
 
-/** Chooses the demo's data directory and storage engine. `wanted` is the engine that the user specified. */
+/**
+ * Chooses the demo's data directory and storage engine. `wanted` is the engine that the user specified, and `isGiven`
+ * says whether the user specified the directory. If the default directory is for another engine than `wanted`, the
+ * demo uses a per-engine directory instead.
+ */
 export function chooseDataDir(
   wanted: Engine | undefined,
   flags: Flags,
@@ -22,14 +26,14 @@ export function chooseDataDir(
 ): { dataDir: string; engine: Engine; isGiven: boolean } {
   const given = givenDataDir(flags, dependencies);
   const dataDir = given ?? resolve(dependencies.folder, DEFAULT_DATA_DIR);
-  const held = engineIn(dataDir);
-  const engine = wanted ?? (flags.reset ? undefined : held) ?? 'leveldb';
-  const fits = wanted === undefined || wanted === (held ?? 'leveldb');
-  if (given !== undefined || fits) return { dataDir, engine, isGiven: given !== undefined };
+  const existingEngine = engineIn(dataDir);
+  const engine = wanted ?? (flags.reset ? undefined : existingEngine) ?? 'leveldb';
+  const engineMatchesData = wanted === undefined || wanted === (existingEngine ?? 'leveldb');
+  if (given !== undefined || engineMatchesData) return { dataDir, engine, isGiven: given !== undefined };
   return { dataDir: resolve(dependencies.folder, DATA_DIR_BY_ENGINE[engine]), engine, isGiven: false };
 }
 
-/** The directories in which a demo may be running if it was started with the same `--data-dir`, or likewise without that flag. */
+/** The directories in which to look for a running demo: the one that the user specified, or else all default ones. */
 export function possibleDataDirs(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): readonly string[] {
   const given = givenDataDir(flags, dependencies);
   return given

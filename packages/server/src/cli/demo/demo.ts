@@ -43,6 +43,7 @@ interface DemoFlags {
 interface RunOptions extends NodeFlags {
   readonly redisListen: string | undefined;
   readonly cacheProgram: string | undefined;
+  /** Whether the user specified the data directory. */
   readonly hasOwnDataDir: boolean;
 }
 
@@ -121,7 +122,10 @@ async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }
   await checkOpenToFetch(nodesOf(file).map(({ http }) => http));
 }
 
-/** Deletes the databases of an earlier demo whose directory was deleted. Their password was in that directory. */
+/**
+ * Deletes PostgreSQL data that an earlier demo stored outside its directory, if that directory was deleted since.
+ * Such a database is unusable, because its password was in the directory.
+ */
 async function deleteOrphanedDatabases(file: ClusterFile, directory: string): Promise<void> {
   const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, directory));
   await Promise.all(nodes.map(({ name }) => deleteOrphanedDatabase(name, directory)));
@@ -158,6 +162,7 @@ async function runCluster(
     );
     onParentGone(dependencies.signals, () => stopping.abort());
     for (const [at, node] of nodes.entries()) processes.startNode(node, file, redis[at]);
+    // Wait first for the nodes of the demo's first start (`joined` is 1). Later nodes may still have to join.
     await processes.waitUntilReady(
       nodes.filter(({ joined }) => joined === 1),
       signal,
@@ -189,11 +194,11 @@ function welcome(
   const { out } = styles(dependencies);
   const { stdout } = dependencies;
   const nodes = nodesOf(file);
-  const ofRegions = file.regions.flatMap(
+  const redisByRegion = file.regions.flatMap(
     ({ nodes: [first] }) => redis[nodes.findIndex(({ name }) => name === first?.name)] ?? [],
   );
-  const offers = { hasWan: wan, hasConsole: console === 'on', redis: ofRegions, hasOwnDataDir };
-  stdout.write(`${welcomeLines(file, protection, offers, dependencies, out).join('\n')}\n`);
+  const features = { hasWan: wan, hasConsole: console === 'on', redis: redisByRegion, hasOwnDataDir };
+  stdout.write(`${welcomeLines(file, protection, features, dependencies, out).join('\n')}\n`);
   // The process ids of many nodes would not fit on one line. Each id is also in a file in the data directory.
   const ids =
     nodes.length > file.regions.length

@@ -3,7 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
 const TRY_EVERY_MS = 200;
-/** The distance between candidate base ports. Another demo on the same base port has fewer nodes than this. */
+/**
+ * The distance between candidate base ports. A demo uses one consecutive port per node, and has fewer nodes than
+ * this, so one step skips the ports of another demo.
+ */
 const BASE_PORT_STEP = 100;
 const OTHER_BASE_PORTS_MAX = 20;
 /** The maximum value of the base port setting. */
@@ -11,7 +14,7 @@ const BASE_PORT_MAX = 63_000;
 
 /**
  * Fails unless all these ports are free. Waits up to `waitMs`, because the nodes of a killed demo need
- * a moment to detect that and close their stores.
+ * a moment to detect that the demo is gone, and to close their stores.
  */
 export async function checkPorts(
   addresses: readonly string[],
@@ -42,7 +45,7 @@ export async function freeBasePort(addresses: readonly string[], basePort: numbe
 
 /**
  * Fails if `fetch` and browsers block one of these ports because it is reserved for another protocol. The
- * demo itself uses `fetch` to check its nodes. Call this only when the ports are free.
+ * demo itself uses `fetch` to check its nodes. Call this only when the ports are free: it sends a request to each.
  */
 export async function checkOpenToFetch(addresses: readonly string[]): Promise<void> {
   for (const address of addresses) {

@@ -31,11 +31,14 @@ export interface RunningDemo {
 
 const REGION_NODES_MAX = 6;
 /**
- * An additional store in a region joins with 1% of its share of the keys, and a rebalance moves the
- * rest. Starting from less, one rebalance would not reach the full share.
+ * A store's `correction` scales its share of the keys. An additional store in a region joins with 1% of its share, and
+ * a rebalance moves the rest. With a smaller start, one rebalance would not reach the full share.
  */
 const JOINING_CORRECTION = 0.01;
-/** How long a rejected layout change is retried. Stores report the completion of the previous change with a short delay. */
+/**
+ * How long a rejected layout change is retried. A change may be rejected at first, because stores report the
+ * completion of the previous change with a short delay.
+ */
 const BEGIN_MS_MAX = { atStart: 60_000, whileRunning: 5_000 };
 const CHANGE_MS_MAX = 120_000;
 const POLL_MS = 250;
@@ -76,8 +79,9 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
 }
 
 /**
- * At startup, waits for the nodes that were added after the demo's first start. The cluster adopts a new region from the cluster
- * file only until its layout has been changed online. After that, the demo must apply the change itself.
+ * At startup, adds the late nodes to the layout if necessary, and waits until they are ready. A node is late if it was
+ * added after the demo's first start (`joined > 1`). A cluster whose layout was never changed online adopts new regions
+ * from the cluster file by itself. Otherwise the demo must request the layout change.
  */
 export async function joinLateNodes(demo: RunningDemo, say: (text: string) => void): Promise<void> {
   const late = nodesOf(demo.file).filter(({ joined }) => joined > 1);
@@ -127,7 +131,10 @@ async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number)
   }
 }
 
-/** Only adds to the layout, because a user may have changed it in ways that the demo's cluster file does not reflect. */
+/**
+ * Returns the current layout plus the regions, stores and nodes of `file` that it lacks. Nothing is removed, because a
+ * user may have changed the layout in ways that the demo's cluster file does not reflect.
+ */
 function grownLayout(layout: LayoutInfo, file: ClusterFile): WantedLayout {
   const ofFile = layoutOf(file).regions;
   const names = new Set([...layout.regions, ...ofFile].map(({ name }) => name));

@@ -14,10 +14,15 @@ const HEADING = '# The names that `meridian demo` uses here. It overwrites and d
  */
 const ENTRY = /^(tls\/)?[a-z0-9][a-z0-9.-]*\*?$/;
 
-/** Tracks the files that demos have created in a data directory, which may also hold the user's files. */
+/**
+ * Tracks the files that demos have created in a data directory, which may also hold the user's files. Their names are
+ * kept in a list file (`LIST_FILE`), and the demo overwrites or deletes no others.
+ */
 export class OwnFiles {
   readonly #dataDir: string;
+  /** The entries of the list file. */
   readonly #listed: Set<string>;
+  /** All entries that belong to the demo, including those not yet written to the list file. */
   readonly #known: Set<string>;
 
   /**
@@ -49,8 +54,8 @@ export class OwnFiles {
     const lines = [...(OwnFiles.isListed(this.#dataDir) ? [] : [HEADING]), ...added];
     appendFileSync(join(this.#dataDir, LIST_FILE), lines.map((line) => `${line}\n`).join(''));
     for (const name of added) this.#listed.add(name);
-    const itself = existsSync(join(this.#dataDir, '.gitignore')) ? [] : ['.gitignore'];
-    const ignored = [...itself, LIST_FILE, LOCK_FILE, `${LOCK_FILE}-journal`, ...this.#known];
+    const gitignoreItself = existsSync(join(this.#dataDir, '.gitignore')) ? [] : ['.gitignore'];
+    const ignored = [...gitignoreItself, LIST_FILE, LOCK_FILE, `${LOCK_FILE}-journal`, ...this.#known];
     keepOutOfGit(
       this.#dataDir,
       ignored.map((name) => `/${name}`),
@@ -61,7 +66,7 @@ export class OwnFiles {
   deleteAll(last: string): void {
     const names = [...this.#known].sort((one, other) => Number(one === last) - Number(other === last));
     for (const path of names.flatMap((name) => this.#pathsOf(name))) rmSync(path, { recursive: true, force: true });
-    // This fails if a user has files there.
+    // Remove the `tls` directory too, unless the user has files in it.
     if (names.some((name) => name.startsWith('tls/'))) orUndefined(() => rmdirSync(join(this.#dataDir, 'tls')));
     rmSync(join(this.#dataDir, LIST_FILE), { force: true });
   }

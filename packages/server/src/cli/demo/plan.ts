@@ -63,7 +63,7 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
     if (!existsSync(join(dataDir, SECRET_FILE))) makeSecret(join(dataDir, SECRET_FILE));
     if (isSecure) makeTokens(dataDir);
     if (engine === 'postgres') passwordFileIn(dataDir);
-    // A user's section may hold a secret, such as the URL of a webhook.
+    // Only the owner may read the file, because a section that the user added may hold a secret, such as a webhook URL.
     writeFileSync(join(dataDir, PARTIAL_FILE), text, { mode: 0o600 });
     renameSync(join(dataDir, PARTIAL_FILE), path);
   };
@@ -90,13 +90,19 @@ export function readDemoFile(dataDir: string): { text: string; file: ClusterFile
   return { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), withoutLimits(text)) };
 }
 
-/** A user's limits for tokens or roles become valid only once `--secure` has added the tokens. `claimCluster` validates them. */
+/**
+ * Removes the `limits` section before validation. A user's limits for tokens or roles become valid only once
+ * `--secure` has added the tokens, so `claimCluster` validates them later.
+ */
 function withoutLimits(text: string): string {
   const document = parseDocument(text);
   return document.errors.length === 0 && document.has('limits') && document.delete('limits') ? String(document) : text;
 }
 
-/** Reads the demo's cluster file. The cluster name alone does not identify it, because `meridian init demo` produces the same name. */
+/**
+ * Reads the demo's cluster file, and throws if no demo wrote it. The heading is checked as well as the cluster name,
+ * because `meridian init demo` produces the same name.
+ */
 function demoTextIn(dataDir: string): string | undefined {
   const path = join(dataDir, CLUSTER_FILE);
   if (!existsSync(path)) return undefined;
@@ -106,7 +112,10 @@ function demoTextIn(dataDir: string): string | undefined {
   return text;
 }
 
-/** Demos up to release 0.9.0 kept no file list, so their files are inferred from the cluster file. */
+/**
+ * Determines which files in the directory belong to the demo. Demos up to release 0.9.0 kept no file list, so their
+ * files are inferred from the cluster file.
+ */
 function ownFilesIn(dataDir: string): OwnFiles {
   checkIsForDemo(dataDir);
   // An invalid cluster file must not prevent a reset.
@@ -137,7 +146,7 @@ function engineOfNodes(nodes: readonly ClusterNode[]): Engine {
   return nodes.some(({ store }) => store.includes('://')) ? 'postgres' : 'leveldb';
 }
 
-/** The cluster file is written before the regions start, so it may list regions that failed to start. */
+/** The regions that have files in the directory. The cluster file may also list regions that never started. */
 function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile['regions'] {
   return regions.filter(({ nodes }) => nodes.some(({ name }) => hasFiles(name, dataDir)));
 }
@@ -158,6 +167,7 @@ export function placeOf(region: string): WanPlace {
   );
 }
 
+/** @throws SettingError if the settings are incompatible with the regions that already have data */
 function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSettings): void {
   const { places, dataDir, engine, nodesPerRegion, basePort } = settings;
   const [first] = oldRegions;

@@ -49,7 +49,7 @@ export class DemoProcesses {
   async startDatabases(nodes: readonly ClusterNode[]): Promise<void> {
     const databases = nodes.filter(hasOwnDatabase).map(({ name: node, store }) => {
       const place = { node, folder: this.#settings.dataDir, port: portOf(new URL(store).host) };
-      const database = new RegionDatabase({ ...place, ...this.#reportsOf(`${node} PostgreSQL`) });
+      const database = new RegionDatabase({ ...place, ...this.#restartCallbacksOf(`${node} PostgreSQL`) });
       this.#databases.set(node, database);
       return database;
     });
@@ -80,7 +80,7 @@ export class DemoProcesses {
       onLine: (line) => {
         state.isReady ||= CACHE_READY.test(line);
       },
-      ...this.#reportsOf(CACHE),
+      ...this.#restartCallbacksOf(CACHE),
     });
     this.#cache = cache;
     this.#dependencies.stdout.write(`starting ${program}\n`);
@@ -109,19 +109,22 @@ export class DemoProcesses {
         const shown = formatLogLine(node, line, verbose, styles(this.#dependencies).err);
         if (shown !== undefined) stderr.write(`${shown}\n`);
       },
-      ...this.#reportsOf(node),
+      ...this.#restartCallbacksOf(node),
     });
     this.#nodes.set(node, child);
     child.start();
   }
 
-  /** Each node's console may use the other nodes, so that one page shows both sides of a network partition. */
+  /**
+   * The origins of all nodes, for CORS. Each node's web console may then call the other nodes, so that one page shows
+   * both sides of a network partition.
+   */
   #originsOf(file: ClusterFile): readonly string[] {
     const addresses = nodesOf(file).flatMap(({ http }) => [http, `localhost:${portOf(http)}`]);
     return addresses.map((address) => new URL(this.#protection.urlOf(address)).origin);
   }
 
-  #reportsOf(name: string) {
+  #restartCallbacksOf(name: string) {
     const { out } = styles(this.#dependencies);
     const say = (text: string) => void this.#dependencies.stdout.write(`${out('yellow', name)} ${text}\n`);
     return {
@@ -154,7 +157,7 @@ export class DemoProcesses {
   }
 }
 
-/** The demo reads the log lines of its nodes, so they must be JSON. */
+/** The environment of a node. It forces JSON logs, because the demo parses the log lines of its nodes. */
 function childEnvironment(env: Dependencies['env']): Record<string, string | undefined> {
   const kept = Object.entries(env).filter(([variable]) => !DECIDED_BY_FLAGS.includes(variable));
   return { ...Object.fromEntries(kept), [variableOf('logFormat')]: 'json' };

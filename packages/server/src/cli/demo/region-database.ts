@@ -69,7 +69,10 @@ export function hasPassword(directory: string): boolean {
   return existsSync(join(directory, PASSWORD_FILE));
 }
 
-/** Deletes the database of an earlier demo in the same directory, if the database was stored elsewhere and the directory was deleted. */
+/**
+ * Deletes a database that an earlier demo left behind. If PostgreSQL cannot use the demo's directory, its data is
+ * stored in a substitute directory, which survives when the user deletes the demo's directory.
+ */
 export function deleteOrphanedDatabase(node: string, directory: string): Promise<void> {
   return deleteSubstitute(dataDirectoryOf(node, directory));
 }

@@ -23,9 +23,10 @@ const STOP_MS = 10_000;
 const READY = '"msg":"ready"';
 
 /**
- * Runs one node in its own process, and restarts it if it exits before `stop`. The node stops when the IPC
- * channel to this process closes, so it never outlives the demo, even if the demo is killed. It has its own
- * process group, so that Ctrl-C reaches only the demo, which then stops the nodes.
+ * Runs one node of the demo, or the demo's Redis cache server, in a child process, and restarts the child if it exits
+ * before `stop`. The child never outlives the demo, even if the demo is killed: a node stops when its IPC channel
+ * closes, and the cache server when its standard input closes. The child has its own process group, so that Ctrl-C
+ * reaches only the demo, which then stops its children.
  */
 export class RegionProcess {
   readonly #options: RegionProcessOptions;
@@ -35,6 +36,7 @@ export class RegionProcess {
   #restart: NodeJS.Timeout | undefined;
   #isStopping = false;
   #wake: () => void = () => {};
+  /** How many times the process has exited before `stop`. */
   deaths = 0;
   /** The last line of the process's output, which explains a failed start. */
   lastLine = '';
@@ -42,7 +44,7 @@ export class RegionProcess {
   constructor(options: RegionProcessOptions) {
     this.#options = options;
     this.#log = createWriteStream(join(options.folder, `${options.node}.log`), { flags: 'a' });
-    // The regions keep running if the log cannot be written.
+    // Ignore write errors, so that the demo keeps running if the log cannot be written.
     this.#log.on('error', () => {});
     this.#pidFile = join(options.folder, `${options.node}.pid`);
   }
@@ -55,7 +57,10 @@ export class RegionProcess {
     return this.#child?.pid;
   }
 
-  /** Resolves when the node logs that it is ready, when it exits, or after `waitMs`, because some log levels hide that line. */
+  /**
+   * Resolves when the node logs that it is ready, when it exits, or after `waitMs`. The timeout is needed because some
+   * log levels hide the "ready" line.
+   */
   readyOrEnded(waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, waitMs);
@@ -69,7 +74,7 @@ export class RegionProcess {
   start(): void {
     const [executable = '', ...args] = this.#options.command;
     const child = spawn(executable, args, {
-      // The cache server does not use the IPC channel. It stops when its standard input closes.
+      // The child detects that the demo has exited when its IPC channel (a node) or stdin (the cache server) closes.
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
       env: { ...this.#options.env },
       detached: true,
@@ -117,7 +122,7 @@ export class RegionProcess {
     const child = this.#child;
     if (child) {
       const gone = new Promise<void>((resolve) => child.once('close', () => resolve()));
-      // After SIGTERM, the node would first wait for load balancers.
+      // SIGINT stops a node at once. After SIGTERM, it would keep serving until load balancers had time to react.
       child.kill('SIGINT');
       // A paused process reacts only to SIGKILL.
       const killer = setTimeout(() => child.kill('SIGKILL'), STOP_MS);

@@ -7,7 +7,7 @@ import type { RegionProcess } from './region-process.ts';
 
 const READY_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 10_000;
-/** Each poll takes CPU time from the starting nodes. */
+/** The interval between readiness checks. It is long, because each check takes CPU time from the starting nodes. */
 const READY_POLL_MS = 250;
 const HEALTHY_POLL_MS = 50;
 
@@ -31,8 +31,8 @@ export async function waitUntilReady(
 }
 
 /**
- * Waits until the regions are connected and strong reads work. Gives up after `HEALTHY_MS_MAX`, because the nodes serve
- * other requests without that.
+ * Waits until the regions are connected and strong reads work. After `HEALTHY_MS_MAX` it returns without an error,
+ * because the nodes can already serve other requests.
  */
 export async function waitUntilHealthy(client: MeridianClient, signal: AbortSignal): Promise<void> {
   const deadlineMs = performance.now() + HEALTHY_MS_MAX;

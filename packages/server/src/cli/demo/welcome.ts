@@ -32,7 +32,7 @@ export function welcomeLines(
   const { credentials } = protection;
   const steps = credentials
     ? secureSteps(file, protection, credentials, command, directory)
-    : openSteps(file, hasWan, command);
+    : insecureSteps(file, hasWan, command);
   const dataDir = hasOwnDataDir ? ` --data-dir ${pathFrom(directory, dirname(file.path))}` : '';
   const lines = suggestionLines(
     [...steps, ['add a node', `${command} demo add-node${dataDir}`], ...databaseSteps(file, directory)],
@@ -69,8 +69,8 @@ export function suggestionLines(steps: readonly Suggestion[], style: Style): str
 
 /** The shorter of the relative and the absolute path, quoted for the shell. */
 function pathFrom(directory: string, path: string): string {
-  const near = relative(directory, path) || '.';
-  return shellWord(near.length < path.length ? near : path);
+  const relativePath = relative(directory, path) || '.';
+  return shellWord(relativePath.length < path.length ? relativePath : path);
 }
 
 function additionalNodeLines(file: ClusterFile): readonly string[] {
@@ -100,7 +100,7 @@ function databaseSteps({ regions: [first], path }: ClusterFile, directory: strin
   ];
 }
 
-/** More columns do not fit into 80 characters. */
+/** The maximum number of round-trip columns in the table of regions. More would not fit into 80 characters. */
 const ROUND_TRIPS_SHOWN_MAX = 2;
 
 /** The regions with their round-trip times. Each link is shown once. */
@@ -126,7 +126,8 @@ function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, 
 /** A description and its command. A command with an empty description belongs to the previous step. */
 export type Suggestion = readonly [what: string, command: string];
 
-function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Suggestion[] {
+/** The commands to try in a demo without TLS and access control. */
+function insecureSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Suggestion[] {
   const [first, second] = file.regions;
   const firstUrl = `http://${first?.nodes[0]?.http}`;
   const last = file.regions.at(-1);
@@ -154,7 +155,7 @@ function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonl
   return steps;
 }
 
-/** Paths are relative to the working directory, so that the commands are short. */
+/** The commands to try with `--secure`. Paths are relative to the working directory, so that the commands are short. */
 function secureSteps(
   file: ClusterFile,
   { urlOf }: Protection,

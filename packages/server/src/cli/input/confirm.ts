@@ -11,8 +11,11 @@ export interface ConfirmFlags {
 
 interface ConfirmDetails {
   /**
-   * Set if the command line itself specifies what is deleted: `named` for one whole object, or the number of `keys` that a
-   * source lacks, out `of` those it could have had. If unset, only the prompt describes the loss.
+   * Set if the command line itself specifies what is deleted, so that a script needs no prompt:
+   * - `named`: the command names the object that it deletes, such as a namespace.
+   * - `{ keys, of }`: the command makes a namespace match a source, such as another server, and so deletes the
+   *   existing keys that the source lacks. `keys` is their number, and `of` the number of keys that were compared.
+   * If unset, only the prompt describes the loss, so a script is prompted too.
    */
   readonly loss?: 'named' | { readonly keys: number; readonly of: number };
   /** Additional fields for the prompt, which is printed as an object with `--json`. */
@@ -20,15 +23,16 @@ interface ConfirmDetails {
 }
 
 /**
- * The largest fraction of keys that a script may delete without `--yes`. The correct source can lack most keys, such
- * as sessions that have ended since a trial run. A wrong source has almost no keys in common.
+ * The largest fraction of keys that a script may delete without `--yes`. The limit catches a wrong source, which has
+ * almost no keys in common with the namespace. It is high because the correct source can lack most keys too, such as
+ * sessions that have ended since a trial import.
  */
 const EXPECTED_SHARE_MAX = 0.9;
 
 /**
  * The single confirmation policy for irreversible actions (docs/reference/command-line.md, "Commands
- * that delete"). `--yes` confirms anything. Otherwise an interactive user is always prompted, and a
- * script has confirmed only what its command line specifies.
+ * that delete"). `--yes` confirms anything. Otherwise an interactive user is always prompted. A script
+ * proceeds without a prompt only if its command line specifies what is deleted (see `loss`).
  * @throws CommandFailure unless the user confirms
  */
 export async function confirm(
@@ -40,7 +44,7 @@ export async function confirm(
   if (yes) return;
   if (loss && !(stdin.isTTY && stderr.isTTY)) {
     if (loss === 'named' || loss.keys <= EXPECTED_SHARE_MAX * loss.of) return;
-    // Such a script expects no prompt, so reading its stdin could block forever.
+    // Fail instead of prompting: the script expects no prompt, so reading its stdin could block forever.
     throw new CommandFailure(
       EXIT.failed,
       `Nothing was changed, because this would delete ${countText(loss.keys)} of ${plural(loss.of, 'key')}. Check the source and the namespace. If they are right, add --yes.`,

@@ -73,7 +73,7 @@ export function addWatchOptions(command: Command): Command {
   return addSharedSettings(command, ['namespace']);
 }
 
-/** For commands whose responses have receipts. Batch responses have none. */
+/** Adds `--receipt`. A receipt is the node's report of how it served a request. Batch responses have none. */
 export function addReceiptOption(command: Command): Command {
   return command.addOption(
     requestOption(

@@ -69,9 +69,9 @@ export function beforeSignalExit(signals: SignalSource, work: () => void): () =>
   return release;
 }
 
-/** The command must not continue, because its files may have been removed. */
+/** Ends the process by raising the signal again. The command must not continue: cleanup may have removed its files. */
 function endProcess(signals: SignalSource, signal: StopSignal): void {
-  // Otherwise another listener would catch the signal, such as that of a drill's node during startup.
+  // Any remaining listener would catch the signal, such as that of a node that `meridian backup drill` is starting.
   signals.removeAllListeners(signal);
   process.kill(process.pid, signal);
   // PID 1 in a container does not receive signals that it does not handle. Exit with the code that a shell would report.

@@ -12,8 +12,8 @@ export interface ConditionFlags {
  * @throws SettingError if a flag is empty, or the context is malformed
  */
 export function conditionsOf({ context, ifMatch, idempotencyKey }: ConditionFlags): ConditionFlags {
-  if (ifMatch?.trim() === '') throw new SettingError('--if-match', 'expected an entity tag, found an empty text');
-  if (idempotencyKey === '') throw new SettingError('--idempotency-key', 'expected a text, found an empty one');
+  if (ifMatch?.trim() === '') throw new SettingError('--if-match', 'expected an entity tag, found an empty string');
+  if (idempotencyKey === '') throw new SettingError('--idempotency-key', 'expected a key, found an empty string');
   if (context !== undefined && !/^[\w-]+$/.test(context))
     throw new SettingError('--context', `expected the "context" field of a response, found ${JSON.stringify(context)}`);
   return {

@@ -1,4 +1,5 @@
-// Implements `meridian get`.
+// Implements `meridian get`. Besides the value, it reports siblings, "overruled" writes (deletes or field removals that
+// lost to a concurrent write), and on request the receipt (the node's report of how it served the read).
 
 import { parseExact } from '@meridian/client/exact-json';
 import { fieldsText } from '@meridian/client/reports/figures';
@@ -29,7 +30,10 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
   await printReceipt(receipt, flags, dependencies);
 }
 
-/** Prints the exact bytes of the winning value, and reports on stderr if it has siblings. The API's raw response would not reveal them. */
+/**
+ * Prints the exact bytes of the winning value, and reports on stderr if it has siblings. It requests the JSON form of
+ * the entry, because the API's raw form would not reveal siblings.
+ */
 async function getBytes(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const { entry, receipt } = await read(key, flags, dependencies, parseValueTexts);
   await print(dependencies.stdout, bytesOf(entry));
@@ -44,7 +48,7 @@ async function getBytes(key: string, flags: ClientFlags, dependencies: Dependenc
   await printReceipt(receipt, flags, dependencies);
 }
 
-/** `value` is JSON text. */
+/** The value as it was written. `value` must still be JSON text, as `parseValueTexts` leaves it. */
 function bytesOf({ value: json, ...type }: ReadEntry): string | Uint8Array {
   if (type.encoding === undefined && type.contentType === undefined) return String(json);
   const value: unknown = JSON.parse(String(json));

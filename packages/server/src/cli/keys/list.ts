@@ -65,7 +65,10 @@ function patternHint(prefix: string): string {
   return `No key begins with ${JSON.stringify(prefix)}. A prefix needs no "*": meridian list ${shellWord(prefix.replace(/\*+$/, ''))}`;
 }
 
-/** Each page has one receipt. With `--json` it goes to stderr, because it belongs to no single key. */
+/**
+ * Prints the receipt of one page: the node's report of how it served the request. Even with `--json` it goes to stderr,
+ * because it belongs to no single key.
+ */
 async function printPageReceipt(
   receipt: Receipt | undefined,
   flags: ListFlags,

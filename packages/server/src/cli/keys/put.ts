@@ -20,7 +20,10 @@ import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
 import { bareTag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
 
-/** The node's own limit is unknown here. The margin is for the whitespace around JSON, which is not stored. */
+/**
+ * The maximum input that is read. The node's configured limit is unknown here, so this is the highest possible limit,
+ * plus a margin for whitespace around JSON, which is not stored.
+ */
 const INPUT_BYTES_MAX = LARGEST_VALUE_BYTES + 64 * 1024;
 
 interface PutFlags extends ClientFlags, ConditionFlags {
@@ -39,7 +42,7 @@ export async function put(
   checkType(flags);
   const bytes = await bytesOf(value, flags, dependencies);
   const written = await withClient(flags, dependencies, (client) => write(client, key, bytes, flags, value));
-  if (value !== undefined && flags.type === undefined) await warnOfText(bytes, flags, dependencies);
+  if (value !== undefined && flags.type === undefined) await warnIfMalformedJson(bytes, flags, dependencies);
   if (flags.json) {
     const { head, isNew } = written;
     await printLine(dependencies.stdout, JSON.stringify({ key, created: isNew, ...head, etag: bareTag(head) }));
@@ -80,7 +83,7 @@ function storedForm(
   const json = isJson ? jsonText(bytes) : undefined;
   if (json !== undefined) return { json };
   if (type === 'application/json')
-    throw new CommandFailure(EXIT.usage, 'The value is not valid JSON, but --type says so.');
+    throw new CommandFailure(EXIT.usage, 'The value is not valid JSON, but --type is application/json.');
   if (type !== undefined) return { type };
   const isFile = file !== undefined || argument === '-';
   return { type: isFile && !isText(bytes) ? 'application/octet-stream' : 'text/plain;charset=utf-8' };
@@ -113,7 +116,7 @@ function isText(bytes: Uint8Array): boolean {
 }
 
 /** Warns if a value that is stored as text was probably meant to be JSON, such as `{"a":1,}`. */
-async function warnOfText(bytes: Uint8Array, flags: PutFlags, { stderr }: Dependencies): Promise<void> {
+async function warnIfMalformedJson(bytes: Uint8Array, flags: PutFlags, { stderr }: Dependencies): Promise<void> {
   const text = new TextDecoder().decode(bytes).trim();
   if (!/^[[{"]/.test(text) || jsonText(bytes) !== undefined) return;
   await printNotice(stderr, `Stored as text, because the value is not valid JSON (${jsonProblem(text)}).`, flags);
@@ -128,7 +131,10 @@ function jsonProblem(text: string): string {
   }
 }
 
-/** `fetch` fails on a header with non-printable or non-ASCII characters, which would be misreported as an unresponsive node. */
+/**
+ * Rejects a `--type` with non-printable or non-ASCII characters. `fetch` would fail on such a header, and that failure
+ * would be misreported as an unresponsive node.
+ */
 function checkType({ type }: PutFlags): void {
   if (type !== undefined && !/^[\x20-\x7e]+$/.test(type))
     throw new SettingError('--type', `expected a media type such as image/png, found ${JSON.stringify(type)}`);

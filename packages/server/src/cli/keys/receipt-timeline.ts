@@ -1,3 +1,6 @@
+// Draws the timeline that `--explain` prints from a receipt: a node's report of how it served a request. In a receipt,
+// a hop is one response from another node, and a round is a set of requests to other nodes that were sent in parallel.
+
 import { durationText, plural } from '@meridian/client/reports/figures';
 import type { Hop, Receipt } from '@meridian/client/types';
 import { printable } from '../output/printable.ts';
@@ -5,7 +8,10 @@ import type { Style } from '../output/style.ts';
 import { pad, widthOf } from '../output/table.ts';
 
 const GAP = '  ';
-/** A bar needs this many columns to show differences, so names are truncated first. The lines then fit into 40 columns. */
+/**
+ * A bar needs this many columns to show differences, so a narrow terminal truncates the names instead. With both
+ * minimum widths, a line fits into 40 columns.
+ */
 const BAR_COLUMNS_MIN = 8;
 const BAR_COLUMNS_MAX = 60;
 const NAME_COLUMNS_MIN = 5;
@@ -105,11 +111,11 @@ function joinWrapped(parts: readonly string[], columns: number): string[] {
 }
 
 /**
- * A node without a replica of the key forwards the request. The receipt counts the rounds of the other node, but has no
- * hops for them.
+ * For a forwarded request, says how many rounds ran at the node that served it. A node without a replica of the key
+ * forwards the request. The receipt then counts the serving node's rounds, but has no hops for them.
  */
 function forwardedText({ rounds, hops, node }: Receipt): string {
-  const seen = Math.max(0, ...hops.map((hop) => hop.round));
-  const isForwarded = rounds > seen && hops.some((hop) => hop.node === node);
-  return isForwarded ? `, ${rounds - seen} of them at ${printable(node)}` : '';
+  const roundsWithHops = Math.max(0, ...hops.map((hop) => hop.round));
+  const isForwarded = rounds > roundsWithHops && hops.some((hop) => hop.node === node);
+  return isForwarded ? `, ${rounds - roundsWithHops} of them at ${printable(node)}` : '';
 }

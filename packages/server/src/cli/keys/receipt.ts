@@ -9,8 +9,9 @@ import { timelineLines } from './receipt-timeline.ts';
 const DEFAULT_COLUMNS = 80;
 
 /**
- * Prints a response's receipt to stderr, if there is one: on one line, or as a timeline with
- * `--explain`. With `--json`, the receipt is part of the data instead.
+ * Prints a response's receipt to stderr, if there is one: on one line, or as a timeline with `--explain`. A receipt is
+ * the node's report of how it served the request: the consistency level, the other nodes that it waited for (`hops`),
+ * and the latency. With `--json`, the caller prints the receipt as part of the data instead.
  */
 export async function printReceipt(
   receipt: Receipt | undefined,

@@ -23,9 +23,11 @@ export interface GivenOperation {
 
 export interface GivenTransaction {
   readonly operations: readonly GivenOperation[];
+  /** The `forUpdate` field of the input, if that is a request body. It is passed to the node unchanged. */
   readonly forUpdate: boolean;
 }
 
+/** One JSON object of the input, with the line on which it starts. */
 interface Item {
   readonly text: string;
   readonly line: number;
@@ -85,7 +87,7 @@ function itemsOfBody({ text, line, fields }: Item, name: string): Promise<readon
 
 function operationOf({ text, line, fields: { op, key } }: Item, name: string): GivenOperation {
   if (typeof op === 'string' && typeof key === 'string') return { text, op, key, line };
-  throw new SettingError(name, `line ${line}: an operation needs texts in "op" and "key", as in ${EXAMPLE}`);
+  throw new SettingError(name, `line ${line}: an operation needs strings in "op" and "key", as in ${EXAMPLE}`);
 }
 
 async function* streamOf(text: string): AsyncGenerator<string, void, void> {

@@ -21,8 +21,8 @@ import { type GivenOperation, readTransaction } from './transaction-input.ts';
 const COLUMNS = [{ title: 'OPERATION' }, { title: 'KEY' }, { title: 'TAG' }, { title: 'RESULT' }];
 
 /**
- * The message and exit code for each reason. As in other commands, a change that can never succeed on this value does not exit as a
- * conflict, because shell scripts retry on conflicts.
+ * The message and exit code for each reason why an operation can fail. Shell scripts retry on the conflict exit code,
+ * so an operation that no retry could fix exits with `EXIT.failed`, as in other commands.
  */
 const REASONS: Readonly<Record<FailedOperation['reason'], readonly [text: string, exitCode: number]>> = {
   changed: ['the key does not have the expected version', EXIT.conflict],
@@ -58,7 +58,7 @@ export async function transaction(
   if (repeated)
     await printNotice(
       dependencies.stderr,
-      'Applied before under this idempotency key. These are the first results.',
+      'Applied before under this idempotency key. These are the results of the original transaction.',
       flags,
     );
 }

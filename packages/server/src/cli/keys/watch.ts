@@ -16,7 +16,10 @@ interface WatchFlags extends ClientFlags {
   readonly values: boolean;
 }
 
-/** The interval between progress events. They keep a stored cursor fresh, and let the command detect that its output has been closed. */
+/**
+ * The interval between progress events, which arrive even if no key changes. They give a script a recent cursor to
+ * resume from, and let the command detect that its output has been closed.
+ */
 const PROGRESS_MS = 5_000;
 
 export async function watch(prefix: string | undefined, flags: WatchFlags, dependencies: Dependencies): Promise<void> {
@@ -45,6 +48,7 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
         onError,
       })) {
         if (!isOpen(stdout)) return;
+        // Report a reconnection only once the node is in contact with most replicas. `reach` is their fraction.
         const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
         if (isDisconnected && hasMajority) await notify('Connected again.');
         isDisconnected &&= !hasMajority;

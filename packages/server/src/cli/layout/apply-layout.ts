@@ -34,21 +34,22 @@ const SILENCE_MS_MAX = 60_000;
 export async function apply(file: string | undefined, flags: ApplyFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
   const client = clientOf(flags, dependencies);
-  const present = await client.layout();
-  if (regions && present.phase === 'stable' && isSameLayout(regions, present))
+  const currentLayout = await client.layout();
+  if (regions && currentLayout.phase === 'stable' && isSameLayout(regions, currentLayout))
     return printOutcome(
-      `The cluster has this layout already, version ${present.version}.`,
-      present,
+      `The cluster has this layout already, version ${currentLayout.version}.`,
+      currentLayout,
       flags,
       dependencies,
     );
   const plan = await showPlan(client, regions, flags, dependencies);
-  if (!regions && plan.moves.length === 0) return printOutcome('Nothing was changed.', present, flags, dependencies);
+  if (!regions && plan.moves.length === 0)
+    return printOutcome('Nothing was changed.', currentLayout, flags, dependencies);
   await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { fields: { plan } });
   const started = await client.changeLayout(regions && wantedOf(regions), plan.version);
   const { reason } = await follow(client, started, flags, dependencies);
   const layout = await client.layout();
-  const isDone = regions ? isSameLayout(regions, layout) : !isDeepStrictEqual(layout.regions, present.regions);
+  const isDone = regions ? isSameLayout(regions, layout) : !isDeepStrictEqual(layout.regions, currentLayout.regions);
   if (!isDone)
     throw new CommandFailure(
       EXIT.failed,
@@ -125,7 +126,10 @@ export function regionsIn(file: string, { folder: directory }: Dependencies): re
   return layoutOf(readClusterFile(resolve(directory, file))).regions;
 }
 
-/** The stores of a layout with their history, in the form that planning requires. */
+/**
+ * The stores of a layout, in the form that planning requires. This includes their history: the revisions of the cluster
+ * file in which they `joined` and, for former stores, `left`.
+ */
 function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
   const historyOf = ({ name, capacity, joined = 1 }: LayoutRegion['stores'][number]) => ({ name, capacity, joined });
   return {
@@ -140,6 +144,7 @@ function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
   };
 }
 
+/** The full layout to request: the stores, plus each region's coordinates and nodes. */
 function wantedOf(regions: readonly LayoutRegion[]): WantedLayout {
   return {
     regions: storesOf(regions).regions.map((region, at) => {

@@ -23,6 +23,7 @@ import { fetchRoundTrips } from './round-trips.ts';
 /** The estimated latency of the strong namespaces that share one placement, as `--json` prints it. */
 export interface Latency extends PlacementCost {
   readonly namespaces: readonly string[];
+  /** The fastest placement in three regions, or `null` if there is none to suggest. */
   readonly quickest: PlacementCost | null;
 }
 
@@ -57,10 +58,10 @@ export function latencyOf(
   namespaces: readonly NamespaceInfo[],
   rttMs: RoundTrips,
 ): readonly Latency[] {
-  const alike = Map.groupBy(widelyPlacedNamespaces(regions, namespaces), ({ placement = 'all' }) =>
+  const byPlacement = Map.groupBy(widelyPlacedNamespaces(regions, namespaces), ({ placement = 'all' }) =>
     placementText(placement),
   );
-  return [...alike.values()].map((members) => {
+  return [...byPlacement.values()].map((members) => {
     const { placement = 'all' } = members[0] as NamespaceInfo;
     return {
       namespaces: members.map(({ name }) => name),
@@ -124,6 +125,7 @@ export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latenc
   ];
 }
 
+/** Formats an estimated network wait. If some round trips are unknown, only the lower bound `waitMin` is available. */
 function waitText({ wait, waitMin }: RegionCost, metric: keyof Wait): string {
   if (wait) return `${countText(wait[metric])} ms`;
   return waitMin[metric] > 0 ? `at least ${countText(waitMin[metric])} ms` : 'unknown';

@@ -85,6 +85,7 @@ function regionRow({ name, before, after }: LayoutPlan['regions'][number]): stri
   ];
 }
 
+/** Lists the partitions that would have fewer replicas after the change (`thinner`). */
 function lossLines({ thinner }: LayoutPlan): readonly string[] {
   return truncate(
     thinner.map(({ namespaces, partitions, replicasBefore, replicasAfter }) => {
@@ -94,6 +95,7 @@ function lossLines({ thinner }: LayoutPlan): readonly string[] {
   );
 }
 
+/** Warns about namespaces whose keys the change would spread over several stores of a region. */
 function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string[] {
   if (spread.length === 0) return [];
   return [
@@ -102,6 +104,7 @@ function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string
   ];
 }
 
+/** The estimated duration of the change. `refill` is the estimate for copying data to the new replicas. */
 export function plannedSeconds({ refill }: Pick<LayoutPlan, 'refill'>): number {
   return refill.seconds + PHASES_SECONDS;
 }

@@ -9,7 +9,10 @@ export interface LayoutProgressDisplay {
   stop(): void;
 }
 
-/** Waits shorter than this are not shown, because every phase briefly waits for all stores. */
+/**
+ * The stores that a step is waiting for are shown only after this long, because every step briefly waits for all
+ * stores.
+ */
 const STALLED_MS = 3_000;
 
 /** Shows the progress of a layout change: a bar on a terminal, and otherwise one line per status change. */
@@ -40,7 +43,7 @@ function bar(output: Output, signals: SignalSource): LayoutProgressDisplay {
       const done = change.step - 1 + (change.phase === 'copying' ? copiedShare(change) : 0);
       const payload = {
         step: change.step,
-        // A narrow terminal cuts off the end.
+        // What the change is waiting for comes first, because a narrow terminal cuts off the end of the line.
         text: `${waiting && `${waiting} · `}${phaseText(change)}`,
         elapsed: durationText(Math.round(performance.now() - startedMs)),
       };

@@ -36,6 +36,7 @@ export async function show(flags: ClientFlags, dependencies: Dependencies): Prom
   await printLine(stdout);
   const columns = COLUMNS.filter(({ title }) => title !== 'ZONE' || hasZones(layout.regions));
   for (const line of table(columns, storeRows(layout), out)) await printLine(stdout, line);
+  // These nodes have a cluster file whose stores differ from the agreed layout.
   if (layout.differingNodes.length > 0)
     await printLine(
       stdout,
@@ -50,8 +51,8 @@ function hasZones(regions: LayoutInfo['regions']): boolean {
 function storeRows({ regions, retired }: LayoutInfo): string[][] {
   return regions.flatMap((region) =>
     region.stores.map(({ name, capacity, joined, zone }) => {
-      const away = retired.find(({ store, returnedAs }) => store === name && returnedAs === null);
-      const state = away ? `retired ${momentText(away.retiredAt)}` : '';
+      const retirement = retired.find(({ store, returnedAs }) => store === name && returnedAs === null);
+      const state = retirement ? `retired ${momentText(retirement.retiredAt)}` : '';
       return [region.name, name, String(capacity), String(joined), ...(hasZones(regions) ? [zone ?? ''] : []), state];
     }),
   );
@@ -72,6 +73,7 @@ const ACTION_MESSAGES: Readonly<Record<LayoutAction, string>> = {
 
 export type LayoutAction = 'pause' | 'resume' | 'cancel';
 
+/** Pauses, resumes or cancels the running layout change. */
 export async function steer(action: LayoutAction, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const change = await clientOf(flags, dependencies).steerLayoutChange(action);
   const line = change.phase === 'stable' ? 'The layout is not changing.' : ACTION_MESSAGES[action];
@@ -86,8 +88,9 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
   await printOutcome(line, layout, flags, dependencies);
 }
 
+/** Makes a store bootstrap again: it copies its keys from the other replicas, without deleting its data first. */
 export async function refill(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
-  const question = `Refill the store ${store}? Until it has finished, quorum and strong requests fail for its keys that have fewer than three replicas.`;
+  const question = `Refill the store ${store} by copying its keys from the other replicas? Until the copy is complete, quorum and strong requests fail for those of its keys that have fewer than three replicas.`;
   const client = clientOf(flags, dependencies);
   // With `--yes`, the node validates the name, so the command needs no permission to read the layout.
   if (!flags.yes) ensureStoreIn(await client.layout(), store);
@@ -102,6 +105,10 @@ function ensureStoreIn({ regions }: LayoutInfo, store: string): void {
   throw new CommandFailure(EXIT.usage, `The cluster has no store "${store}". See "meridian layout show".`);
 }
 
+/**
+ * Makes the cluster serve strong keys again after most of their replicas lost data. `raised` lists the namespaces whose
+ * future versions were raised above any that may have been lost.
+ */
 export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   const question =
     'Continue without the lost writes? Keys may have older values, held locks may be free, transactions may be partial, and revoked tokens may be valid again.';
@@ -126,6 +133,7 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
   await printOutcome(line, accepted, flags, dependencies);
 }
 
+/** Lets the first node of a new cluster serve before it has reached a peer. */
 export async function startAlone(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   await confirm(
     'Serve without the other nodes? Keys that only they have will appear to be missing.',

@@ -31,17 +31,18 @@ export async function fetchRoundTrips(
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<RoundTrips> {
-  const [own, layout] = await Promise.all([client.health(), client.layout()]).catch(() => []);
+  const [ownHealth, layout] = await Promise.all([client.health(), client.layout()]).catch(() => []);
   const { protocol } = new URL(client.endpoint);
-  const isUp = ({ name }: { readonly name: string }) => own?.peers.some((peer) => peer.node === name && peer.reachable);
+  const isUp = ({ name }: { readonly name: string }) =>
+    ownHealth?.peers.some((peer) => peer.node === name && peer.reachable);
   const others = (layout?.regions ?? []).flatMap(
-    ({ name, nodes }) => (name !== own?.region && nodes?.find(isUp)) || [],
+    ({ name, nodes }) => (name !== ownHealth?.region && nodes?.find(isUp)) || [],
   );
-  const asked = others.map(async ({ http }) => {
+  const healthRequests = others.map(async ({ http }) => {
     const other = clientAt(`${protocol}//${http}`, { ...flags, ...SHORT_TIMEOUT }, dependencies);
     const health = await other.health().catch(() => undefined);
-    // Behind a tunnel, the address can lead to another cluster.
+    // Ignore a response from an unexpected node: behind a tunnel, the address can lead to another cluster.
     return others.some(({ name }) => name === health?.node) ? health : undefined;
   });
-  return roundTripsIn([own, ...(await Promise.all(asked))]);
+  return roundTripsIn([ownHealth, ...(await Promise.all(healthRequests))]);
 }

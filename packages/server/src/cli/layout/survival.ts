@@ -24,29 +24,31 @@ export interface Survival {
   readonly isAvoidable: boolean;
 }
 
-/** A failure domain. */
+/** A set of stores that can fail together. */
 interface FailureDomain {
   readonly kind: 'store' | 'zone' | 'region';
   readonly name: string;
   readonly stores: readonly string[];
 }
 
-/** The effects of a loss, from none to the worst. */
+/** The effects on a namespace ("it") of losing a failure domain, from none to the worst. A harm is an index here. */
 const HARMS = ['', 'stops it', 'stops it, and may lose its last writes', 'loses data'] as const;
 const NAMES_MAX = 5;
 
 /** Reports which stores, zones and regions each namespace cannot afford to lose. Namespaces with the same result share a line. */
 export function survivalOf(regions: readonly Region[], namespaces: readonly PlacedNamespace[]): readonly Survival[] {
   const [table, domains] = [tableOf(regions), domainsOf(regions)];
-  const alike = Map.groupBy(namespaces, ({ mode, placement }) => JSON.stringify([mode === 'strong', placement]));
-  const judged = [...alike.values()].map((members) => {
+  const byModeAndPlacement = Map.groupBy(namespaces, ({ mode, placement }) =>
+    JSON.stringify([mode === 'strong', placement]),
+  );
+  const judged = [...byModeAndPlacement.values()].map((members) => {
     const { mode, placement = 'all' } = members[0] as PlacedNamespace;
-    const lists = [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
+    const replicaSets = [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
     const harmOf = (domain: FailureDomain): number =>
-      Math.max(...lists.map((list) => harmTo(list, domain, mode === 'strong')));
-    const needed = criticalDomains(domains, harmOf);
-    const isAvoidable = needed.some(([{ kind }]) => kind !== 'region' || regions.length > 1);
-    return { members, text: textOf(needed), isAvoidable };
+      Math.max(...replicaSets.map((list) => harmTo(list, domain, mode === 'strong')));
+    const critical = criticalDomains(domains, harmOf);
+    const isAvoidable = critical.some(([{ kind }]) => kind !== 'region' || regions.length > 1);
+    return { members, text: textOf(critical), isAvoidable };
   });
   return [...Map.groupBy(judged, ({ text }) => text)].map(([text, groups]) => {
     const names = groups.flatMap(({ members }) => members.map(({ name }) => name));
@@ -67,8 +69,8 @@ export function missingZoneWarnings(regions: readonly Region[]): readonly string
 }
 
 /**
- * Builds a simplified placement table. A ring's hash and history affect which keys a store has, but
- * not whether some keys have all their replicas in one failure domain.
+ * Builds a simplified placement table, without the cluster's hash function and its history of layout changes. Those
+ * affect which keys a store has, but not whether some keys have all their replicas in one failure domain.
  */
 function tableOf(regions: readonly Region[]): PlacementTable {
   const plain = regions.map(({ name: region, stores }) => ({
@@ -114,25 +116,25 @@ function criticalDomains(
   domains: readonly FailureDomain[],
   harmOf: (domain: FailureDomain) => number,
 ): readonly [FailureDomain, number][] {
-  const needed: [FailureDomain, number][] = [];
+  const critical: [FailureDomain, number][] = [];
   for (const domain of domains) {
     const harm = harmOf(domain);
-    const isImplied = needed.some(
-      ([part, its]) => its >= harm && part.stores.every((one) => domain.stores.includes(one)),
+    const isImplied = critical.some(
+      ([part, partHarm]) => partHarm >= harm && part.stores.every((one) => domain.stores.includes(one)),
     );
-    if (harm > 0 && !isImplied) needed.push([domain, harm]);
+    if (harm > 0 && !isImplied) critical.push([domain, harm]);
   }
-  return needed;
+  return critical;
 }
 
-function textOf(needed: readonly [FailureDomain, number][]): string {
-  if (needed.length === 0) return 'it survives the loss of any one store, zone or region';
-  const clauses = [...Map.groupBy(needed, ([{ kind }, harm]) => `${kind} ${harm}`).values()].map((some) => {
+function textOf(critical: readonly [FailureDomain, number][]): string {
+  if (critical.length === 0) return 'it survives the loss of any one store, zone or region';
+  const clauses = [...Map.groupBy(critical, ([{ kind }, harm]) => `${kind} ${harm}`).values()].map((some) => {
     const [{ kind }, harm] = some[0] as [FailureDomain, number];
     const names = some.map(([{ name }]) => name);
     const last = names.pop();
     return `losing the ${kind} ${names.length > 0 ? `${names.join(', ')} or ` : ''}${last} ${HARMS[harm]}`;
   });
-  const isOnlyRegions = needed.every(([{ kind }]) => kind === 'region');
+  const isOnlyRegions = critical.every(([{ kind }]) => kind === 'region');
   return `${isOnlyRegions ? 'it survives the loss of any one store or zone, but ' : ''}${clauses.join('; ')}`;
 }

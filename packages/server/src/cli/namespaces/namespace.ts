@@ -44,10 +44,11 @@ export async function create(
   const after = await (flags.update ? client.putNamespace(name, settings) : createNew(client, name, settings));
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
-  // The permission to create a namespace does not include the permission to read the layout.
+  // The layout is needed only for advice. Errors are ignored, because a token that may create a namespace may lack the
+  // permission to read the layout.
   const layout = flags.json && after.mode !== 'strong' ? undefined : await client.layout().catch(() => undefined);
-  const placed = before && !isMoving ? [] : [after];
-  const latency = await fetchLatency(layout?.regions ?? [], placed, client, flags, dependencies);
+  const newlyPlaced = before && !isMoving ? [] : [after];
+  const latency = await fetchLatency(layout?.regions ?? [], newlyPlaced, client, flags, dependencies);
   const outcome = latency.length > 0 ? { ...after, latency } : after;
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
   if (flags.json || !layout) return;
@@ -64,10 +65,10 @@ async function createNew(client: MeridianClient, name: string, settings: Namespa
   } catch (error) {
     if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_FAILED') throw error;
     const found = await findNamespace(client, name);
-    // This lets a user who got no response to an earlier attempt see that it succeeded.
+    // Say whether the settings match, so that a user who got no response to an earlier attempt sees that it succeeded.
     const isDone = isDeepStrictEqual({ ...found, ...settings }, found);
-    const more = isDone ? ' already, with these settings.' : '. Add --update to change its settings.';
-    const detail = `The namespace ${JSON.stringify(name)} exists${more}`;
+    const messageEnd = isDone ? ' already, with these settings.' : '. Add --update to change its settings.';
+    const detail = `The namespace ${JSON.stringify(name)} exists${messageEnd}`;
     throw new CommandFailure(EXIT.conflict, detail, { code: 'NAMESPACE_CONFLICT' });
   }
 }
@@ -102,7 +103,7 @@ export async function drop(
 ): Promise<void> {
   if (flags.purge)
     await confirm(
-      `Remove ${name} with all its keys? Nobody can restore them. If the name is in use, this is the live namespace.`,
+      `Remove ${name} with all its keys? Nobody can restore them. If a live namespace has this name, that one is removed.`,
       flags,
       dependencies,
       { loss: 'named' },

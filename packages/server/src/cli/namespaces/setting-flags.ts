@@ -93,7 +93,10 @@ export async function settingsIn(flags: object, client: MeridianClient): Promise
   return settings;
 }
 
-/** If the cluster has a region named `home`, the text means that region, as it did in release 0.7.0. */
+/**
+ * Parses `--local-reads`. `home` normally means the region that last wrote each key. But if the cluster has a region
+ * named `home`, it means that region, as it did in release 0.7.0.
+ */
 async function localReadsIn(text: string, client: MeridianClient): Promise<ReturnType<typeof localReadsOf>> {
   const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;
   return layout?.regions.some(({ name }) => name === text) ? [text] : localReadsOf(text);

@@ -38,6 +38,7 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
   const client = clientOf(flags, dependencies);
   const examination = await examine(client, typeof file === 'string' ? undefined : file, flags, dependencies);
   const findings = findingsIn(examination).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
+  // A string is the reason why the cluster file cannot be read.
   if (typeof file === 'string')
     findings.push({
       check: 'files',
@@ -107,7 +108,8 @@ function secretDigest({ secretFile }: ClusterFile): string | undefined {
 
 async function examineNode(name: string, client: MeridianClient): Promise<ExaminedNode> {
   try {
-    // This opens the connection, so that the next request takes one round trip.
+    // This request also opens the connection. The next one reads the node's clock, and then takes only one round trip,
+    // which keeps the bounds on the clock offset (`aheadMs`) tight.
     const health = await client.health();
     const askedAtMs = Date.now();
     const machine = await client.machine().catch((error: unknown) => {

@@ -22,28 +22,33 @@ const POSTGRES_STATEMENTS = [
 ];
 
 /**
- * Yields notices about where values can remain after an erasure, and what to do about it. `dropped`
- * lists the dropped namespaces that can still be restored.
+ * Yields notices about where values can remain after `meridian erase`, and what to do about it. `statuses` has each
+ * node's final status, and `dropped` lists the dropped namespaces that can still be restored.
  */
-export function* noticesAfterErasure(ends: readonly ErasureStatus[], dropped: readonly string[]): Generator<string> {
-  const unerased = ends.flatMap((end) => end.unerased ?? []);
+export function* noticesAfterErasure(
+  statuses: readonly ErasureStatus[],
+  dropped: readonly string[],
+): Generator<string> {
+  const unerased = statuses.flatMap((end) => end.unerased ?? []);
   if (unerased.some(({ keyCount }) => keyCount > 0)) {
     yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To remove those, delete the key, erase, and write it again.';
     yield* new Set(
       unerased.flatMap(({ keys }) => keys.map(({ namespace, key }) => `  ${JSON.stringify(key)} in ${namespace}`)),
     );
     if (unerased.some(({ keyCount, keys }) => keyCount > keys.length))
-      yield 'There are more. Each node names only its first ones, and only those that you may read.';
+      yield 'There are more such keys. Each node lists only the first few, and only those that you may read.';
   }
   yield 'This does not erase backups and exports, logs, disks of nodes that have left, and free blocks of the file system.';
   yield 'Live keys can still contain the names of removed fields, short hashes of replaced fields, and earlier counter totals.';
-  const answersUntilMs = Math.max(0, ...ends.map((end) => end.answersUntilMs ?? 0));
+  // The time until which the stored results of transactions and idempotent writes are kept.
+  const answersUntilMs = Math.max(0, ...statuses.map((end) => end.answersUntilMs ?? 0));
   if (answersUntilMs > 0)
     yield `Strong namespaces keep the results of recent transactions and idempotent writes, which can contain deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`;
-  if (ends.some(({ hasOwnFiles }) => !hasOwnFiles)) {
+  // A store without files of its own is in PostgreSQL, whose files the node cannot rewrite.
+  if (statuses.some(({ hasOwnFiles }) => !hasOwnFiles)) {
     yield "PostgreSQL keeps removed rows in its tables, statistics and write-ahead log. Run this in each store's database as a superuser, with the store's schema in the first line, while no long transaction is open. It locks the store while it is rewritten.";
     yield* POSTGRES_STATEMENTS.map((statement) => `  ${statement}`);
-    yield 'That leaves its backups and standbys, and the log that an archive, a replication slot or wal_keep_size keeps. A cache has the rows until its TTL ends.';
+    yield 'These statements do not erase database backups and standbys, or WAL that is retained by an archive, a replication slot or wal_keep_size. A cache keeps the rows until its TTL ends.';
   }
   if (dropped.length > 0) yield `Dropped namespaces keep their data while they can be restored: ${dropped.join(', ')}.`;
   const restores = new Set(unerased.flatMap((one) => one.restores));

@@ -27,7 +27,10 @@ const SILENCE_MS_MAX = 30_000;
 const QUESTION =
   'Erase all deleted and expired keys, with their ledger entries? Each node rewrites its store, and disconnected watchers have to start over.';
 
-/** Implements `meridian erase`: makes every node physically remove deleted and expired keys. Fails unless all nodes have done so. */
+/**
+ * Implements `meridian erase`, which physically removes deleted and expired keys, in two steps. In `remove`, every node
+ * garbage-collects them. In `erase`, every node rewrites its files. Fails unless all nodes complete both steps.
+ */
 export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
   const notify: Notify = (line) => printNotice(dependencies.stderr, line, flags);
   const client = clientOf(flags, dependencies);
@@ -35,26 +38,30 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   await confirm(QUESTION, flags, dependencies);
   const listed = regions.flatMap((region) => region.nodes);
   const nodes = await clientsOfNodes(listed, health.node, flags, dependencies);
-  const everywhere = (step: 'remove' | 'erase') =>
+  const runOnAllNodes = (step: 'remove' | 'erase') =>
     Promise.all(nodes.map(({ name, client: at }) => run(at, step, (line) => notify(`${name}: ${line}`))));
   await notify('Waiting until every node has removed the deleted and expired keys.');
-  const removed = await everywhere('remove');
+  const removed = await runOnAllNodes('remove');
   await notify('Rewriting the stores.');
-  const ends = await everywhere('erase');
-  const reports = ends.map((end, at): Report => {
+  const eraseResults = await runOnAllNodes('erase');
+  const reports = eraseResults.map((end, at): Report => {
     const node = nodes[at]?.name ?? '';
-    // A node that was unavailable in the first step may bring deletes or ledger entries that the other nodes had not received.
+    // A failure in the first step counts even if the second step succeeded: a node that was unavailable then may since
+    // have sent the other nodes deletes or ledger entries that they had not received.
     const first = removed[at];
     const failure = failureIn(end) ?? (typeof first === 'string' ? first : first?.problem);
     return { node, isErased: !failure, outcome: failure ? `not erased: ${failure}` : outcomeOf(end as ErasureStatus) };
   });
   const rows = reports.map(({ node, outcome }) => [node, outcome]);
   await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
-  const statuses = ends.filter((end) => typeof end !== 'string');
+  const statuses = eraseResults.filter((end) => typeof end !== 'string');
   const names = dropped.map(({ name }) => name);
   for (const notice of noticesAfterErasure(statuses, names)) await notify(notice);
   if (reports.some(({ isErased }) => !isErased))
-    throw new CommandFailure(EXIT.failed, 'Not everything is erased. Run it again when the causes above are gone.');
+    throw new CommandFailure(
+      EXIT.failed,
+      'Not everything is erased. Fix the problems above, and run the command again.',
+    );
 }
 
 /** Runs one step on one node. Returns the final status, or the reason why there is none. */

@@ -25,7 +25,10 @@ export interface Examination extends ClusterStatus {
   readonly nodes: readonly ExaminedNode[];
   /** The agreed layout and namespaces, or the reason why they cannot be read. */
   readonly agreed: { readonly layout: LayoutInfo; readonly namespaces: readonly NamespaceInfo[] } | string;
-  /** The digests of the files in the working directory, if it is the cluster's directory. */
+  /**
+   * The digests of the cluster file and secret in the working directory, if they belong to this cluster. `isApplied`
+   * says whether the cluster has the layout of that file.
+   */
   readonly folder: (FileDigests & { readonly secret: string | undefined; readonly isApplied: boolean }) | undefined;
   /** Whether clients reach the nodes without TLS from other machines. */
   readonly isClientTrafficPlain: boolean;
@@ -45,9 +48,12 @@ export interface Finding {
 type CheckResult = Omit<Finding, 'check'>;
 
 const DAY_MS = 86_400_000;
-/** Nodes use their own clock as long as it is within one second of the cluster clock. */
+/**
+ * The clock skew between two nodes at which each verdict begins. A node uses its own clock only while it is within one
+ * second of the cluster clock.
+ */
 const CLOCKS_APART_MS = { advice: 250, wrong: 1_000 };
-/** Every write waits for a disk sync. */
+/** A slower disk sync is reported, because every write waits for one. */
 const SYNC_MS_MAX = 10;
 const OPEN_FILES_MIN = 32_768;
 const OPEN_FILES_SHARE_MAX = 0.8;
@@ -58,8 +64,8 @@ const NAMES_MAX = 5;
 const ok = (text: string): CheckResult => ({ verdict: 'ok', text });
 const advice = (text: string, remedy: string): CheckResult => ({ verdict: 'advice', text, remedy });
 const wrong = (text: string, remedy: string): CheckResult => ({ verdict: 'wrong', text, remedy });
-const orElse = (found: readonly CheckResult[], well: string): readonly CheckResult[] =>
-  found.length > 0 ? found : [ok(well)];
+const orElse = (found: readonly CheckResult[], okText: string): readonly CheckResult[] =>
+  found.length > 0 ? found : [ok(okText)];
 const namesOf = (all: readonly { readonly name: string }[]): string =>
   namesText(
     all.map(({ name }) => name),
@@ -76,18 +82,18 @@ function metricByNode(nodes: readonly ExaminedNode[], read: (node: ExaminedNode)
 
 function nodeFindings(examination: Examination): readonly CheckResult[] {
   const { nodes, health, nowMs } = examination;
-  const silent = nodes.filter(({ failure }) => failure !== undefined);
+  const unresponsive = nodes.filter(({ failure }) => failure !== undefined);
   // Unencrypted links, expiring tokens and databases have checks of their own.
   const status = { ...examination, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
-  const ofDatabases = warningLines(examination.regions);
-  const concerns = concernsOf(status, nowMs).filter(({ text }) => !ofDatabases.includes(text));
+  const databaseWarnings = warningLines(examination.regions);
+  const concerns = concernsOf(status, nowMs).filter(({ text }) => !databaseWarnings.includes(text));
   const concernFindings = concerns.map(({ severity, text }) =>
     (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
   );
   const old = nodes.filter(({ failure, machine }) => failure === undefined && !machine);
   return orElse(
     [
-      ...silent.map(({ name, failure }) =>
+      ...unresponsive.map(({ name, failure }) =>
         wrong(
           `${name} was not checked: ${failure}`,
           'Start it, or run this command where its HTTP port can be reached.',
@@ -121,11 +127,11 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
     'Start all nodes with --peer-tls require, unless the network encrypts it.',
   );
   const slowestMs = Math.max(0, ...nodes.flatMap(({ health }) => health?.peers.map(({ rttMs }) => rttMs ?? 0) ?? []));
-  const well =
+  const okText =
     nodes.length === 1
       ? 'there are none'
       : `${responding.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
-  return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], well);
+  return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], okText);
 }
 
 function clockFindings({ nodes }: Examination): readonly CheckResult[] {
@@ -202,7 +208,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     .filter(({ value }) => value < CERTIFICATE_DAYS.advice)
     .map(({ name, value }) =>
       (value < CERTIFICATE_DAYS.wrong ? wrong : advice)(
-        `one of ${name} expires in ${value} days`,
+        `a certificate of ${name} expires in ${value} days`,
         'Run "meridian render" and install the node\'s directory, or overwrite the file. The node needs no restart.',
       ),
     );
@@ -300,14 +306,14 @@ function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
     ...missingZoneWarnings(regions),
     ...unknown.map(({ name }) => `the stores of ${name} may share a zone`),
   ];
-  const crowded = regions.filter((region) =>
+  const colocatedRegions = regions.filter((region) =>
     agreed.namespaces.some(
       ({ placement = 'all' }) => placement !== 'all' && mayColocateReplicas(region, placement[region.name] ?? 0),
     ),
   );
   return [
     ...texts.map((text) => advice(text, remedy)),
-    ...crowded.map(({ name }) =>
+    ...colocatedRegions.map(({ name }) =>
       advice(
         `two copies of a key may be on one machine of ${name}`,
         'Give each machine a zone of its own, and run "meridian layout apply".',
@@ -329,6 +335,7 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
     namespaces,
   } = agreed;
   const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
+  // The cluster's own metadata, such as the layout, needs a majority of all stores. Check it like a strong namespace.
   const definitions = { name: "the cluster's definitions", mode: 'strong', placement };
   const remedy =
     'Run three regions, or three zones of one with --placement REGION=3. None should have half of the stores.';
@@ -366,14 +373,17 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly CheckResult
   });
 }
 
-/** Earlier releases reject the setting, so it is recommended only once no node can be rolled back. */
+/**
+ * Recommends `emptyNodesWait`, which makes a node with an empty disk wait for a peer before it serves. Earlier releases
+ * reject the setting, so it is recommended only once no node can be rolled back.
+ */
 function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
-  const unguarded = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
+  const nodesThatDoNotWait = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
   const isOneStore = typeof agreed !== 'string' && agreed.layout.regions.flatMap(({ stores }) => stores).length === 1;
-  if (unguarded.length === 0 || isOneStore || health.upgrade?.isFinished === false) return [];
+  if (nodesThatDoNotWait.length === 0 || isOneStore || health.upgrade?.isFinished === false) return [];
   return [
     advice(
-      `with a new disk and no network, ${namesOf(unguarded)} would report existing keys as missing`,
+      `with a new disk and no network, ${namesOf(nodesThatDoNotWait)} would report existing keys as missing`,
       'Add "emptyNodesWait: true" to the cluster file.',
     ),
   ];

@@ -5,7 +5,7 @@ import { splitAddress } from '../setup/hosts.ts';
 
 /** Requests queue up at a node whose event loop utilization reaches this fraction. */
 const SATURATED_SHARE = 0.85;
-/** The other cores are for disk I/O, garbage collection and the kernel. */
+/** Recommends two nodes per three cores. The remaining third is for disk I/O, garbage collection and the kernel. */
 const NODES_PER_CORE = 2 / 3;
 const NAMES_MAX = 5;
 
@@ -19,8 +19,8 @@ export function adviceOnIdleCores(
   regions: LayoutInfo['regions'],
   measured: readonly MeasuredNode[],
 ): readonly { readonly text: string; readonly remedy: string }[] {
-  const nodes = regions.flatMap(({ name: region, stores, nodes: own }) =>
-    own.map(({ name, store, http }) => ({
+  const nodes = regions.flatMap(({ name: region, stores, nodes: regionNodes }) =>
+    regionNodes.map(({ name, store, http }) => ({
       name,
       region,
       zone: stores.find((one) => one.name === store)?.zone,
@@ -33,24 +33,24 @@ export function adviceOnIdleCores(
     const [first] = saturated;
     if (!first?.cpu) return [];
     const { name, region, zone, host, cpu } = first;
-    const room = Math.floor(cpu.idleCores * NODES_PER_CORE);
-    if (room === 0) return [];
+    const nodesForIdleCores = Math.floor(cpu.idleCores * NODES_PER_CORE);
+    if (nodesForIdleCores === 0) return [];
     const names = namesText(
       saturated.map((node) => node.name),
       NAMES_MAX,
     );
     const text = `${names} ${saturated.length === 1 ? 'is' : 'are'} saturated, while ${Math.floor(cpu.idleCores)} of ${cpu.cores} cores are idle`;
-    const further = Math.min(room, Math.floor(cpu.cores * NODES_PER_CORE) - onHost.length);
-    if (further <= 0) {
+    const nodesToAdd = Math.min(nodesForIdleCores, Math.floor(cpu.cores * NODES_PER_CORE) - onHost.length);
+    if (nodesToAdd <= 0) {
       const remedy = `The machine has ${plural(onHost.length, 'node')} already. Spread clients over all of them, and look for hot keys in the console.`;
       return { text, remedy };
     }
     const place = `${region}/${zone ?? 'ZONE'}=${shellWord(host)}`;
-    // Stores of one machine in different zones could hold two replicas of a key.
+    // The new nodes must share the existing node's zone. Otherwise this machine could hold two replicas of a key.
     const zoning = zone === undefined ? `Give ${name} a "zone" in cluster.yaml, and add` : 'Add';
     return {
       text,
-      remedy: `A node uses about one core. ${zoning} nodes to its machine:\nmeridian add-node ${place} --nodes-per-host ${further}`,
+      remedy: `A node uses about one core. ${zoning} nodes to its machine:\nmeridian add-node ${place} --nodes-per-host ${nodesToAdd}`,
     };
   });
 }

@@ -12,7 +12,10 @@ const COLUMNS: readonly Column[] = [
   { title: 'LAST SUCCESS', align: 'right' },
   { title: 'LAST ERROR', align: 'right' },
 ];
-/** The minimum lag at which a job is listed. Most work finishes quickly, and would only make the status flicker. */
+/**
+ * The minimum lag (how long a job's work has been due) at which the job is listed. Most work finishes quickly, and
+ * listing it would only make the status flicker.
+ */
 const SHOWN_LAG_MS_MIN = 10_000;
 
 /** The background jobs of the node: all of them, or those that have been busy or failing for a while. */

@@ -85,6 +85,10 @@ function linkLines({ peers, node }: Health, style: Style): string[] {
   return rows.length === 0 ? [style('dim', `${node} reports no links`)] : table(LINK_COLUMNS, rows, style);
 }
 
+/**
+ * For each strong namespace with local reads, the regions that hold a read lease. "At home" means that each key is read
+ * locally in the region that last wrote it.
+ */
 function leaseLines({ localReads }: Health, style: Style): string[] {
   return (localReads ?? []).map(({ name, isAtHome, regions }) =>
     style(
@@ -94,8 +98,15 @@ function leaseLines({ localReads }: Health, style: Style): string[] {
   );
 }
 
-/** A backup's age is that of its oldest store. Failing backups are listed among the problems. */
-function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, nowMs: number, style: Style): string[] {
+/**
+ * One line per backup target, with the age of its least recently backed-up store. Failing backups are reported by
+ * `attentionLines` instead.
+ */
+function worstBackupLines(
+  { stores, missing, targets: targetSummaries }: BackupStatus,
+  nowMs: number,
+  style: Style,
+): string[] {
   const targets = new Set(stores.flatMap(({ target }) => target ?? []));
   const names = [...new Set(stores.map(({ store }) => store))];
   return [...targets].map((target) => {
@@ -103,8 +114,8 @@ function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, now
       (name) => stores.find((one) => one.store === name && one.target === target)?.completeAtMs ?? 0,
     );
     const unknown = [...missing, ...names.filter((_name, at) => times[at] === 0)];
-    // Nodes of release 0.7.0 do not report whether the stores that responded cover all keys.
-    const { restorableAtMs, lacking = [] } = ofAll?.find((one) => one.target === target) ?? {};
+    // Nodes of release 0.7.0 send no summary per target. The time is then known only if every store reported one.
+    const { restorableAtMs, lacking = [] } = targetSummaries?.find((one) => one.target === target) ?? {};
     const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
     const affected = lacking.length > 0 ? ` (this affects ${lacking.join(', ')})` : '';
     if (atMs === 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}${affected}`);
@@ -160,11 +171,12 @@ function nodeRow(node: NodeStatus, here: string, style: Style): string[] {
   return [`    ${dot} ${node.name}`, style('dim', place), '', ...statCells(node, node.name === here, style)];
 }
 
+/** The RTT, LAG, KEYS and BYTES cells of a region or a node. `isHere` marks the one that reported the status. */
 function statCells(standing: Standing, isHere: boolean, style: Style): string[] {
-  const away = (text: string) => (standing.reachable ? text : style('dim', text));
+  const dimIfDown = (text: string) => (standing.reachable ? text : style('dim', text));
   const rtt = isHere ? style('dim', 'here') : standing.reachable ? durationText(standing.rttMs) : style('red', 'down');
-  const keys = isWithoutStore(standing) ? style('red', 'no store') : away(countText(standing.keys));
-  return [rtt, lagText(knownLagMs(standing), isHere, style), keys, away(bytesText(standing.bytes))];
+  const keys = isWithoutStore(standing) ? style('red', 'no store') : dimIfDown(countText(standing.keys));
+  return [rtt, lagText(knownLagMs(standing), isHere, style), keys, dimIfDown(bytesText(standing.bytes))];
 }
 
 /** Lag from this value up is highlighted, because the distance between regions cannot explain it. */

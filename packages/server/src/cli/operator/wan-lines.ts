@@ -1,3 +1,7 @@
+// Formats `meridian wan status`: the emulated network links between regions, as the nodes report them. A link can be
+// blocked in both directions (`split`) or in one (`oneWay`). A `cut` removes only the direct connection, so that a
+// third region can still relay the traffic.
+
 import { durationText } from '@meridian/client/reports/figures';
 import type { WanStatus } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
@@ -28,7 +32,7 @@ export function wanLines(reports: readonly NodeLinks[], nodeCount: number, style
   const links = linksOf(reports);
   const rows = links.map((link) => linkRow(link, style));
   const open = links.filter(
-    (link) => cutAt(link, 'there').length + cutAt(link, 'back').length === 0 && !isDown(link),
+    (link) => nodesBlocking(link, 'there').length + nodesBlocking(link, 'back').length === 0 && !isDirectLinkCut(link),
   ).length;
   const summary =
     open === links.length
@@ -54,8 +58,8 @@ function linksOf(reports: readonly NodeLinks[]): readonly Link[] {
   );
 }
 
-/** The nodes that block messages from `one` to `other`, or back. Either end alone can cut a link. */
-function cutAt({ one, other, ends }: Link, way: 'there' | 'back'): readonly string[] {
+/** The nodes that block messages from `one` to `other`, or back. Either end alone can block them. */
+function nodesBlocking({ one, other, ends }: Link, way: 'there' | 'back'): readonly string[] {
   const [from, to] = way === 'there' ? [one, other] : [other, one];
   return ends
     .filter(
@@ -67,7 +71,7 @@ function cutAt({ one, other, ends }: Link, way: 'there' | 'back'): readonly stri
 }
 
 /** Whether the direct link is cut. Traffic may still be relayed around it. */
-function isDown({ one, other, ends }: Link): boolean {
+function isDirectLinkCut({ one, other, ends }: Link): boolean {
   return ends.some(({ links }) => links.cut?.some((pair) => pair.includes(one) && pair.includes(other)));
 }
 
@@ -78,13 +82,14 @@ function limitText(link: Link): string {
 }
 
 function linkRow(link: Link, style: Style): string[] {
-  const there = cutAt(link, 'there');
-  const back = cutAt(link, 'back');
+  const there = nodesBlocking(link, 'there');
+  const back = nodesBlocking(link, 'back');
   const isOpen = there.length + back.length === 0;
   const isSplit = there.length > 0 && back.length > 0;
-  const dot = isOpen && !isDown(link) ? style('green', '●') : isSplit ? style('red', '○') : style('yellow', '◐');
+  const dot =
+    isOpen && !isDirectLinkCut(link) ? style('green', '●') : isSplit ? style('red', '○') : style('yellow', '◐');
   const arrow = isOpen ? '↔' : isSplit ? style('red', '╳') : style('yellow', back.length > 0 ? '→' : '←');
-  const openState = isDown(link) ? style('yellow', 'direct link cut') : 'open';
+  const openState = isDirectLinkCut(link) ? style('yellow', 'direct link cut') : 'open';
   const state = isOpen ? openState : style(isSplit ? 'red' : 'yellow', isSplit ? 'split' : 'one way');
   const losses = values(link, ({ loss }) => loss);
   const lossText = losses.map(percentText).join(' / ');
@@ -94,14 +99,14 @@ function linkRow(link: Link, style: Style): string[] {
       .map(durationText)
       .join(' / '),
     losses.some((loss) => loss > 0) ? style('yellow', lossText) : lossText,
-    state + cutByText(link, new Set([...there, ...back]), style) + limitText(link),
+    state + blockedByText(link, new Set([...there, ...back]), style) + limitText(link),
   ];
 }
 
-/** Names the nodes that have cut the link, unless all have. Nodes disagree if a change did not reach one of them. */
-function cutByText({ ends }: Link, cutters: ReadonlySet<string>, style: Style): string {
-  if (cutters.size === 0 || cutters.size === ends.length) return '';
-  return style('dim', ` at ${[...cutters].join(', ')} only`);
+/** Names the nodes that block the link, unless all have. Nodes disagree if a change did not reach one of them. */
+function blockedByText({ ends }: Link, blockers: ReadonlySet<string>, style: Style): string {
+  if (blockers.size === 0 || blockers.size === ends.length) return '';
+  return style('dim', ` at ${[...blockers].join(', ')} only`);
 }
 
 function rttMs({ rtt }: WanStatus, { one, other }: Link): number {

@@ -1,4 +1,6 @@
-// Implements the `meridian wan` commands, which change the emulated links at every node.
+// Implements the `meridian wan` commands. Nodes started with `--wan-lab` emulate the network links between regions,
+// and these commands change the emulation at every node. `split` blocks all traffic between two regions, whereas `cut`
+// removes only their direct link, so that a third region can relay.
 
 import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/errors';
@@ -43,8 +45,8 @@ export async function split(
     (end) => [one, end] as const,
   );
   checkLink(one, other, regions);
-  const done = links.map(([from, to]) => `${from} ╳ ${to}`).join(', ');
-  await changeAll(nodes, { split: links }, done, flags, dependencies);
+  const successText = links.map(([from, to]) => `${from} ╳ ${to}`).join(', ');
+  await changeAll(nodes, { split: links }, successText, flags, dependencies);
 }
 
 export async function cut(one: string, other: string, flags: WanFlags, dependencies: Dependencies): Promise<void> {
@@ -63,8 +65,8 @@ export async function limit(
 ): Promise<void> {
   const nodes = await nodesOf(flags, dependencies);
   checkLink(one, other, regionsOf(nodes));
-  const done = `${one} ↔ ${other} ${mbit === 0 ? 'without a limit' : `${mbit} Mbit/s`}`;
-  await changeAll(nodes, { mbit: { [`${one}|${other}`]: mbit } }, done, flags, dependencies);
+  const successText = `${one} ↔ ${other} ${mbit === 0 ? 'without a limit' : `${mbit} Mbit/s`}`;
+  await changeAll(nodes, { mbit: { [`${one}|${other}`]: mbit } }, successText, flags, dependencies);
 }
 
 export async function heal(flags: WanFlags, dependencies: Dependencies): Promise<void> {
@@ -110,24 +112,28 @@ async function printLinks(replies: readonly NodeReply[], dependencies: Dependenc
 async function changeAll(
   nodes: readonly KnownNode[],
   change: WanChange,
-  done: string,
+  successText: string,
   flags: WanFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const replies = await Promise.all(nodes.map((node) => requestWan(node, change, flags, dependencies)));
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(replies.map(asJson)));
-  else await printReplies(replies, done, dependencies);
+  else await printReplies(replies, successText, dependencies);
   failIfAny(replies);
 }
 
-async function printReplies(replies: readonly NodeReply[], done: string, dependencies: Dependencies): Promise<void> {
+async function printReplies(
+  replies: readonly NodeReply[],
+  successText: string,
+  dependencies: Dependencies,
+): Promise<void> {
   const { out } = styles(dependencies);
   const width = Math.max(...replies.map(({ node }) => node.name.length));
   for (const { node, error } of replies) {
     const mark = error === undefined ? out('green', '●') : out('red', '○');
     await printLine(
       dependencies.stdout,
-      `${mark} ${pad(node.name, width)}  ${error === undefined ? done : errorLine(error)}`,
+      `${mark} ${pad(node.name, width)}  ${error === undefined ? successText : errorLine(error)}`,
     );
   }
 }

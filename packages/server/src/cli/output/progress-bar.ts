@@ -2,7 +2,7 @@ import { Presets, SingleBar } from 'cli-progress';
 import type { Output, SignalSource } from '../dependencies.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
 
-/** Creates a progress bar on a terminal. Call `release` when it is no longer needed. */
+/** Creates a progress bar (`single`) that is stopped if a signal ends the process. `release` removes that handler. */
 export function progressBar(
   output: Output,
   signals: SignalSource,

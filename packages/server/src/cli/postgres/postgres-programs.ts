@@ -53,12 +53,12 @@ export async function postgresPrograms(user: ServerUser | undefined): Promise<Po
   for (const program of [found.initdb, found.postgres]) makeExecutable(program);
   linkLibraries(resolve(dirname(found.postgres), '../..'));
   if (!user || othersMayEnter(dirname(found.postgres))) return found;
-  const native = resolve(dirname(found.postgres), '..');
+  const nativeDirectory = resolve(dirname(found.postgres), '..');
   const { size, mtimeMs } = statSync(found.postgres);
-  const copy = join(SHARED_DIRECTORY, `meridian-postgres-${hashOf(`${native} ${size} ${mtimeMs}`)}`);
+  const copy = join(SHARED_DIRECTORY, `meridian-postgres-${hashOf(`${nativeDirectory} ${size} ${mtimeMs}`)}`);
   if (!existsSync(copy)) {
     const partial = `${copy}.${process.pid}`;
-    cpSync(native, partial, { recursive: true, verbatimSymlinks: true });
+    cpSync(nativeDirectory, partial, { recursive: true, verbatimSymlinks: true });
     chmodSync(partial, 0o755);
     try {
       renameSync(partial, copy);

@@ -33,7 +33,7 @@ const LINES_KEPT = 5;
  * this process exits. No server thus outlives the process that started it. It has its own process
  * group, so that Ctrl-C does not stop it before the nodes that use it.
  */
-const GUARDED =
+const STOP_ON_STDIN_CLOSE =
   'exec 3<&0; "$0" "$@" 3<&- & server=$!; (cat <&3 > /dev/null; kill -INT $server) 2> /dev/null & exec 3<&-; wait $server';
 
 export interface PostgresServerOptions {
@@ -138,7 +138,7 @@ export class PostgresServer {
     const flags = Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
     const child = this.#spawn('/bin/sh', [
       '-c',
-      GUARDED,
+      STOP_ON_STDIN_CLOSE,
       postgres,
       '-D',
       this.directory,
@@ -149,16 +149,16 @@ export class PostgresServer {
     this.#child = child;
     return new Promise((resolve, reject) => {
       let isReady = false;
-      const late = setTimeout(() => child.stdin?.end(), START_MS);
+      const startTimeout = setTimeout(() => child.stdin?.end(), START_MS);
       this.#onLine = (line) => {
         if (!line.includes(READY)) return;
         isReady = true;
-        clearTimeout(late);
+        clearTimeout(startTimeout);
         resolve();
       };
-      // Not `close`: the shell that waits for the end of standard input keeps the streams open.
+      // Listen for `exit`, not `close`: the subshell that waits for the end of standard input keeps the streams open.
       child.once('exit', (code, signal) => {
-        clearTimeout(late);
+        clearTimeout(startTimeout);
         child.stdin?.end();
         this.#child = undefined;
         if (!isReady) reject(this.#failure('it ended before it was ready'));
@@ -191,8 +191,10 @@ export class PostgresServer {
   }
 
   #failure(what: string): Error {
-    const said = this.#lastLines.map((line) => line.replace(/^.*?(?=(?:FATAL|ERROR|PANIC|HINT|initdb):)/, ''));
-    return new Error(`PostgreSQL at ${this.directory}: ${what}${said.length > 0 ? `: ${said.join(' | ')}` : ''}`);
+    const logLines = this.#lastLines.map((line) => line.replace(/^.*?(?=(?:FATAL|ERROR|PANIC|HINT|initdb):)/, ''));
+    return new Error(
+      `PostgreSQL at ${this.directory}: ${what}${logLines.length > 0 ? `: ${logLines.join(' | ')}` : ''}`,
+    );
   }
 }
 
@@ -232,8 +234,9 @@ function deletePartials(directory: string): void {
 }
 
 /**
- * Deletes the substitute for this data directory, which is used if the server's user cannot access the
- * directory itself. A user who deleted the directory is unaware of the substitute.
+ * Stops the server of a data directory's substitute, and deletes the substitute. If the server's user cannot access the
+ * requested directory, the data is stored in a substitute under `/var/tmp`. That data remains when someone deletes the
+ * requested directory to start over.
  */
 export async function deleteSubstitute(directory: string): Promise<void> {
   const substitute = directoryFor(directory, serverUser());

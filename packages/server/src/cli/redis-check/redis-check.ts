@@ -12,8 +12,10 @@ import { type CommandUsage, commandUsageIn, isApplicationCommand } from './redis
 /** The number of keys to check, which takes a few seconds. `import --dry-run` checks all keys. */
 const KEYS_MAX = 100_000;
 
+/** The result of checking the server's keys and its eviction. */
 interface DataCheck {
   readonly lines: readonly string[];
+  /** Why the data prevents a migration to Meridian, if it does. */
   readonly obstacle: string | undefined;
 }
 
@@ -55,7 +57,7 @@ function obstacleIn(uses: readonly CommandUsage[]): string | undefined {
   const count = (wanted: CommandUsage['verdict']): number => uses.filter(({ verdict }) => verdict === wanted).length;
   if (count('refused') > 0) return `Meridian would reject ${count('refused')} of these commands.`;
   if (count('unknown') > 0)
-    return `The counts do not say whether ${count('unknown')} of these commands would work. Look at what your application sends.`;
+    return `The statistics do not show whether ${count('unknown')} of these commands would work. Look at what your application sends.`;
   if (uses.some(isApplicationCommand)) return undefined;
   return 'This server has counted no application commands, so compatibility cannot be checked. Try again when it has been in use for a while.';
 }
@@ -81,9 +83,9 @@ async function checkData(redis: RedisSourceConnection, dependencies: Dependencie
   const sample = isComplete
     ? []
     : [`Only ${countText(keys)} keys were checked. "meridian import --dry-run" checks all.`];
-  const ofEviction = source.hasEvicted ? 'This server depends on eviction.' : undefined;
+  const evictionObstacle = source.hasEvicted ? 'This server depends on eviction.' : undefined;
   return {
     lines: [...obstacles, ...sample, ...source.notes()],
-    obstacle: unmovable > 0 ? `${countText(unmovable)} of its keys cannot move.` : ofEviction,
+    obstacle: unmovable > 0 ? `${countText(unmovable)} of its keys cannot move.` : evictionObstacle,
   };
 }

@@ -15,16 +15,16 @@ export interface CommandUsage {
 
 const ORDER: readonly CommandUsage['verdict'][] = ['refused', 'unknown', 'depends', 'works', 'ignored'];
 
-const SCRIPTS = 'the commands that scripts have run are in this list too; a script has limits of time and keys';
-const EVENTS = 'keyspace notifications are limited to set, del and expired';
-const DEPENDS: Readonly<Record<string, string>> = {
-  eval: SCRIPTS,
-  eval_ro: SCRIPTS,
-  evalsha: SCRIPTS,
-  evalsha_ro: SCRIPTS,
+const SCRIPT_LIMITS = 'the commands that scripts have run are in this list too; a script has limits of time and keys';
+const NOTIFICATION_LIMITS = 'keyspace notifications are limited to set, del and expired';
+const LIMITS_BY_COMMAND: Readonly<Record<string, string>> = {
+  eval: SCRIPT_LIMITS,
+  eval_ro: SCRIPT_LIMITS,
+  evalsha: SCRIPT_LIMITS,
+  evalsha_ro: SCRIPT_LIMITS,
   multi: 'at most 100 keys in a strong namespace; in an eventual one, isolated only within a region',
-  subscribe: EVENTS,
-  psubscribe: EVENTS,
+  subscribe: NOTIFICATION_LIMITS,
+  psubscribe: NOTIFICATION_LIMITS,
   watch: 'in an eventual namespace, it notices only what has reached the region',
 };
 
@@ -44,6 +44,7 @@ export function commandUsageIn(statistics: string): readonly CommandUsage[] {
   })).sort((one, other) => ORDER.indexOf(one.verdict) - ORDER.indexOf(other.verdict) || other.calls - one.calls);
 }
 
+/** The commands that `redis-check` itself sends. They appear in the statistics even if no application uses them. */
 const SENT_BY_THE_CHECK = ['scan', 'type', 'strlen', 'hlen', 'scard', 'memory'];
 
 /**
@@ -56,6 +57,7 @@ export function isApplicationCommand({ command, verdict }: CommandUsage): boolea
   return verdict !== 'ignored' && ![GROUPS.connection, GROUPS.server].some((group) => group?.[name]);
 }
 
+/** `command` is named as in the statistics: a subcommand follows a `|`, as in `config|set`. */
 function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<CommandUsage, 'verdict' | 'note'> {
   const caveat = INCONCLUSIVE_COMMANDS.get(command);
   if (caveat) return { verdict: 'unknown', note: caveat };
@@ -68,7 +70,7 @@ function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<CommandUsage
       note: `this server does not count subcommands, and Meridian has only ${known.subcommands.join(', ').toUpperCase()}`,
     };
   if (known && (subcommand === undefined || known.subcommands?.includes(subcommand))) {
-    const note = DEPENDS[command];
+    const note = LIMITS_BY_COMMAND[command];
     return note ? { verdict: 'depends', note } : { verdict: 'works', note: '' };
   }
   if (OPERATOR_COMMANDS.test(command))

@@ -18,11 +18,13 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
   const { options, warnings } = serveOptions(flags, dependencies);
   const clusterText = textOf(options.clusterFile);
   let reload = (): void => {};
-  // In a terminal, SIGHUP means that the terminal has closed. Elsewhere it comes from a certificate or log hook, and triggers a reload.
+  // In a terminal, SIGHUP means that the terminal has closed, and stops the node. Elsewhere it comes from a hook for
+  // certificate renewal or log rotation, and triggers a reload.
   const request = new StopRequest(dependencies.signals, dependencies.stdout.isTTY ? undefined : () => reload());
   const node = await startNode(options, dependencies);
   reload = () => reloadFiles(node, options.clusterFile, clusterText);
-  // If the signal arrived during startup, no load balancer uses the node yet, so the stop delay is unnecessary.
+  // A stopping node normally keeps serving for a while, so that load balancers can drain it. Skip that delay if the
+  // stop signal arrived during startup, because no load balancer uses the node yet.
   if (request.isRequested) request.skipDelay();
   for (const warning of warnings) node.log.warn({ event: 'config.secret_file_readable' }, warning);
   const place = findNode(options.clusterFile, options.nodeName);
@@ -97,10 +99,16 @@ function serveOptions(
   flags: object,
   dependencies: Dependencies,
 ): { options: ServeOptions; warnings: readonly string[] } {
-  const { cluster, node: named, ...settings } = settingsFor(['cluster', 'node', ...NODE_SETTINGS], flags, dependencies);
-  const { clusterFile, warnings: ofTokens } = withTokensOfFiles(readClusterFile(resolve(dependencies.folder, cluster)));
+  const {
+    cluster,
+    node: requestedNode,
+    ...settings
+  } = settingsFor(['cluster', 'node', ...NODE_SETTINGS], flags, dependencies);
+  const { clusterFile, warnings: tokenWarnings } = withTokensOfFiles(
+    readClusterFile(resolve(dependencies.folder, cluster)),
+  );
   const names = clusterFile.regions.flatMap((region) => region.nodes.map(({ name }) => name));
-  const node = named ?? (names.length === 1 ? names[0] : undefined);
+  const node = requestedNode ?? (names.length === 1 ? names[0] : undefined);
   if (node === undefined) throw new SettingError('--node', `name the node to run: ${names.join(', ')}`);
   if (!findNode(clusterFile, node)) {
     throw new SettingError(
@@ -111,6 +119,6 @@ function serveOptions(
   const { bytes, others, warnings } = readSecret(clusterFile.secretFile);
   return {
     options: { clusterFile, secrets: [bytes, ...others], nodeName: node, settings },
-    warnings: [...warnings, ...ofTokens],
+    warnings: [...warnings, ...tokenWarnings],
   };
 }

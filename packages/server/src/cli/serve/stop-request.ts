@@ -39,7 +39,10 @@ export class StopRequest {
     return this.#delay.signal;
   }
 
-  /** Also call this once the delay has elapsed: afterwards, another signal terminates the process. */
+  /**
+   * Ends the stop delay. From then on, another signal terminates the process, so also call this when the delay has
+   * elapsed by itself.
+   */
   skipDelay(): void {
     this.#delay.abort();
   }
