@@ -50,7 +50,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     reason: 'A read that is a POST is sent once more if its connection breaks, as a GET is.',
-    failingTest: ['packages/client/src/transaction/transaction.test.ts', 'gives its turn back'],
+    failingTest: ['packages/client/src/client.test.ts', 'repeats a read whose connection breaks'],
     edits: [
       [
         'packages/client/src/transaction/transaction.test.ts',
