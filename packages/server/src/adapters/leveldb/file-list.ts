@@ -57,6 +57,7 @@ function isSafeToTruncate(path: string, bytes: Buffer, end: number, list: FileLi
   return [log, ...[...list.tables.keys()].map(tableName)].every((name) => existsSync(join(path, name)));
 }
 
+/** Applies the manifest's records in order. Returns `undefined` if none of them names a log file. */
 function listOf(changes: readonly Buffer[]): FileList | undefined {
   const tables = new Map<number, number>();
   const spans = new Map<number, TableSpan>();
@@ -102,7 +103,8 @@ export async function cutTornFileList(path: string): Promise<boolean> {
 }
 
 /**
- * Keeps a partial flush from appearing complete. LevelDB skips a corrupt batch in its own logs, or a whole
+ * Truncates LevelDB's own logs before it opens, so that a partial flush of Meridian's memtable does not appear
+ * complete. LevelDB skips a corrupt batch in its own logs, or a whole
  * log that it cannot open, and still applies later batches, including the batch that marks the flush as
  * complete. So only the oldest live log is kept, up to any corruption.
  * This loses nothing, because Meridian's write-ahead log has whatever is not in SSTables yet.

@@ -12,7 +12,7 @@ interface GarbageRange extends LevelKeyRange {
   bytes: number;
 }
 
-/** Less garbage is not worth a flush and a compaction. */
+/** Garbage is the bytes of removed or shrunk rows. Less than this is not worth a flush and a compaction. */
 const BYTES_MIN = 16 * 1024 * 1024;
 /** A range is compacted once this fraction of it is garbage, so each freed byte costs at most three rewritten bytes. */
 const SHARE_MIN = 1 / 4;
@@ -59,15 +59,15 @@ export class Garbage {
     this.#addRange(KIND.record + namespaceIdOf(key), { first: KIND.record + key, last: KIND.record + key, bytes });
   }
 
-  #addRange(name: string, more: GarbageRange): void {
-    const known = this.#ranges.get(name);
-    if (!known) {
-      this.#ranges.set(name, more);
+  #addRange(name: string, added: GarbageRange): void {
+    const tracked = this.#ranges.get(name);
+    if (!tracked) {
+      this.#ranges.set(name, added);
       return;
     }
-    known.bytes += more.bytes;
-    if (compareKeys(more.first, known.first) < 0) known.first = more.first;
-    if (compareKeys(more.last, known.last) > 0) known.last = more.last;
+    tracked.bytes += added.bytes;
+    if (compareKeys(added.first, tracked.first) < 0) tracked.first = added.first;
+    if (compareKeys(added.last, tracked.last) > 0) tracked.last = added.last;
   }
 
   /** Returns the ranges that are worth compacting, and stops tracking them. `bytesIn` returns a range's size on disk. */

@@ -6,7 +6,7 @@ import { StoredKeys } from './stored-keys.ts';
 /** The scan that builds the filter pauses after each page, which takes about 1 ms to process. This leaves most of the time to requests. */
 const KEY_PAGE = { keys: 512, restMs: 10 };
 
-/** Yields the values of the index by sequence, in pages of at most `atOnce`. */
+/** Scans the index that maps sequence numbers to keys. Yields its values, which contain the keys, in pages. */
 type IndexScan = (atOnce: number) => AsyncIterable<readonly string[]>;
 
 /** Keeps a Bloom filter of all keys in a database, and replaces it with a larger one when it is full. */
@@ -15,6 +15,7 @@ export class KeyFilter {
   #keys: StoredKeys | undefined;
   #nextKeys: StoredKeys | undefined;
   #renewing: Promise<void> | undefined;
+  /** Whether a caller waits for the build, which then runs without pauses. */
   #isFilterAwaited = false;
 
   /** Starts with an empty filter. Only for a database that was never written, which needs no scan. */
@@ -37,7 +38,7 @@ export class KeyFilter {
       this.#renewing = this.#renew(records, scanIndex).catch(() => undefined);
   }
 
-  /** Lets a running renewal finish without pauses, so that its cursor is closed. */
+  /** Waits for a running build of a new filter, and lets it run without pauses, so that its cursor is closed soon. */
   async finishRenewal(): Promise<void> {
     this.#isFilterAwaited = true;
     await this.#renewing;

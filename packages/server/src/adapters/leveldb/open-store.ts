@@ -1,4 +1,8 @@
-// Opens or creates the embedded LevelDB store, including crash recovery, salvage, repair and migration from LMDB.
+// Opens or creates the embedded LevelDB store, with crash recovery and three special cases:
+// - salvage: if files are corrupt, the intact rows are copied to a new store;
+// - repair: a store that a release up to 0.5.0 has written is checked for the effects of a LevelDB bug, and corrected;
+// - migration: a store that an earlier release kept in LMDB is copied to LevelDB. The LMDB files stay until the
+//   migration is *final*, so that the operator can roll back.
 
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -59,7 +63,7 @@ const DIRECTORY = 'leveldb';
  * The name prefix of a directory that keeps outdated LevelDB data. The last sequence in that data completes the name. The data
  * becomes outdated if the operator rolls back to an earlier release, and that release writes to its own LMDB files.
  */
-const ASIDE = `${DIRECTORY}-until-`;
+const OUTDATED_PREFIX = `${DIRECTORY}-until-`;
 
 /** Scales LevelDB's buffers and files to the size of the disk. Larger ones save compaction work, but need more free space. */
 function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
@@ -105,7 +109,9 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
 }
 
 interface OpenOptions extends EmbeddedStoreOptions {
+  /** The store's directory, *pinned*: accessed through an open descriptor, whatever is later mounted at its path. */
   readonly directory: PinnedDirectory;
+  /** The subdirectory that holds LevelDB and the write-ahead log. */
   readonly folder: string;
   /** Makes the store's directory durable, if it was created during this startup. */
   readonly syncParents: () => Promise<void>;
@@ -161,7 +167,7 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
   }
   options.onSalvaging?.(corruption.message);
   const idAfter = (former: StoreId | undefined): StoreId => {
-    ensureOwn(former, options);
+    ensureConfiguredStore(former, options);
     return storeIdFor(storeName, random.id(ID_LENGTH));
   };
   try {
@@ -188,6 +194,7 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
 async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { folder: directory } = options;
   const reported = await readReport(directory);
+  // A report that names no file may be a false alarm, caused by the LevelDB bug that the repair corrects.
   if (reported?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting))) await removeReport(directory);
   else if (reported) throw corruptionIn(directory, reported);
   const monitor = new TableMonitor(join(directory, ROWS_DIRECTORY), space, options.monitorLimits);
@@ -211,6 +218,7 @@ function corruptionIn(directory: string, files: readonly CorruptFile[], cause?: 
   return new CorruptStoreError(files, `the store cannot be opened: ${join(directory, ROWS_DIRECTORY)}: ${why}`, cause);
 }
 
+/** Opens LevelDB, repairs it if necessary, and then recovers, migrates or creates the store. `lock` is already held. */
 async function openLocked(
   options: OpenOptions,
   space: DiskSpace,
@@ -220,11 +228,11 @@ async function openLocked(
   const { path, folder: directory } = options;
   const limits = options.sizes ?? limitsFor(space);
   let { database, isNew } = await openDatabase(directory, limits, monitor);
-  let released: LegacyLmdbStore | undefined;
+  let lmdbStore: LegacyLmdbStore | undefined;
   try {
     let found = await readState(database, path);
-    released = await openLmdbStoreAt(path, found);
-    ensureOwn(released?.state.id ?? found?.state.id, options);
+    lmdbStore = await openLmdbStoreAt(path, found);
+    ensureConfiguredStore(lmdbStore?.state.id ?? found?.state.id, options);
     if (found && !found.head.isSound) {
       // Opening has flushed LevelDB's own log to a table. Close LevelDB, because its files must not change during the inspection.
       await database.close();
@@ -232,8 +240,8 @@ async function openLocked(
       found = await readState(database, path);
     }
     // LevelDB's data is out of date if the operator has rolled back to an earlier release after the migration, and that release has written
-    // to its old LMDB store.
-    const current = !released || released.lastCommit === found?.origin?.mark ? found : undefined;
+    // to its old LMDB store. `origin.mark` identifies the last commit that the LMDB store had at the migration.
+    const current = !lmdbStore || lmdbStore.lastCommit === found?.origin?.mark ? found : undefined;
     if (!current && !isNew) {
       await database.close();
       await monitor.forget();
@@ -242,11 +250,11 @@ async function openLocked(
     }
     const opened = current
       ? await recover(database, current, space, options)
-      : await createOrMigrate(database, released, space, options);
+      : await createOrMigrate(database, lmdbStore, space, options);
     const birth = reportedCreationTime(await creationTimeOf(join(directory, SEGMENT_FILES[0])), opened.origin);
-    if (released) {
-      await released.close();
-      released = undefined;
+    if (lmdbStore) {
+      await lmdbStore.close();
+      lmdbStore = undefined;
       await LegacyLmdbStore.flagAsCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
@@ -268,19 +276,20 @@ async function openLocked(
   } catch (error) {
     await database.close();
     // If the store was new, delete what was made of it, because the operator may roll back to an earlier release that needs the space.
-    // Delete LevelDB's folder first, because its metadata refers to the write-ahead log.
+    // Delete LevelDB's directory first, because its metadata refers to the write-ahead log.
     if (isNew)
       await removeRows(directory)
         .then(() => removeEmptyLog(directory))
         .catch(() => undefined);
     throw error;
   } finally {
-    await released?.close();
+    await lmdbStore?.close();
   }
 }
 
 /**
- * Inspects a LevelDB that a release up to 0.5.0 has written, opens it, and repairs it.
+ * Inspects a LevelDB that a release up to 0.5.0 has written, opens it, and repairs the outdated or resurrected rows
+ * that a bug in LevelDB's snapshots may have caused.
  * @throws StoreOpenError, CorruptStoreError
  */
 async function openRepaired(
@@ -308,7 +317,7 @@ async function openRepaired(
  * Checks that the data on disk belongs to the store that this node is configured for.
  * @throws StoreOpenError OTHER_STORE
  */
-function ensureOwn(id: StoreId | undefined, { path, storeName }: OpenOptions): void {
+function ensureConfiguredStore(id: StoreId | undefined, { path, storeName }: OpenOptions): void {
   if (id === undefined || storeNameOf(id) === storeName) return;
   throw new StoreOpenError(
     'OTHER_STORE',
@@ -351,7 +360,7 @@ async function clear(
 ): Promise<void> {
   if (!found) return removeRows(directory);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
-  const aside = unusedName(join(path, ASIDE + found.state.sequence));
+  const aside = unusedName(join(path, OUTDATED_PREFIX + found.state.sequence));
   await rename(directory, aside);
   await mkdir(directory, 0o700);
   onMovedAside?.(aside);
@@ -443,7 +452,7 @@ interface Opened {
 /** Creates a new store, or migrates the one that an earlier release has written. */
 async function createOrMigrate(
   database: Database,
-  released: LegacyLmdbStore | undefined,
+  lmdbStore: LegacyLmdbStore | undefined,
   space: DiskSpace,
   {
     path,
@@ -462,7 +471,7 @@ async function createOrMigrate(
     await syncDirectories(directory, directory);
     await syncParents();
     await touchAfterCreation(join(directory, SEGMENT_FILES[0]));
-    if (!released) {
+    if (!lmdbStore) {
       const state = emptyState(storeIdFor(storeName, random.id(ID_LENGTH)));
       await writeRows(database, new PendingRows(state), checkpointOf(log), hasRoomFor, false);
       return { log, state, isNew: true, origin: undefined };
@@ -471,15 +480,21 @@ async function createOrMigrate(
     // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the
     // LMDB store lacks. In that case, report the creation time of the new files. The node interprets the
     // changed time as a restored backup, and asks all peers for lost writes.
-    const isOlder = (await readdir(path)).some((name) => name.startsWith(ASIDE));
-    const formerBirth = isOlder ? birth : released.birth;
-    const origin = { mark: released.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };
-    const state = await migrateFromLmdb(database, { released, log: checkpointOf(log), origin, hasRoomFor, onProgress });
+    const isOlder = (await readdir(path)).some((name) => name.startsWith(OUTDATED_PREFIX));
+    const formerBirth = isOlder ? birth : lmdbStore.birth;
+    const origin = { mark: lmdbStore.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };
+    const state = await migrateFromLmdb(database, {
+      released: lmdbStore,
+      log: checkpointOf(log),
+      origin,
+      hasRoomFor,
+      onProgress,
+    });
     return { log, state, isNew: false, origin };
   } catch (error) {
     await log.close();
     throw failedOpening(
-      released ? `the store at ${path} cannot be moved to LevelDB` : `no store can be made at ${path}`,
+      lmdbStore ? `the store at ${path} cannot be moved to LevelDB` : `no store can be made at ${path}`,
       error,
     );
   }
@@ -500,7 +515,10 @@ async function recover(
     return { log, state: rows.after, isNew: false, origin };
   } catch (error) {
     await log.close();
-    throw failedOpening(`the store at ${path} cannot be opened: LevelDB does not take what is in its log`, error);
+    throw failedOpening(
+      `the store at ${path} cannot be opened: failed to replay the commit log into LevelDB; acknowledged writes remain in the commit log; check the disk`,
+      error,
+    );
   }
 }
 

@@ -26,6 +26,7 @@ export class RowPageBuilder {
     this.#bytes += row.key.length + row.record.length;
   }
 
+  /** Counts a row that the scan omits. If it is the last row examined, the next page continues after its key. */
   leaveOut(key: RecordKey): void {
     this.#examined++;
     this.#leftOutUpTo = key;

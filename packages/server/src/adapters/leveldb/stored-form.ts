@@ -11,7 +11,15 @@ import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
 /** The name of LevelDB's own directory, which is next to the files of Meridian's write-ahead log. */
 export const ROWS_DIRECTORY = 'rows';
 
-/** The first character of a LevelDB key says what kind of entry it is. */
+/**
+ * The first character of a LevelDB key says what kind of entry it is:
+ * - `record`: a row, by its key
+ * - `index`: an entry of the index of rows by sequence
+ * - `dead`: an entry of the index of deleted and expiring rows by time
+ * - `position`: how far the writes of another store have been replicated to this store
+ * - `note`: a named metadata entry
+ * - `head`: the store's main metadata, see `Head`
+ */
 export const KIND = { record: 'r', index: 'i', dead: 'd', position: 'p', note: 'n', head: 'h' } as const;
 type Kind = (typeof KIND)[keyof typeof KIND];
 export const HEAD_KEY = KIND.head;
@@ -29,6 +37,7 @@ export const STATE_SPANS: readonly TableSpan[] = [
   { first: KIND.note, last: `${KIND.position}\xff` },
 ];
 
+/** Whether an SSTable with this key range may hold any of the store's metadata. */
 export function holdsState(table = ALL_KEYS): boolean {
   return STATE_SPANS.some((span) => overlap(span, table));
 }
@@ -62,16 +71,19 @@ export const DIGITS = 11;
 export const numberText = (number: number): string => number.toString(32).padStart(DIGITS, '0');
 export const numberOf = (text: string, at: number): number => Number.parseInt(text.slice(at, at + DIGITS), 32);
 
+/** The store's main metadata. Each flush writes it last. */
 export interface Head {
   readonly id: StoreId;
   readonly sequence: Sequence;
   /** The number of the last entry of the write-ahead log that has been flushed to LevelDB. */
   readonly logNumber: number;
+  /** The random number that identifies the entries of the write-ahead log. */
   readonly logSalt: number;
   /** The minimum length of each log segment. A shorter file is corrupt. */
   readonly logBytes: number;
   /**
-   * Set if the store was repaired, or only ever written through `LevelHandle`. Releases up to 0.5.0 drop it with their first flush, so the
+   * Set if the store is free of the faults that LevelDB's snapshot bug causes: it was repaired, or only ever written
+   * through `LevelHandle`, which avoids the bug. Releases up to 0.5.0 drop this flag with their first flush, so the
    * store is inspected again after a rollback.
    */
   readonly isSound?: true;
@@ -98,7 +110,7 @@ export interface Origin {
 }
 
 /*
- * A row is stored as an 8-byte sequence, then the record. A row with a checksum has this marker in its first
+ * A row is stored as an 8-byte sequence, then the record. A row with a checksum has `CHECKSUM_MARK` in its first
  * byte, which is 0 in any sequence, and ends with an XXH32 of its key and bytes. Unlike a block checksum, the
  * row checksum is not recomputed when a compaction copies a corrupt row.
  */

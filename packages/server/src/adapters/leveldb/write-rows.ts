@@ -23,6 +23,7 @@ const AHEAD = { times: 3, rowsMax: 4_096 };
  */
 export type RoomCheck = (bytes: number, freesSpace?: boolean) => boolean;
 
+/** Identifies the write-ahead log, and the last of its entries that a flush includes. */
 export type LogCheckpoint = Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>;
 
 /** The callbacks that a flush needs when the store serves requests at the same time. */
@@ -105,6 +106,7 @@ export async function writeRows(
   mayBePartlyFlushed: boolean,
   running?: RunningStore,
 ): Promise<void> {
+  // `settle` moves written batches from LevelDB's own memtable to its SSTables, where `database.read` can see them.
   if (mayBePartlyFlushed && !database.isSettled) await database.settle();
   const writer = new RowWriter(database, hasRoomFor, running?.rowsWaiting);
   try {
@@ -128,8 +130,12 @@ export async function writeRows(
  * returns `row` marked as replacing that row, so that the correct index entries are deleted.
  */
 function replacingStoredRow(database: Database, row: PendingRow): PendingRow {
-  const held = database.read(row.key);
-  return { ...row, replaces: held?.sequence ?? 0, replacesDeadFromMs: held && deadFromMs(held.record) } as PendingRow;
+  const storedRow = database.read(row.key);
+  return {
+    ...row,
+    replaces: storedRow?.sequence ?? 0,
+    replacesDeadFromMs: storedRow && deadFromMs(storedRow.record),
+  } as PendingRow;
 }
 
 export class NoRoomForRows extends Error {

@@ -23,14 +23,21 @@ const FORMATS: readonly number[] = [2, 3];
 
 /** Marks a store whose rows have moved to LevelDB. Earlier releases reject this format with a one-line error. */
 const FORMAT_MIGRATED = 4;
-/** The marker for a machine without the `lmdb` package. Earlier releases reject it too, because it is not a database. */
+/**
+ * What replaces the data file on a machine without the `lmdb` package, where `FORMAT_MIGRATED` cannot be written.
+ * Earlier releases reject this text too, because it is not a database.
+ */
 const TEXT_MIGRATED = 'The rows of this store are in LevelDB. Earlier releases of Meridian cannot open it.\n';
 
 /** Release 0.2.0 leaves a copy of its rows in this directory if it is killed while it moves a store to new files. */
 const UNFINISHED_DIRECTORY = 'new-files';
 
-/** The metadata entry that records which file held the store when it was last known to be up to date (`node/store/metadata/disk-metadata.ts`). */
+/**
+ * The metadata entry in which a node records its data file's creation time, or *birth*. If the file's birth differs at
+ * startup, the node treats the store as a copy that may be outdated (`node/store/metadata/disk-metadata.ts`).
+ */
 const BIRTH_METADATA_KEY = Buffer.from('note/lies-in');
+/** A value for that entry that matches no file. */
 const BIRTH_MIGRATED = Buffer.from('taken-over');
 
 /** A read-only view of a store that an earlier release kept in LMDB, with a log of commits that LMDB's B-trees may lack. */
@@ -128,7 +135,10 @@ export async function lastWriteOf(path: string): Promise<string | undefined> {
   }
 }
 
-/** The files in which an earlier release has left rows. Once the log is gone, the data file is only a marker. */
+/**
+ * The files in which an earlier release has left rows. Once the log is gone, the data file only locks such releases
+ * out.
+ */
 export async function legacyLmdbFilesIn(path: string): Promise<readonly string[]> {
   return (await lastWriteOf(path)) === undefined ? [] : [DATA_FILE, ...SEGMENT_FILES];
 }
@@ -207,12 +217,13 @@ function headOf(root: Root, path: string): Head | undefined {
 function stateOf(root: Root, { id, sequence }: Head): StoreState {
   const positions = new Map<StoreId, StreamPosition>();
   const notes = new Map<string, string>();
-  for (const [name, value] of named(root, 'position/')) positions.set(name as StoreId, parse(value) as StreamPosition);
-  for (const [name, value] of named(root, 'note/')) notes.set(name, value.toString('utf8'));
+  for (const [name, value] of entriesWithPrefix(root, 'position/'))
+    positions.set(name as StoreId, parse(value) as StreamPosition);
+  for (const [name, value] of entriesWithPrefix(root, 'note/')) notes.set(name, value.toString('utf8'));
   return { id, sequence, positions, notes };
 }
 
-function* named(root: Root, prefix: string): Generator<readonly [name: string, value: Buffer]> {
+function* entriesWithPrefix(root: Root, prefix: string): Generator<readonly [name: string, value: Buffer]> {
   const range = { start: Buffer.from(prefix), end: Buffer.from(`${prefix}\u{10ffff}`) };
   for (const { key, value } of root.getRange(range)) yield [key.toString('utf8').slice(prefix.length), value];
 }

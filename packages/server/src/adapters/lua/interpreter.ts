@@ -8,7 +8,7 @@ import { PRELUDE } from './prelude.ts';
 export interface RunEnvironment extends Pick<LuaHost, 'clockMs' | 'onError'> {
   /** Lua raises an error after this many instructions. The script can catch that error, unless `onError` throws. */
   readonly instructionsMax: number;
-  /** Returns the reply in RESP. */
+  /** Runs a Redis command for the script, and returns the reply in RESP. */
   call(words: readonly string[], protocol: 2 | 3): string;
 }
 
@@ -24,6 +24,7 @@ const LOGGED_BYTES_MAX = 1024;
 /** The offset of the read-only flag within a table, in this build of Lua. */
 const READ_ONLY_OFFSET = 8;
 
+/** The environment while the interpreter starts, before the first script runs. */
 const STARTING: RunEnvironment = {
   instructionsMax: ALL_INSTRUCTIONS,
   call: () => '',
@@ -32,7 +33,8 @@ const STARTING: RunEnvironment = {
 };
 
 /**
- * Runs Lua scripts one at a time in the current thread. Each run starts from a fresh copy of a memory snapshot, which has
+ * Runs Lua scripts one at a time in the current thread, using the WebAssembly library `lua-redis-wasm`.
+ * Each run starts from a fresh copy of a memory snapshot, which has
  * three benefits. No state leaks from one script to the next, not even a setting of `cjson`. A run can be abandoned at any
  * point. And a script behaves identically when it is replayed with the same replies.
  */
@@ -51,7 +53,7 @@ export class Interpreter {
     onError: () => this.#environment.onError(),
   };
   #lua = new LuaModule(this.#host);
-  readonly #blank = prepared(this.#lua);
+  readonly #initialImage = prepared(this.#lua);
   /** The cache of compiled scripts. It maps the hash of a script to a snapshot of the memory after compiling that script. */
   readonly #images = new BoundedMap<string, Image>(IMAGES_MAX);
 
@@ -75,7 +77,7 @@ export class Interpreter {
   /** Loads the script from the cache, or compiles it. Returns the compiler's error message if the script is not valid Lua. */
   #load({ sha, source }: Script): string | undefined {
     const image = this.#images.get(sha);
-    this.#lua.restore(image ?? this.#blank);
+    this.#lua.restore(image ?? this.#initialImage);
     if (image) return undefined;
     const message = this.#lua.evaluate('return __compile(ARGV[1])', [], [source], ALL_INSTRUCTIONS);
     if (typeof message === 'string') return message;
@@ -114,7 +116,8 @@ function tailCallLine(source: string): number {
 }
 
 /**
- * Runs the prelude, and returns the memory snapshot that all scripts start from. The prelude changes global tables that the library has
+ * Runs the prelude, the Lua code that sets up the Redis scripting API.
+ * Returns the memory snapshot that all scripts start from. The prelude changes global tables that the library has
  * made read-only. The library has no call to unlock them, so their flags are cleared directly in memory, and set again afterwards.
  */
 function prepared(lua: LuaModule): Image {
@@ -124,7 +127,10 @@ function prepared(lua: LuaModule): Image {
     'return { tostring(_G), tostring(getmetatable(_G)), tostring(redis), tostring(string), tostring(struct) }',
   );
   const flags = (tables as string[]).map((name) => Number(name.replace('table: ', '')) + READ_ONLY_OFFSET);
-  if (flags.some((at) => lua.memory[at] !== 1)) throw new Error('This build of Lua has another layout of tables.');
+  if (flags.some((at) => lua.memory[at] !== 1))
+    throw new Error(
+      'Unsupported build of lua-redis-wasm: its tables have an unexpected memory layout. Reinstall Meridian.',
+    );
   for (const at of flags) lua.memory[at] = 0;
   evaluate(`assert(loadstring(ARGV[1], '@prelude'))()`, PRELUDE);
   for (const at of flags) lua.memory[at] = 1;

@@ -2,7 +2,10 @@ import type { ScriptEnd, ScriptHost } from '../../ports/scripts.ts';
 import type { ScriptRun } from './runs.ts';
 import { Thread } from './thread.ts';
 
-/** Each thread takes about 15 MB, and up to 64 MiB more for its script. */
+// Runs the Lua scripts that are too long for the shared thread, each on a dedicated thread. A script's *owner* is the
+// client that sent it.
+
+/** The usual limit of threads in use. Each thread takes about 15 MB, and up to 64 MiB more for its script. */
 export const LONG_THREADS_MAX = 4;
 /** Extra threads, for namespaces that have no thread while all others are in use. */
 export const SPARE_THREADS = 2;
@@ -12,6 +15,7 @@ const IDLE_MS = 30_000;
 const BUSY: ScriptEnd = { kind: 'stopped', limit: 'busy' };
 
 interface Waiting extends Pick<ScriptHost, 'owner' | 'namespace'> {
+  /** Ends the wait. `hasSlot` is false if it has timed out. */
   readonly enter: (hasSlot: boolean) => void;
 }
 
@@ -27,7 +31,7 @@ export class LongRuns {
   async run(run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
     if (!(await this.#acquireSlot(host))) return BUSY;
     try {
-      return this.#isClosed ? BUSY : await this.#runOn(this.#thread(), run, host);
+      return this.#isClosed ? BUSY : await this.#runOn(this.#takeThread(), run, host);
     } finally {
       this.#owners.delete(host.owner);
       this.#admit();
@@ -40,17 +44,18 @@ export class LongRuns {
   }
 
   /**
-   * Waits until the owner may use a thread. Gives up with `false` after twice the time limit of a script. The scripts that were running at
-   * the start have ended by then, so a longer wait means that other scripts were queued ahead.
+   * Waits until the owner may use a thread. Gives up with `false` after twice the time limit of a script. The scripts
+   * that were running when the wait began have ended by then, so a longer wait means that other scripts were queued
+   * ahead.
    */
   #acquireSlot({ owner, namespace, msMax }: ScriptHost): Promise<boolean> {
     return new Promise((resolve) => {
       const enter = (hasSlot: boolean): void => {
-        clearTimeout(late);
+        clearTimeout(timeout);
         this.#waiting.delete(waiting);
         resolve(hasSlot);
       };
-      const [waiting, late] = [{ owner, namespace, enter }, setTimeout(enter, 2 * msMax, false)];
+      const [waiting, timeout] = [{ owner, namespace, enter }, setTimeout(enter, 2 * msMax, false)];
       this.#waiting.add(waiting);
       this.#admit();
     });
@@ -65,7 +70,7 @@ export class LongRuns {
     }
   }
 
-  #thread(): Thread {
+  #takeThread(): Thread {
     const [thread = new Thread()] = this.#idle.keys();
     clearTimeout(this.#idle.get(thread));
     this.#idle.delete(thread);
@@ -74,10 +79,12 @@ export class LongRuns {
   }
 
   async #runOn(thread: Thread, run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
-    let late: NodeJS.Timeout | undefined;
+    let timeout: NodeJS.Timeout | undefined;
     try {
       await thread.ready;
-      late = setTimeout(() => void this.#end(thread), host.msMax);
+      timeout = setTimeout(() => void this.#end(thread), host.msMax);
+      // Each message from the thread is one outcome, `[calls, end]`: the script's next command, or how it ended.
+      // There is no message if the thread was terminated.
       let outcome = (await thread.ask(['long', run]))?.[0];
       for (let call = outcome?.[0][0]; call; call = outcome?.[0][0]) {
         const [words, protocol] = call;
@@ -95,7 +102,7 @@ export class LongRuns {
       this.#returnToPool(thread);
       return outcome[1] as ScriptEnd;
     } finally {
-      clearTimeout(late);
+      clearTimeout(timeout);
       if (!this.#idle.has(thread)) void this.#end(thread);
     }
   }

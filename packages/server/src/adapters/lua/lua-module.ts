@@ -30,7 +30,7 @@ interface Exports {
 
 /** The callbacks from Lua to its host. If a callback throws, `evaluate` ends with that exception, and the script cannot catch it. */
 export interface LuaHost {
-  /** Returns the reply in the library's format. */
+  /** Runs a Redis command for the script, and returns the reply in the library's format (see `TAGS`). */
   call(words: readonly string[]): string;
   sha1(text: string): string;
   log(text: string): void;
@@ -58,7 +58,7 @@ const STACK_BYTES = 8 * 1024 * 1024;
 export const SCRIPT_HEAP_BYTES = 64 * 1024 * 1024 - STACK_BYTES;
 
 /** The size of the library's own stack. That stack is not used, so snapshots leave it out. */
-const UNUSED_BYTES = 64 * 1024;
+const LIBRARY_STACK_BYTES = 64 * 1024;
 /** Once the heap has grown beyond this size, the instance is worth replacing in order to free its memory. */
 const SMALL_HEAP_BYTES = 4 * 1024 * 1024;
 
@@ -79,7 +79,8 @@ function compiledModule(): object {
 export class LuaModule {
   readonly memory: Buffer;
   readonly #exports: Exports;
-  readonly #unusedTop: number;
+  /** The top of the library's own, unused stack. The heap starts at this address. */
+  readonly #libraryStackTop: number;
   readonly #stackTop: number;
   /** The address of the variable in which the C allocator keeps the end of its heap (the program break). */
   readonly #breakAddress: number;
@@ -91,12 +92,16 @@ export class LuaModule {
       .exports as Exports;
     this.memory = Buffer.from(this.#exports.memory.buffer);
     this.#exports.__wasm_call_ctors();
-    this.#unusedTop = this.#exports.emscripten_stack_get_current();
-    const heapStart = Buffer.from(Uint32Array.of(this.#unusedTop).buffer);
+    this.#libraryStackTop = this.#exports.emscripten_stack_get_current();
+    // The program break is not exported. It still equals the start of the heap, so search the memory for that value.
+    const heapStart = Buffer.from(Uint32Array.of(this.#libraryStackTop).buffer);
     this.#breakAddress = this.memory.indexOf(heapStart);
     this.#stackTop = (this.#exports.alloc(STACK_BYTES) + STACK_BYTES) & ~(HEADER_BYTES - 1);
     this.#exports._emscripten_stack_restore(this.#stackTop);
-    if (this.#heapEnd() < this.#stackTop) throw new Error('This build of Lua has another layout of its memory.');
+    if (this.#heapEnd() < this.#stackTop)
+      throw new Error(
+        'Unsupported build of lua-redis-wasm: its heap has an unexpected memory layout. Reinstall Meridian.',
+      );
   }
 
   #heapEnd(): number {
@@ -116,8 +121,8 @@ export class LuaModule {
   /** Takes a snapshot of all state of Lua and of the C runtime. */
   image(): Image {
     const ranges = [
-      [0, this.#unusedTop - UNUSED_BYTES],
-      [this.#unusedTop, this.#stackTop - STACK_BYTES + HEADER_BYTES],
+      [0, this.#libraryStackTop - LIBRARY_STACK_BYTES],
+      [this.#libraryStackTop, this.#stackTop - STACK_BYTES + HEADER_BYTES],
       [this.#stackTop, this.#heapEnd()],
     ] as const;
     return ranges.map(([from, to]) => [from, new Uint8Array(this.memory.subarray(from, to))]);
@@ -198,7 +203,7 @@ export class LuaModule {
     const call = (result: number, words: number): void =>
       this.#writeResult(result, host.call(this.#readTexts(words, 0)));
     const fail = (): never => {
-      throw new Error('Lua has aborted.');
+      throw new Error('The Lua interpreter aborted with an internal error, so the script did not finish.');
     };
     const files = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'].map((name) => [name, () => BAD_FILE]);
     const system = ['openat', 'fcntl64', 'ioctl', 'dup3'].map((name) => [`__syscall_${name}`, () => -BAD_FILE]);

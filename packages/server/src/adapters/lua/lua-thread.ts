@@ -4,7 +4,11 @@ import { predictedReplyFor } from './predicted-replies.ts';
 import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptOf } from './runs.ts';
 import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
 
-/** The entry point of a worker thread that runs scripts. docs/decisions/lua.md explains why there are short runs and long runs. */
+/**
+ * The entry point of a worker thread that runs Lua scripts. Only the main thread can execute a script's Redis commands.
+ * A *short run* never waits for them: it continues with predicted replies, and the main thread reruns the script if a
+ * prediction was wrong. A *long run* has the thread to itself, and blocks for each reply. See docs/decisions/lua.md.
+ */
 
 export interface ThreadData {
   readonly port: MessagePort;

@@ -1,6 +1,7 @@
 /**
  * Lua code that runs once before any script, while the globals are still writable. It makes the library behave like Valkey where the two
- * differ, and defines `__compile` and `__run`, which `interpreter.ts` calls.
+ * differ, and defines `__compile` and `__run`, which `interpreter.ts` calls. "The library" is `lua-redis-wasm`, a
+ * WebAssembly build of Lua. Names that end in 32 keep its original functions, whose integers have only 32 bits.
  */
 export const PRELUDE = String.raw`
 local type, select, unpack, error, tostring, rawget, next = type, select, unpack, error, tostring, rawget, next
@@ -84,14 +85,14 @@ function redis.set_repl() end
 redis.REPL_NONE, redis.REPL_AOF, redis.REPL_SLAVE, redis.REPL_REPLICA, redis.REPL_ALL = 0, 1, 2, 2, 3
 redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = '7.2.4', 0x070204
 
--- Scripts that are older than Redis 7 expect the error of a command as a string.
+-- Makes pcall return a command's error as a string, which scripts written before Redis 7 expect.
 local function caught(isFine, ...)
   if not isFine and type((...)) == 'table' and type(rawget(..., 'err')) == 'string' then return false, (...).err end
   return isFine, ...
 end
 function pcall(...) return caught(protected(...)) end
 
--- A "long" of C has 32 bits in WebAssembly, which is too few for a time in milliseconds.
+-- C's "long" has 32 bits in WebAssembly, too few for a time in ms. So string.format and tonumber are extended below.
 local function whole(number) return number < 0 and 0 - floor(-number) or floor(number) end
 local function inBase(number, base)
   local text = ''
@@ -140,8 +141,8 @@ function tonumber(...)
   return number
 end
 
--- So "struct" gets integers of more than 4 bytes as strings. This returns its layout, and the wide and the short integers by their
--- place among the values.
+-- "struct" is limited to 32 bits too, so wider integers are passed to it as byte strings. "narrowed" rewrites a format
+-- string for that, and also returns the positions among the values of the wide (over 4 bytes) and the other integers.
 local pack32, unpack32, size32 = struct.pack, struct.unpack, struct.size
 local function narrowed(layout, isRead)
   if type(layout) ~= 'string' then return layout, {}, {} end
@@ -183,7 +184,7 @@ local function unpacked(layout, ...)
   end
   return values
 end
--- "c0" takes its length from the number before it. A wide one is a string to the library, so the layout is cut there.
+-- "c0" takes its length from the preceding number. The library sees a wide number as a string, so split at each "c0".
 function struct.unpack(layout, data, at)
   local values = {}
   while type(layout) == 'string' and not layout:find('!') do
@@ -201,7 +202,7 @@ function struct.unpack(layout, data, at)
   return unpack(values)
 end
 
--- The library's own encoder overruns the stack with nested tables.
+-- Encodes a script's result as RESP. The library's own encoder overruns the stack with nested tables.
 local DEPTH_MAX = 1000
 local parts, size, isResp3, isTooDeep = {}, 0, false, false
 local function add(text)
@@ -295,7 +296,7 @@ function __compile(source)
   return message
 end
 
--- Returns the reply, or a list: of a string, which would take much memory to encode, or of an error and its line.
+-- Returns the reply in RESP, { error, line }, or { text } for a string result, which would take much memory to encode.
 -- The line is 0 if a tail call has replaced the script on the stack.
 function __run(protocol, seed)
   math.randomseed(seed)

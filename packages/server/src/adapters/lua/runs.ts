@@ -2,6 +2,9 @@ import type { Script, ScriptEnd } from '../../ports/scripts.ts';
 
 /** The messages between the main thread and the Lua threads. They are arrays, because objects take twice as long to copy. */
 
+// A script first runs *speculatively*: it does not wait for the reply to a Redis command, but continues with a
+// predicted reply. The main thread then executes the commands, and reruns the script if a prediction was wrong.
+
 /** A request to run a script from its start. `replies` has the real replies to the commands that earlier runs of the script issued. */
 export type ScriptRun = readonly [
   replies: readonly string[],
@@ -37,7 +40,7 @@ export function scriptOf([
 /**
  * A command that the script issued, but that has not run yet. Unless the predicted reply is empty, the script continued with that reply.
  */
-export type ScriptCall = readonly [words: readonly string[], protocol: 2 | 3, guess: string];
+export type ScriptCall = readonly [words: readonly string[], protocol: 2 | 3, predictedReply: string];
 
 /**
  * The result of a speculative run. A call, or `end`, is valid only if all earlier predicted replies

@@ -1,4 +1,7 @@
-/** The limits for short scripts, which run speculatively in a shared thread. A script that exceeds them gets a dedicated thread. */
+/**
+ * The limits for short Lua scripts. These run speculatively in a shared thread: they continue with a predicted reply to
+ * each Redis command, and are rerun if it was wrong. A script that exceeds the limits gets a dedicated thread.
+ */
 
 /** The maximum number of Lua instructions per run. This many take about half a millisecond. */
 export const SHORT_INSTRUCTIONS = 50_000;

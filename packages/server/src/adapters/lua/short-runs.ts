@@ -2,6 +2,9 @@ import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { type ScriptOutcome, type ScriptRun, TOO_LONG } from './runs.ts';
 import { Thread } from './thread.ts';
 
+// A *short run* executes a Lua script speculatively: it uses predicted replies to its Redis commands instead of waiting
+// for them, so many clients can share one thread. A run's *owner* is the client that sent the script.
+
 /**
  * The interval of the watchdog. A run that is in progress at two checks in a row counts as stuck in a C function, such as pattern matching,
  * where Lua's instruction limit does not apply.

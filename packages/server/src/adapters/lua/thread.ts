@@ -5,24 +5,29 @@ import type { ScriptOutcome } from './runs.ts';
 /** The worker threads' script. `bin/bundle-server.mjs` builds it next to the other files of the bundle. */
 const PROGRAM = new URL(`./lua-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
 
-/** A thread that runs scripts. It takes one request at a time. */
+/**
+ * The main thread's handle to a worker thread that runs Lua scripts, one request at a time. A request is either a batch
+ * of *short runs*, which never wait for replies to their Redis commands, or one *long run*, which blocks for each.
+ */
 export class Thread {
   /** Rejects if the thread cannot start. */
   readonly ready: Promise<unknown>;
   readonly #worker: Worker;
   readonly #port: MessagePort;
+  /** Shared with the worker. See `running`. */
   readonly #running = new Int32Array(new SharedArrayBuffer(4));
+  /** Shared with the worker. Set to 1 to wake a long run once the reply to its command has been posted. */
   readonly #replied = new Int32Array(new SharedArrayBuffer(4));
-  #asked = Promise.withResolvers<readonly ScriptOutcome[] | undefined>();
+  #nextMessage = Promise.withResolvers<readonly ScriptOutcome[] | undefined>();
   #isEnded = false;
 
   constructor() {
     const { port1, port2 } = new MessageChannel();
     const workerData: ThreadData = { port: port2, running: this.#running, replied: this.#replied };
-    this.ready = this.#asked.promise;
-    this.#port = port1.on('message', (outcomes: readonly ScriptOutcome[]) => this.#asked.resolve(outcomes));
+    this.ready = this.#nextMessage.promise;
+    this.#port = port1.on('message', (outcomes: readonly ScriptOutcome[]) => this.#nextMessage.resolve(outcomes));
     this.#worker = new Worker(PROGRAM, { workerData, transferList: [port2] }).on('error', (error) => {
-      this.#asked.reject(error);
+      this.#nextMessage.reject(error);
       void this.end();
     });
   }
@@ -42,19 +47,19 @@ export class Thread {
    */
   ask(request: ThreadRequest | string): Promise<readonly ScriptOutcome[] | undefined> {
     if (this.#isEnded) return Promise.resolve(undefined);
-    this.#asked = Promise.withResolvers();
+    this.#nextMessage = Promise.withResolvers();
     this.#port.postMessage(request);
     if (typeof request === 'string') {
       Atomics.store(this.#replied, 0, 1);
       Atomics.notify(this.#replied, 0);
     }
-    return this.#asked.promise;
+    return this.#nextMessage.promise;
   }
 
   /** Terminates the thread, even in the middle of a script. */
   async end(): Promise<void> {
     this.#isEnded = true;
-    this.#asked.resolve(undefined);
+    this.#nextMessage.resolve(undefined);
     this.#port.close();
     await this.#worker.terminate();
   }

@@ -38,8 +38,8 @@ export class OtlpSpans implements SpanSink {
   constructor(options: OtlpOptions) {
     const { url, isJson, node, region, version } = options;
     this.#options = options;
-    const exporter = this.#counting(isJson ? new JsonExporter({ url }) : new ProtobufExporter({ url }));
-    const own = resourceFromAttributes({
+    const exporter = this.#withCounting(isJson ? new JsonExporter({ url }) : new ProtobufExporter({ url }));
+    const nodeResource = resourceFromAttributes({
       'service.name': 'meridian',
       'service.version': version,
       'service.instance.id': node,
@@ -47,7 +47,7 @@ export class OtlpSpans implements SpanSink {
     });
     this.#provider = new TracerProvider({
       resource: defaultResource()
-        .merge(own)
+        .merge(nodeResource)
         .merge(detectResources({ detectors: [envDetector] })),
       spanProcessors: [
         new BatchSpanProcessor({ exporter, maxQueueSize: UNSENT_SPANS_MAX, scheduledDelayMillis: SEND_AFTER_MS }),
@@ -60,7 +60,7 @@ export class OtlpSpans implements SpanSink {
     const count = 1 + request.waits.length;
     // The library's own queue limit would drop only some of a request's spans, and only after the work of creating them.
     if (this.#unsent + count > UNSENT_SPANS_MAX) {
-      this.#lose(count, 'too many spans wait for it');
+      this.#reportLostSpans(count, 'too many spans wait for it');
       return;
     }
     this.#unsent += count;
@@ -72,6 +72,7 @@ export class OtlpSpans implements SpanSink {
     return this.#provider.shutdown();
   }
 
+  /** Creates a span for the request, and a child span for each period in which the request waited. */
   #record({ parent, state, name, startMs, endMs, attributes = {}, hasFailed, waits }: TracedRequest): void {
     const { clock } = this.#options;
     const offsetMs = clock.wallMs() - clock.monotonicMs();
@@ -93,20 +94,22 @@ export class OtlpSpans implements SpanSink {
     span.end(at(endMs));
   }
 
-  #counting(exporter: SpanExporter): SpanExporter {
+  /** Wraps the exporter to count the spans that are still unsent, and those that were lost. */
+  #withCounting(exporter: SpanExporter): SpanExporter {
     return {
       export: (spans, done) =>
         exporter.export(spans, (result) => {
           this.#unsent -= spans.length;
           const error: NodeJS.ErrnoException | undefined = result.error;
-          if (result.code !== ExportResultCode.SUCCESS) this.#lose(spans.length, String(error?.code ?? error?.message));
+          if (result.code !== ExportResultCode.SUCCESS)
+            this.#reportLostSpans(spans.length, String(error?.code ?? error?.message));
           done(result);
         }),
       shutdown: () => exporter.shutdown(),
     };
   }
 
-  #lose(count: number, reason: string): void {
+  #reportLostSpans(count: number, reason: string): void {
     const { clock, log } = this.#options;
     this.#lost += count;
     if (clock.monotonicMs() - this.#warnedAtMs < WARNING_INTERVAL_MS) return;

@@ -1,3 +1,4 @@
+// Support for Citus, the extension that distributes PostgreSQL across a coordinator and workers.
 // With schema-based sharding, Citus keeps each table of a store as one shard, and all of them on one worker. The tables on the coordinator
 // are empty, and the coordinator's settings say nothing about the worker's.
 
@@ -9,7 +10,11 @@ import { named } from './statement.ts';
 
 const CITUS_VERSION_CELL = 5;
 
-/** `safeguards` is the response to `SAFEGUARDS`. Citus must be loaded at server startup, so the result holds for the whole session. */
+/**
+ * Whether the server has loaded Citus. `safeguards` is the result of `SAFEGUARDS`, the statement that reads the
+ * server's durability settings and Citus version. Citus must be loaded at server startup, so this holds for the whole
+ * session.
+ */
 export function isCitus(safeguards: StatementResult | undefined): boolean {
   return Boolean(safeguards?.rows[0]?.[CITUS_VERSION_CELL]);
 }

@@ -1,4 +1,6 @@
 // Manages a store's PostgreSQL connections, and keeps them on the current primary across failovers.
+// Each promotion of a standby starts a new PostgreSQL *timeline*, so a primary on an older timeline has been replaced.
+// A server's *system* identifier names its installation, and is shared by a primary and its standbys.
 
 import { type Client, type ClientConfig, Pool, type PoolClient } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
@@ -37,7 +39,7 @@ import { Timelines } from './timelines.ts';
 const MISSING_KEPT = 256;
 /** The interval between checks for a promoted host. Each check opens a connection to every other host. */
 const PROMOTION_CHECK_EVERY_MS = 5_000;
-/** How long a rejection is reported. Longer than a search of the hosts takes. */
+/** How long the reason for rejecting a server is reported to operators. Longer than a search of the hosts takes. */
 const REJECTION_MS = 10_000;
 
 export interface Connection {
@@ -68,7 +70,8 @@ export class Connections {
   readonly #open = new Set<Client>();
   readonly #probes = new Set<Client>();
   readonly #pooled = new WeakMap<Client, Connection>();
-  readonly #missing = new Set<string>();
+  /** The transactions that a server was found to lack. See `confirmsLossOf`. */
+  readonly #missingTransactions = new Set<string>();
   /** The problem that the latest check found with each of the other hosts. */
   readonly #otherPrimaries = new Map<Address, string>();
   #pool: Pool | undefined;
@@ -123,6 +126,7 @@ export class Connections {
     return this.#server?.system;
   }
 
+  /** Reconnects if `timeline` shows that the server in use has been replaced by a promoted standby. */
   followTimeline(timeline: Timeline): void {
     if (!this.#isReplaced(this.#server, timeline) || !isNewer(timeline, this.timelines.newest)) return;
     this.timelines.follow(timeline);
@@ -145,8 +149,9 @@ export class Connections {
   }
 
   /**
-   * A promoted server that lacks a write is not followed here. It is considered by the host search that
-   * runs if the current primary fails.
+   * Handles another host that is a primary too. If it was promoted and has the latest known transaction, this switches
+   * to it. If it lacks that transaction, this only records a warning. The host is then considered by the host search
+   * that runs if the current primary fails.
    */
   #onOtherPrimary({ address, identity, content, latest = 'present' }: Primary): void {
     this.#otherPrimaries.delete(address);
@@ -163,9 +168,9 @@ export class Connections {
    */
   confirmsLossOf(ref: TransactionRef): boolean {
     const { transaction } = ref;
-    if (this.#missing.has(transaction)) return true;
-    if (this.#missing.size >= MISSING_KEPT) this.#missing.clear();
-    this.#missing.add(transaction);
+    if (this.#missingTransactions.has(transaction)) return true;
+    if (this.#missingTransactions.size >= MISSING_KEPT) this.#missingTransactions.clear();
+    this.#missingTransactions.add(transaction);
     this.timelines.missed = ref;
     this.#reconnect();
     return false;
@@ -287,6 +292,7 @@ export class Connections {
     }
   }
 
+  /** Sets up a new connection and checks its server. If that is a new primary, all other connections are dropped. */
   async #admit(client: Client, settings: PostgresSettings): Promise<Connection> {
     const local = await setUpSession(client, settings);
     const server = await this.#identify(client, true);
@@ -309,18 +315,21 @@ export class Connections {
   }
 
   /** @throws PostgresFailure if this primary must not be used */
-  async #identify(client: Client, isNeeded: boolean): Promise<ServerIdentity | undefined> {
+  async #identify(client: Client, needsConnection: boolean): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await rejectReadOnly(client);
     const server = await identityOf(client);
     if (!server) return undefined;
-    const rejection = (await this.#lackingData(client, server)) ?? (await this.#replaced(client, server, isNeeded));
+    const rejection =
+      (await this.#checkForMissingData(client, server)) ??
+      (await this.#checkForFormerPrimary(client, server, needsConnection));
     if (!rejection) return server;
     if (rejection.problem)
       this.#rejection = { text: rejection.problem, untilMs: this.#clock.monotonicMs() + REJECTION_MS };
     throw new PostgresFailure('lost', rejection.reason);
   }
 
-  async #lackingData(client: Client, server: ServerIdentity): Promise<Rejection | undefined> {
+  /** Rejects a server that lacks the store's data: a mistakenly promoted standby, or another installation. */
+  async #checkForMissingData(client: Client, server: ServerIdentity): Promise<Rejection | undefined> {
     const { schema } = this.settings;
     if (!this.#server || this.#isReplaced(server, this.timelines.newest)) return undefined;
     if (server.system === this.system) return mistakenPromotion(client, schema, server, this.timelines);
@@ -332,11 +341,15 @@ export class Connections {
     };
   }
 
-  /** Must be the last check, because a promotion may become known during the other checks. */
-  async #replaced(client: Client, server: ServerIdentity, isNeeded: boolean): Promise<Rejection | undefined> {
+  /** Rejects a former primary. Must be the last check, because a promotion may become known during the other checks. */
+  async #checkForFormerPrimary(
+    client: Client,
+    server: ServerIdentity,
+    needsConnection: boolean,
+  ): Promise<Rejection | undefined> {
     const { newest, latest } = this.timelines;
     if (!this.#isReplaced(server, newest)) return undefined;
-    if (isNeeded && latest)
+    if (needsConnection && latest)
       this.timelines.onFormerPrimary(server, await hasTransaction(client, this.settings.schema, latest));
     return formerPrimary(server, newest);
   }
@@ -371,8 +384,8 @@ export class Connections {
     this.#addressState = 'found';
   }
 
-  /** `isNeeded` is false for the routine check of the other hosts. */
-  async #probe(address: Address, isNeeded: boolean): Promise<Primary> {
+  /** Examines a host over a temporary connection. `needsConnection` is false for the routine check of other hosts. */
+  async #probe(address: Address, needsConnection: boolean): Promise<Primary> {
     const settings = { ...this.settings, ...address };
     const config = { ...clientConfig(settings), query_timeout: settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS };
     const client = trackIn(this.#probes, new (clientClass(settings))(config));
@@ -382,7 +395,7 @@ export class Connections {
       const { latest } = this.timelines;
       return {
         address,
-        identity: await this.#identify(client, isNeeded),
+        identity: await this.#identify(client, needsConnection),
         content: await contentOf(client, settings.schema),
         latest: latest && (await findTransaction(client, settings.schema, latest)),
         commitsAlone: latest !== undefined && (await commitsAlone(client)),

@@ -1,7 +1,10 @@
 import type { Log } from '../../ports/log.ts';
 import type { StatementResult } from './pipeline.ts';
 
-/** Each unsafe setting with its risk, in the order in which `SAFEGUARDS` returns the settings, starting at `FIRST_CELL`. */
+/**
+ * The server settings that are unsafe when off, each with its risk. `SAFEGUARDS`, the SQL statement that reads the
+ * settings, returns them in this order, starting at the column `FIRST_CELL`.
+ */
 const DANGERS = [
   ['fsync', 'a crash of the database host can corrupt the whole database'],
   ['full_page_writes', 'a crash of the database host can corrupt pages, unless its file system writes them atomically'],

@@ -1,4 +1,7 @@
 // Finds dead (deleted or expired) rows in PostgreSQL, using the index table `dead_rows`.
+// An *entry* of that table has a key, the sequence of its row, and the time from which the row is dead (`deadFromMs`).
+// To save work, a write need not update the entry, which is then *stale*. Stale entries are corrected once they are
+// *due*, which means that their time has passed. A *place* is a cursor from which a page or a scan continues.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
@@ -13,7 +16,7 @@ import { type Cells, keyBytes } from './rows.ts';
 
 const START: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
 const LAST_KEY = '\u{10ffff}' as RecordKey;
-/** An entry that is due within this time is always kept up to date (`dead-statements.ts`). */
+/** A smaller backward jump of the clock is harmless, because writes always update an entry due within this time. */
 const CLOCK_JUMP_MS = 60_000;
 /** The limits for one step of the background scan. */
 const STEP = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
@@ -21,11 +24,11 @@ const STEP = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
 /** The indexed sequence and `deadFromMs` come from the `dead_rows` entry. `sequence` and `record` come from the key's current row. */
 type PageCells = readonly [
   key: Buffer,
-  noted: Sequence,
+  indexedSequence: Sequence,
   sequence: Sequence | null,
   record: Uint8Array | null,
   deadFromMs: number,
-  found: number,
+  entriesBeforeByteLimit: number,
 ];
 
 /**
@@ -44,6 +47,7 @@ export function recordDeadRows(
     const from = deadFromMs(record);
     if (from === undefined) continue;
     keys.push(keyBytes(key));
+    // The entry of a value with a TTL is stored as negative numbers, which hides it from release 0.2.0.
     const hidden = from === 0 ? 0 : HIDDEN;
     times.push(from - hidden);
     sequences.push(sequence - hidden);
@@ -61,7 +65,7 @@ export function recordDeadRows(
 export class DeadRows {
   readonly #reads: PostgresReads;
   readonly #statements: DeadStatements;
-  readonly #walk = new BackgroundSteps(() => this.#step());
+  readonly #backfill = new BackgroundSteps(() => this.#step());
   /** Up to this time, each entry has the correct deletion or expiry time of its key's current row. */
   #correctedToMs = 0;
   #correcting: Promise<void> | undefined;
@@ -72,7 +76,7 @@ export class DeadRows {
   }
 
   async page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    if (place === undefined) this.#walk.start();
+    if (place === undefined) this.#backfill.start();
     // The entry of a value whose TTL was renewed still has the old expiry time, which may be before `place`.
     while (this.#correctedToMs < atMs) {
       this.#correcting ??= this.#correctUpTo(atMs).finally(() => {
@@ -140,7 +144,7 @@ export class DeadRows {
 
   /** Stops the backfill scan, and waits for its current step. */
   stop(): Promise<void> {
-    return this.#walk.stop();
+    return this.#backfill.stop();
   }
 }
 

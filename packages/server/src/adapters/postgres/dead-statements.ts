@@ -1,4 +1,6 @@
-// SQL statements for `dead_rows`, the index table of deleted and expiring rows.
+// SQL statements for `dead_rows`, the index table of deleted and expiring rows. An entry is *due* once its row's
+// deletion or expiry time has passed, and *stale* if its key has since been rewritten or removed.
+// The *walk* is a background scan of all records that adds missing entries. The table `dead_walk` holds its position.
 
 import { bytesOf } from './rows.ts';
 import { named } from './statement.ts';
@@ -10,7 +12,8 @@ import { named } from './statement.ts';
 const ONLY_FOR_OLDER = '\\x00';
 
 /**
- * An offset larger than all times and sequences, subtracted to make them negative. Negating them
+ * An offset larger than all times and sequences. Subtracting it makes them negative, which hides an entry from release
+ * 0.2.0. Negating them
  * instead would reverse their order, and make inserts into the index slow.
  */
 export const HIDDEN = 2 ** 53;
@@ -32,6 +35,7 @@ export function deadStatementsFor(schema: string) {
   const given = 'SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)';
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
+    // Writes the entries of new rows, but keeps an existing TTL entry whose time is not later than the new one.
     // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it. `OFFSET 0` forces a lookup
     // per key: a join plan, made while the table was small, could scan the whole table. Without `WITH`, Citus fails on `now()`.
     put: named(
@@ -52,7 +56,7 @@ export function deadStatementsFor(schema: string) {
       `DELETE FROM ${table} AS dead USING unnest($1::bytea[], $2::bigint[]) AS stale (key, sequence)
         WHERE dead.key = stale.key AND ${sequenceIn('dead')} = stale.sequence`,
     ),
-    // A node may have written the key since its row was read.
+    // Adds entries for rows that were read. It keeps a newer entry, because a node may have written the key meanwhile.
     addFound: named(
       'dead_add_found',
       `${insert} ${given} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`,
@@ -68,8 +72,9 @@ export function deadStatementsFor(schema: string) {
 }
 
 /**
- * $1: the time; $2, $3: time and sequence of the previous entry; $4: row limit; $5: byte limit. An
- * entry is stale if its key has another row, or none.
+ * Selects a page of due entries, each with its key's current row. The column `noted` is the entry's sequence. If the
+ * row has a different sequence, or is missing, the entry is stale.
+ * $1: the time; $2, $3: time and sequence of the previous entry; $4: row limit; $5: byte limit.
  */
 function pageText(schema: string): string {
   return `SELECT key, noted, sequence, record, dead_from, found FROM (

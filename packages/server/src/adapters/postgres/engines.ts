@@ -3,7 +3,10 @@ import { PostgresFailure } from './failures.ts';
 import { ignoreUnsupported } from './session-settings.ts';
 import { BEGIN } from './statements.ts';
 
-/** How a distributed engine differs from PostgreSQL. test/support/postgres/imitated-engines.ts imitates each difference. */
+/**
+ * How a PostgreSQL-compatible distributed database (CockroachDB or YugabyteDB) differs from PostgreSQL.
+ * test/support/postgres/imitated-engines.ts imitates each difference.
+ */
 export interface DistributedEngine {
   /** Matches what `version()` returns. */
   readonly banner: RegExp;

@@ -46,8 +46,8 @@ function isProgrammingError(error: unknown): boolean {
 }
 
 function serverFailure({ code = '', message }: DatabaseError): PostgresFailure {
-  const isQuiet = REDACTED_CLASSES.has(code.slice(0, 2));
-  const text = isQuiet ? `SQLSTATE ${code}` : `${oneLine(message)} (SQLSTATE ${code})`;
+  const isRedacted = REDACTED_CLASSES.has(code.slice(0, 2));
+  const text = isRedacted ? `SQLSTATE ${code}` : `${oneLine(message)} (SQLSTATE ${code})`;
   return new PostgresFailure(kindOf(code), text, code, true);
 }
 

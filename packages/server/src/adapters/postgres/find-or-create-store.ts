@@ -76,11 +76,14 @@ async function findOrCreate(
 ): Promise<Opening> {
   const session = await Session.open(connections);
   try {
+    // Warn about unsafe server settings such as `fsync = off`, unless the engine's storage makes them irrelevant.
     if (session.safeguards && !session.storesElsewhere) crashSafety.check(session.safeguards);
-    // This needs no durability safeguards: the server writes its log in order, so this row is on disk before the first transaction is.
+    // This insert need not wait for the disk. The server writes its log in order, so the row is durable before any of
+    // the store's later transactions.
     await session.run(bind(statements.createStore, storeName));
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
     if (owner !== storeName) throw otherStore(connections.settings, owner ?? ('' as StoreName), storeName);
+    // The store's state is in the row of its latest transaction. A new store has none, so create the first one.
     const row = new StateRow();
     const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementResult;
     let result = await read();

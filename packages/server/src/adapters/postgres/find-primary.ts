@@ -10,19 +10,21 @@ const OTHERS_MS = 1_000;
 export interface Primary {
   readonly address: Address;
   readonly identity: ServerIdentity | undefined;
+  /** Whether the host has no store, an empty store, or a store with data. A higher value is preferred. */
   readonly content: Content;
   /** Whether the host has the latest transaction known to this process, if there is such a transaction. */
   readonly latest: TransactionPresence | undefined;
-  /** Whether the host commits without waiting for a standby. Otherwise it may respond, and yet never commit again. */
+  /** Whether the host commits without waiting for a standby. If not, it may respond but be unable to commit. */
   readonly commitsAlone: boolean;
 }
 
 /**
- * Probes all hosts concurrently. Among the primaries that hold the store, returns the first on the newest timeline. libpq
+ * Probes all hosts concurrently. Among the primaries that hold the store, returns the first on the newest timeline
+ * (each promotion of a standby starts a new PostgreSQL timeline). libpq
  * takes the first host that reports being a primary, but a former primary or a reinstalled server may report that too. An
  * older timeline wins only if it can still commit, and has a write that the newer timeline lacks.
  * @param probe resolves if the host is a usable primary
- * @param system the database cluster in use so far, which is preferred to others
+ * @param system the system identifier of the PostgreSQL installation in use so far, which is preferred to others
  * @throws PostgresFailure with the reason for each host
  */
 export async function findPrimary(
@@ -49,12 +51,12 @@ export async function findPrimary(
 function isBetter(one: Primary, other: Primary, system: string | undefined): boolean {
   if ((one.content === CONTENT.none) !== (other.content === CONTENT.none)) return other.content === CONTENT.none;
   if (one.identity && one.identity.system === other.identity?.system)
-    return isNewer(one.identity, other.identity) ? !mustStay(other, one) : mustStay(one, other);
+    return isNewer(one.identity, other.identity) ? !mustKeepOlder(other, one) : mustKeepOlder(one, other);
   if (one.content !== other.content) return one.content > other.content;
   return system !== undefined && one.identity?.system === system;
 }
 
-function mustStay(older: Primary, newer: Primary): boolean {
+function mustKeepOlder(older: Primary, newer: Primary): boolean {
   return older.commitsAlone && older.latest === 'present' && newer.latest === 'absent';
 }
 

@@ -8,9 +8,12 @@ import type { PostgresReads } from './reads.ts';
 import { named } from './statement.ts';
 
 const EVERY_MS = 10_000;
-/** An engine that rejects the query will probably always do so. */
+/** The longer pause after the database has rejected the query, because it will probably always do so. */
 const AFTER_REJECTION_MS = 600_000;
-/** After a worker's crash, a prepared transaction keeps the store's lock until the next recovery. The default is a minute. */
+/**
+ * A longer `citus.recover_2pc_interval` causes a warning. After a Citus worker crashes, a prepared transaction keeps
+ * the store's lock until Citus next recovers such transactions, by default once a minute.
+ */
 const RECOVERY_MS_MAX = 5_000;
 
 interface ServerSetup {
@@ -41,6 +44,7 @@ const SETUP = named(
 
 /** Checks the server's setup repeatedly, because operators and Patroni change it while nodes run. */
 export class Inspection {
+  /** In each warning's text, "its" refers to the store. */
   warnings: readonly DatabaseWarning[] = [];
   /** Whether the schema is on a Citus worker. */
   isDistributed = false;

@@ -22,16 +22,19 @@ interface Copy {
   readonly witness: TransactionRef;
 }
 
-/** The cached copies for the keys of one statement. */
+/** The cached copies for the keys of one SQL statement, with callbacks that update the cache from its result. */
 export interface Recalled {
   /**
    * The trailing parameters for a statement that omits records whose cached copy is still valid.
    * `undefined` if there is no copy to validate.
    */
   readonly parameters: readonly Buffer[] | undefined;
-  /** Parses the rows that the statement has found in the state `found`, and fills in the omitted records. */
+  /**
+   * Parses the statement's rows, and fills in the omitted records from the cache. `found` is the database's latest
+   * transaction at the time of the read.
+   */
   readonly complete: (found: TransactionRef, resultRows: readonly Cells[]) => Map<RecordKey, StoredRow>;
-  /** Call it if the statement's transaction has committed. */
+  /** Updates the cache with the changes of the statement's transaction, `after`. Call it once that has committed. */
   readonly onCommit: (after: TransactionRef, changes: CommitChanges) => void;
 }
 
@@ -121,6 +124,7 @@ function rowsIn(resultRows: readonly Cells[], copies: readonly Copy[]): Map<Reco
   return rows;
 }
 
+/** Returns the cached row for a record that the database has omitted, which confirms that the copy is valid. */
 function confirmed(key: RecordKey, sequence: Sequence, copies: readonly Copy[]): StoredRow {
   const copy = copies.find(({ row }) => row.sequence === sequence && row.key === key);
   invariant(copy !== undefined, 'the database omits only records that this node has');
@@ -132,9 +136,9 @@ function confirmed(key: RecordKey, sequence: Sequence, copies: readonly Copy[]):
  * directly or through a `WeakMap`, and its key and record may be slices of a much larger request.
  */
 function detached({ key, sequence, record }: StoredRow): StoredRow {
-  const own = Buffer.allocUnsafeSlow(record.length);
-  own.set(record);
-  return { key: keyBytes(key).toString('utf8') as RecordKey, sequence, record: own };
+  const recordCopy = Buffer.allocUnsafeSlow(record.length);
+  recordCopy.set(record);
+  return { key: keyBytes(key).toString('utf8') as RecordKey, sequence, record: recordCopy };
 }
 
 function retainedBytes({ key, record }: StoredRow): number {

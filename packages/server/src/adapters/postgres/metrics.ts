@@ -15,6 +15,7 @@ export function newCounters() {
   };
 }
 
+/** Each value is exported under two names: as a gauge, which older dashboards use, and as a counter. */
 const COUNTERS: Readonly<Record<keyof PostgresCounters, readonly [gauge: string, counter: string, help: string]>> = {
   transactions: ['postgres_turns', 'postgres_transactions_total', 'Transactions started'],
   retries: [

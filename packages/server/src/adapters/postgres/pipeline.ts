@@ -25,7 +25,7 @@ export function bind(statement: Statement, ...values: readonly Parameter[]): Bou
 /** The names of the statements that each connection has prepared. `null` if the connection must not prepare statements. */
 const preparedOn = new WeakMap<Connection, Set<string> | null>();
 
-/** Disables prepared statements for this client, because its next statement may reach another server session. */
+/** Disables prepared statements for this client, for use behind a pooler, which may switch server sessions. */
 export function prepareNothingOn(client: ClientBase): void {
   preparedOn.set((client as Client).connection, null);
 }
@@ -35,7 +35,7 @@ export function prepareNothingOn(client: ClientBase): void {
  * returns all results together. The driver's own queries each send a `Sync`, request column types that are already known here,
  * and capture a stack trace. That would cost a seventh of the CPU time of a transaction with 32 rows, and a fifth with 4 rows.
  * Between two `Sync` messages no server timeout applies: if the client stops sending there, its locks stay held. So
- * long statements must come first, and what follows them must fit into one network packet.
+ * large statements must come first, and what follows them must fit into one network packet.
  */
 export class StatementPipeline extends Query {
   readonly #statements: readonly BoundStatement[];
@@ -46,8 +46,8 @@ export class StatementPipeline extends Query {
    * The error from the first row that could not be parsed. The remaining rows are still read, because
    * the next query must not receive them.
    */
-  #fault: unknown;
-  /** Set by the caller. */
+  #parseError: unknown;
+  /** The caller sets this. It receives the error, or the results of all statements. */
   callback: ((error: unknown, results?: readonly StatementResult[]) => void) | undefined;
 
   constructor(...statements: readonly BoundStatement[]) {
@@ -74,7 +74,7 @@ export class StatementPipeline extends Query {
     try {
       this.#rows.push(fields.map((field, at) => (field === null ? null : (columns[at]?.(field) ?? field))));
     } catch (error) {
-      this.#fault ??= error;
+      this.#parseError ??= error;
     }
   }
 
@@ -89,7 +89,7 @@ export class StatementPipeline extends Query {
   }
 
   handleReadyForQuery(): void {
-    this.callback?.(this.#fault, this.#results);
+    this.callback?.(this.#parseError, this.#results);
   }
 }
 

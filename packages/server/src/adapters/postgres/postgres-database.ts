@@ -33,7 +33,7 @@ export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafe
   readonly retryMs?: number;
   /** How long to wait for a database that cannot be reached when it is opened. */
   readonly openMs?: number;
-  /** How many transactions the database remembers. Must be the same for all nodes of a store. */
+  /** How many recent transactions the database keeps a row for. Must be the same for all nodes of a store. */
   readonly transactionsKept?: number;
 }
 
@@ -82,6 +82,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const deadRows = new DeadRows(reads, statements.dead);
   const inspection = new Inspection(reads, settings.schema, clock);
   const presence = user && new Presence({ connections, reads, clock }, user);
+  // Unless the store's metadata already names this node's cluster, fail if another cluster is using the store.
   if (!user?.owns(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
   await presence?.renewIfDue();
   await inspection.runIfDue();

@@ -42,9 +42,10 @@ export function isCorruption(error: unknown): boolean {
 }
 
 /**
- * The buffer of a finished check, kept for reuse. V8 counts buffer bytes, so new buffers bring the next major garbage collection closer.
+ * The read buffer of the last `checkTable` call, kept for the next call. V8 counts the bytes of buffers, so a new
+ * buffer for each table would cause major garbage collections more often.
  */
-let spare: Buffer | undefined;
+let spareBuffer: Buffer | undefined;
 
 /**
  * Verifies all checksums of an SSTable. Returns a description of the corruption, or `undefined` if the table is intact.
@@ -59,13 +60,13 @@ export async function checkTable(
   const index = await readIndex(file, fileBytes);
   if (!index) return { name };
   const blocks: TableSpan[] = [];
-  const reused = spare ?? Buffer.allocUnsafeSlow(READ_BYTES);
-  spare = undefined;
+  const reused = spareBuffer ?? Buffer.allocUnsafeSlow(READ_BYTES);
+  spareBuffer = undefined;
   for await (const read of readBlocks(file, index.blocks, reused)) {
     for (const { block, stored } of read) if (!stored) blocks.push({ first: block.first, last: block.last });
     if (blocks.length === 0) await afterRead?.(read.reduce((sum, { block }) => sum + block.bytes, 0));
   }
-  spare = reused;
+  spareBuffer = reused;
   return blocks.length === 0 && index.isFilterIntact ? undefined : { name, blocks };
 }
 

@@ -26,10 +26,11 @@ export interface ReadableTable {
 /** The newest entry of a key, with the table that has it. */
 export interface NewestEntry<Table> extends Pick<TableEntry, 'key' | 'value'> {
   readonly table: Table;
-  /** The other tables that have entries of this key. */
+  /** The other tables that have older entries of this key. */
   readonly olderIn: Table[];
 }
 
+/** A read position in one table: `entries` is the current block's page, and `at` is the index of its next entry. */
 interface Cursor<Table = ReadableTable> {
   readonly table: Table;
   readonly pages: AsyncGenerator<readonly TableEntry[]>;
@@ -56,8 +57,9 @@ export async function* newestEntries<Table extends ReadableTable>(
   span: TableSpan,
   onRead?: (bytes: number) => void,
 ): AsyncGenerator<readonly NewestEntry<Table>[]> {
-  // Open each table only when the merge reaches its first key, so that few are open at a time. The next one to open is last in `waiting`.
-  const waiting = tables
+  // Open each table only when the merge reaches its first key, so that few are open at a time. The next one to open is
+  // last in `unopened`.
+  const unopened = tables
     .filter((table) => overlap(table.span, span))
     .sort((one, other) => (one.span.first < other.span.first ? 1 : -1));
   const cursors = new Set<Cursor<Table>>();
@@ -69,9 +71,9 @@ export async function* newestEntries<Table extends ReadableTable>(
   try {
     for (const found: NewestEntry<Table>[] = []; ; ) {
       const cursor = firstOf(cursors);
-      const table = waiting.at(-1);
+      const table = unopened.at(-1);
       if (table && (!cursor || table.span.first <= entryAt(cursor).key)) {
-        waiting.pop();
+        unopened.pop();
         const opened = { table, pages: pagesOf(table, span, onRead), entries: [], at: 0 };
         cursors.add(opened);
         await nextPage(opened);

@@ -26,12 +26,13 @@ export function intactChanges(bytes: Buffer): { readonly changes: readonly Buffe
 }
 
 /**
- * Whether an intact record follows the first invalid record. If so, the file is corrupt. If not, it may just have a torn, unsynced tail.
+ * Whether an intact record follows the first invalid record at or after the offset `end`. If so, the file is corrupt.
+ * If not, the file may just have a torn, unsynced tail.
  */
 export function hasIntactRecordAfter(bytes: Buffer, end: number): boolean {
   let corruptAt = end;
   for (let record = recordAt(bytes, end); record; record = recordAt(bytes, record.end)) corruptAt = record.end;
-  for (let behind = corruptAt + 1; behind < bytes.length; behind++) if (recordAt(bytes, behind)) return true;
+  for (let offset = corruptAt + 1; offset < bytes.length; offset++) if (recordAt(bytes, offset)) return true;
   return false;
 }
 

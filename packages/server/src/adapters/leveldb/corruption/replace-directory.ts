@@ -1,4 +1,6 @@
-// Replaces a corrupt store's directory with a salvaged copy, and handles the operator's acceptance of data loss.
+// Replaces a corrupt store's directory with a *salvage*: a new store into which all intact rows were copied. The
+// salvage lists the key ranges that may be lost, so that other replicas can repair them. If no replica has those keys,
+// the operator must accept the loss, which this file handles too.
 
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -25,7 +27,7 @@ export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
  * Replaces the corrupt store in the directory `from` with a new store that contains its intact rows.
  * After a crash, the next startup repeats the copy or finishes the swap.
  * The old files are moved to another directory. To save space, the SSTables that were copied
- * completely are deleted, unless this is the only store.
+ * completely are deleted, unless this is the cluster's only store.
  */
 export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Promise<Replaced> {
   const { from } = options;
@@ -41,7 +43,7 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
   return { files, records, folder: directory };
 }
 
-/** Moves the corrupt directory to `aside`, and a finished salvage to `folder`. Does nothing if there is no finished salvage. */
+/** If a finished salvage exists, moves the corrupt `directory` to `aside`, and moves the salvage into its place. */
 export async function finishReplacing(directory: string, aside = unusedName(directory + CORRUPT)): Promise<void> {
   if (!existsSync(directory + FINISHED)) return;
   if (existsSync(directory)) await renameDurably(directory, aside);

@@ -39,10 +39,12 @@ export interface SalvageOptions {
   readonly from: string;
   /** The directory for the new store. Its contents are deleted first. */
   readonly to: string;
+  /** The files that are already known to be corrupt. The salvage may find more. */
   readonly known: readonly CorruptFile[];
   /** Returns the id for the new store. Receives the corrupt store's id, if that is readable, and may throw to stop the salvage. */
   readonly idAfter: (former: StoreId | undefined) => StoreId;
   readonly hasOtherStores: boolean;
+  /** The random number that identifies the entries of the new store's write-ahead log. */
   readonly logSalt: number;
   readonly segmentBytes: number;
   readonly limits: DatabaseLimits;
@@ -50,7 +52,9 @@ export interface SalvageOptions {
 }
 
 export interface Salvaged {
+  /** The names of the corrupt files. */
   readonly files: readonly string[];
+  /** The number of records in the new store. */
   readonly records: number;
   /** The SSTables that were intact and copied completely, so that they can be deleted. */
   readonly copiedTables: readonly string[];
@@ -90,8 +94,8 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
     if (state.isFinal) await database.setFinal();
     await syncDirectories(join(to, ROWS_DIRECTORY), to);
-    const whole = found.tables.filter(({ path }) => !files.includes(basename(path)));
-    const copiedTables = source.hasSkippedEntries ? [] : whole.map(({ path }) => basename(path));
+    const intactTables = found.tables.filter(({ path }) => !files.includes(basename(path)));
+    const copiedTables = source.hasSkippedEntries ? [] : intactTables.map(({ path }) => basename(path));
     return { files, records: database.records, copiedTables };
   } finally {
     await database.close();
@@ -99,9 +103,11 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
 }
 
 /**
- * Chooses a format that still allows rollback to the previous release, unless the upgrade was finished. If the metadata entry
- * that records this is lost too, the node finds out from its peers, which reject the previous release after a finished upgrade.
- * A cluster's only store has no peers, so it assumes the worst and uses the newest format.
+ * Chooses the new store's format version if the *head*, the LevelDB entry with the old store's id and format, is lost.
+ * The format must still allow rollback to the previous release, unless the operator has finished the upgrade. A
+ * metadata entry records the protocol version that the last finished upgrade requires (`needed`). If that entry is lost
+ * too, the node finds out from its peers, which reject the previous release after a finished upgrade. A cluster's only
+ * store has no peers, so it assumes that the upgrade was finished, and uses the newest format.
  */
 function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
   const { needed } = JSON.parse(notes.get(PROTOCOL_METADATA) ?? '{}') as { readonly needed?: number };
@@ -112,7 +118,9 @@ function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: Salvag
 interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly formerId: StoreId | undefined;
   readonly format: number | undefined;
+  /** Describes the LMDB store of an earlier release from which this store was migrated, if any. */
   readonly origin: Origin | undefined;
+  /** Whether the migration from LMDB is final, so that any LMDB store in the directory is ignored. */
   readonly isFinal: boolean;
   /** The commits from the write-ahead log that had not been flushed to the SSTables, in order. */
   readonly entries: readonly LogEntry[];
@@ -123,27 +131,27 @@ const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
 
 /** Reads a corrupt store, and tracks which keys may be lost. */
 class CorruptStoreReader {
-  readonly #found: CorruptionSurvey;
-  #isAllInDoubt: boolean;
+  readonly #survey: CorruptionSurvey;
+  #mayHaveLostAnyKey: boolean;
   #recordsExpected: number | undefined;
   /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a corrupt block. */
   hasSkippedEntries = false;
 
   constructor(found: CorruptionSurvey) {
-    this.#found = found;
+    this.#survey = found;
     // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a corrupt
     // range, it is unknown which commits are missing, so every key counts as possibly lost.
-    this.#isAllInDoubt = found.lost.some((span) => isIn(span, HEAD_KEY));
+    this.#mayHaveLostAnyKey = found.lost.some((span) => isIn(span, HEAD_KEY));
   }
 
   async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
     let last = '';
-    for await (const entry of intactEntries(this.#found.tables, span)) {
+    for await (const entry of intactEntries(this.#survey.tables, span)) {
       // An out-of-order key shows that a compaction has copied a corrupt key. In that case any key may be lost.
       const isInOrder = entry.key > last;
       if (isInOrder) last = entry.key;
-      else this.#isAllInDoubt = true;
-      if (isInOrder && !this.#found.distrusted.some((one) => isIn(one, entry.key))) yield entry;
+      else this.#mayHaveLostAnyKey = true;
+      if (isInOrder && !this.#survey.distrusted.some((one) => isIn(one, entry.key))) yield entry;
       else this.hasSkippedEntries = true;
     }
   }
@@ -161,7 +169,7 @@ class CorruptStoreReader {
     const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
     this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
     const { entries, corruptLogs } = await commitsAfter(head, directory);
-    if (!head || corruptLogs.length > 0) this.#isAllInDoubt = true;
+    if (!head || corruptLogs.length > 0) this.#mayHaveLostAnyKey = true;
     const notes = new Map<string, string>();
     for (const [key, value] of values) if (key.startsWith(KIND.note)) notes.set(textOf(key), value.toString('utf8'));
     for (const { state } of entries) for (const [name, text] of state?.notes ?? []) notes.set(name, text);
@@ -180,17 +188,17 @@ class CorruptStoreReader {
       const row = intactRowOf(textOf(key) as RecordKey, value);
       if (row) yield row;
       // A corrupt row in an intact block was copied by a compaction, which may have dropped other rows of the corrupt block.
-      else this.#isAllInDoubt = this.hasSkippedEntries = true;
+      else this.#mayHaveLostAnyKey = this.hasSkippedEntries = true;
     }
     // If the number of records read differs from the stored count, the difference needs an explanation: a known corrupt range
     // of records, with a manifest that can be trusted. Without that explanation, any key may be lost.
-    const isExplained = this.#found.hasFileList && this.#found.lost.some((span) => overlap(span, RECORDS));
-    if (count !== this.#recordsExpected && !isExplained) this.#isAllInDoubt = true;
+    const isExplained = this.#survey.hasFileList && this.#survey.lost.some((span) => overlap(span, RECORDS));
+    if (count !== this.#recordsExpected && !isExplained) this.#mayHaveLostAnyKey = true;
   }
 
   /** Returns the merged key ranges in which records may be lost. Call it only after `rows` has been read to its end. */
   lostRecords(): readonly KeySpan[] {
-    const spans = this.#isAllInDoubt ? [ALL_KEYS] : this.#found.lost.filter((span) => overlap(span, RECORDS));
+    const spans = this.#mayHaveLostAnyKey ? [ALL_KEYS] : this.#survey.lost.filter((span) => overlap(span, RECORDS));
     const joined: TableSpan[] = [];
     for (const span of spans.toSorted((one, other) => (one.first < other.first ? -1 : 1))) {
       const before = joined.at(-1);
@@ -218,6 +226,7 @@ function recordKeysIn({ first, last }: TableSpan): KeySpan {
   return { from: from as RecordKey, to: `${upTo}\0` as RecordKey };
 }
 
+/** Reads the commits of the write-ahead log that were not flushed yet. Of a corrupt log, it reads the intact ones. */
 async function commitsAfter(
   head: Head | undefined,
   directory: string,

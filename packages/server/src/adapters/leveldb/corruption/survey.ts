@@ -1,3 +1,6 @@
+// Finds out how much of a corrupt store can be salvaged, by verifying all of its SSTables. `FileList` is the parsed
+// form of LevelDB's manifest, and a *span* is a range of keys.
+
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileList, readFileList } from '../file-list.ts';
@@ -41,6 +44,7 @@ export async function survey(path: string, known: readonly CorruptFile[]): Promi
     names.add(corrupt.name);
     lost.push(...spansOf(corrupt, list));
   }
+  // A corrupt table that is no longer live may have been compacted, which copies its corruption into other tables.
   const isCompacted = ({ name }: CorruptFile) => !hasFileList || !numbers.has(Number.parseInt(name, 10));
   const compacted = known.filter((file) => isTable(file.name) && isCompacted(file));
   lost.push(...compacted.flatMap((file) => spansOf(file, list)));
@@ -77,6 +81,6 @@ async function surveyTable(
 
 /** Returns the key ranges that an SSTable's corrupt blocks may have held, or the table's whole range if the blocks are unknown. */
 function spansOf({ name, blocks }: CorruptFile, list: FileList | undefined): readonly TableSpan[] {
-  const whole = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
-  return blocks?.map(({ first, last }) => ({ first: first === '' ? whole.first : first, last })) ?? [whole];
+  const tableSpan = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
+  return blocks?.map(({ first, last }) => ({ first: first === '' ? tableSpan.first : first, last })) ?? [tableSpan];
 }

@@ -13,7 +13,10 @@ import { type CorruptFile, checkTable } from './corrupt-file.ts';
 /** The size in bytes of each live SSTable, by its file number. */
 export type TableSizes = ReadonlyMap<number, number>;
 
-/** The SSTables that are kept open: live tables, and replaced tables that are not verified yet. */
+/**
+ * The SSTables that are *held*, which means kept open: live tables, and tables that a compaction has replaced but that
+ * are not verified yet.
+ */
 export interface HeldTables {
   heldSizes(): TableSizes;
   descriptorOf(number: number): number | undefined;
@@ -50,7 +53,8 @@ const MONITOR_LIMITS: MonitorLimits = {
 
 /**
  * Every read verifies its own blocks, so the scrubber only has to find corruption in data that is never read. It scans a
- * store at this average rate, but at least once a week. A small store is verified every `againAfterMs`.
+ * store at this average rate, but at least once a week. A store of up to `SMALL_BYTES` is verified every
+ * `againAfterMs`.
  */
 const AVERAGE_BYTES_PER_SECOND = 100_000;
 const PASS_MS_MAX = 7 * 24 * 3_600_000;
@@ -67,8 +71,8 @@ const HELD_MAX = 4_096;
  */
 const HELD_SHARE_MAX = 1 / 3;
 /**
- * SSTables are kept open only while this much disk space is free, in addition to the reserve. An open file keeps its
- * space after a compaction has deleted it, so on a nearly full disk LevelDB would run out of space.
+ * SSTables are kept open only while this much disk space is free, in addition to the store's reserve. An open file
+ * keeps its space after a compaction has deleted it, so on a nearly full disk LevelDB would run out of space.
  */
 const HELD_ROOM_BYTES = 1024 * 1024 * 1024;
 
@@ -101,13 +105,13 @@ export class TableMonitor implements HeldTables {
   readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
   readonly #limits: MonitorLimits;
   readonly #tables = new Map<number, Table>();
-  readonly #found = new Map<string, CorruptFile>();
+  readonly #corruptFiles = new Map<string, CorruptFile>();
   /** Serializes the operations that open or close the held files. */
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
   #database: MonitoredDatabase | undefined;
   #startedAtMs = 0;
-  #held = 0;
+  #heldCount = 0;
   #heldMax = HELD_MAX;
   #loops: Promise<unknown> | undefined;
 
@@ -118,7 +122,7 @@ export class TableMonitor implements HeldTables {
   }
 
   get found(): readonly CorruptFile[] {
-    return [...this.#found.values()];
+    return [...this.#corruptFiles.values()];
   }
 
   heldSizes(): TableSizes {
@@ -148,7 +152,7 @@ export class TableMonitor implements HeldTables {
     let bytesLeft = this.#limits.startBytes;
     for (const table of this.#tables.values()) {
       if (bytesLeft > 0 || isRead(table.number) || !(await this.#hasExpectedLength(table)))
-        await this.#checkWhole(table);
+        await this.#verifyTable(table);
       bytesLeft -= table.bytes;
     }
     return this.found;
@@ -214,11 +218,11 @@ export class TableMonitor implements HeldTables {
       const { held } = table;
       if (held && !hasRoom) {
         table.held = undefined;
-        this.#held -= 1;
+        this.#heldCount -= 1;
         await held.close();
-      } else if (!held && hasRoom && this.#held < this.#heldMax) {
+      } else if (!held && hasRoom && this.#heldCount < this.#heldMax) {
         table.held = await open(this.#pathOf(table.number)).catch(() => undefined);
-        if (table.held) this.#held += 1;
+        if (table.held) this.#heldCount += 1;
       }
     }
   }
@@ -242,16 +246,18 @@ export class TableMonitor implements HeldTables {
     }
   }
 
+  /** Closes and forgets a table. If a compaction has replaced it, it is first verified through its open handle. */
   async #release({ number, bytes, held }: Table, isReplaced: boolean): Promise<void> {
     try {
       if (held && isReplaced) this.#recordCorruption(await checkTable(tableName(number), held, bytes));
     } finally {
       this.#tables.delete(number);
-      if (held) this.#held -= 1;
+      if (held) this.#heldCount -= 1;
       await held?.close();
     }
   }
 
+  /** Verifies, at a limited rate, the tables that were never verified or whose last verification is too old. */
   async #checkDue(): Promise<void> {
     const { firstAfterMs, againAfterMs, bytesPerSecond } = this.#limits;
     let totalBytes = 0;
@@ -263,11 +269,11 @@ export class TableMonitor implements HeldTables {
       checkedAtMs === NEVER ? !isEarly : checkedAtMs <= dueAtMs,
     );
     const afterRead = (bytes: number) => this.#pause((1_000 * bytes) / bytesPerSecond);
-    for (const table of due) if (this.#tables.has(table.number)) await this.#checkWhole(table, afterRead);
+    for (const table of due) if (this.#tables.has(table.number)) await this.#verifyTable(table, afterRead);
   }
 
   /** Verifies an SSTable and records any corruption. Opens the file by name, as LevelDB would, so that a missing file is detected. */
-  async #checkWhole(table: Table, afterRead?: (bytes: number) => Promise<void>): Promise<void> {
+  async #verifyTable(table: Table, afterRead?: (bytes: number) => Promise<void>): Promise<void> {
     const { number, bytes } = table;
     let file: FileHandle;
     try {
@@ -289,8 +295,8 @@ export class TableMonitor implements HeldTables {
   }
 
   #recordCorruption(corrupt: CorruptFile | undefined): void {
-    if (!corrupt || this.#found.has(corrupt.name)) return;
-    this.#found.set(corrupt.name, corrupt);
+    if (!corrupt || this.#corruptFiles.has(corrupt.name)) return;
+    this.#corruptFiles.set(corrupt.name, corrupt);
     this.#database?.onCorruption();
   }
 
@@ -308,7 +314,7 @@ export class TableMonitor implements HeldTables {
     await this.#updates.run(async () => {
       const tables = [...this.#tables.values()];
       for (const table of tables) await this.#release(table, !existsSync(this.#pathOf(table.number)));
-      for (const table of tables) if (isSuspect && this.#found.size === 0) await this.#checkWhole(table);
+      for (const table of tables) if (isSuspect && this.#corruptFiles.size === 0) await this.#verifyTable(table);
     });
   }
 }

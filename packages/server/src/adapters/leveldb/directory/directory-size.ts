@@ -4,16 +4,16 @@ import type { TableSizes } from '../corruption/table-monitor.ts';
 import { tableName } from '../sstable/table-file.ts';
 
 /**
- * A store with more SSTables than this measures its other files only every `LISTED_MS`, so that a
- * health check costs the same at any size.
+ * A store with more SSTables than this uses the table sizes that LevelDB reports, and measures its other files only
+ * every `MEASURE_EVERY_MS`. A health check then costs the same at any size.
  */
 const FEW_TABLES = 100;
-const LISTED_MS = 10_000;
+const MEASURE_EVERY_MS = 10_000;
 
 /** Measures the total size of a store's files. */
 export class DirectorySize {
   readonly #directory: string;
-  #others: { readonly bytes: Promise<number>; readonly atMs: number } | undefined;
+  #otherFiles: { readonly bytes: Promise<number>; readonly atMs: number } | undefined;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -22,9 +22,9 @@ export class DirectorySize {
   async bytes(tables: TableSizes): Promise<number> {
     if (tables.size <= FEW_TABLES) return bytesIn(this.#directory, new Set());
     const atMs = performance.now();
-    if (!this.#others || atMs - this.#others.atMs > LISTED_MS)
-      this.#others = { bytes: bytesIn(this.#directory, new Set([...tables.keys()].map(tableName))), atMs };
-    let sum = await this.#others.bytes;
+    if (!this.#otherFiles || atMs - this.#otherFiles.atMs > MEASURE_EVERY_MS)
+      this.#otherFiles = { bytes: bytesIn(this.#directory, new Set([...tables.keys()].map(tableName))), atMs };
+    let sum = await this.#otherFiles.bytes;
     for (const bytes of tables.values()) sum += bytes;
     return sum;
   }

@@ -21,7 +21,8 @@ interface Watched {
  * LevelDB creates and deletes files by name, in a thread that cannot be paused, and it deletes every
  * table that it does not recognize. No periodic check could keep it out of another store's directory. So
  * on Linux all files are accessed through an open directory descriptor.
- * Files are identified by inode. A marker file would need disk space, and a copy of the directory would contain the same marker.
+ * This class also checks periodically that the directory and its files are still at the configured path. It recognizes
+ * them by inode. A file with a unique id would need disk space, and a copy of the directory would contain the same id.
  */
 export class PinnedDirectory {
   /** A path that resolves to this directory until `close`. On a system without `/proc`, it is the configured path. */

@@ -22,7 +22,8 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
       throw new StoreOpenError('NOT_A_DIRECTORY', `${path} is not a directory, so it cannot hold a store`, error);
     }
     if (code === 'ENOSPC') throw new StoreOpenError('NO_SPACE', `the disk of ${path} is full`, error);
-    const advice = code === 'EROFS' ? ': name one on a writable disk, in a container under /var/lib/meridian' : '';
+    const advice =
+      code === 'EROFS' ? ': choose a directory on a writable disk (in a container, under /var/lib/meridian)' : '';
     const problem = `the directory ${path} cannot be read and written (${code})${advice}`;
     throw new StoreOpenError('NOT_WRITABLE', problem, error);
   }
@@ -39,14 +40,17 @@ async function makeAll(path: string): Promise<string | undefined> {
   return (await make(path)) ? (made ?? path) : made;
 }
 
-/** Creates one directory. Returns `false` instead of throwing if the path exists, or if the error has the code `reason`. */
-async function make(path: string, reason?: string): Promise<boolean> {
+/**
+ * Creates one directory. Returns `false` instead of throwing if the path exists, or if the error has the code
+ * `ignoredCode`.
+ */
+async function make(path: string, ignoredCode?: string): Promise<boolean> {
   try {
     await mkdir(path);
     return true;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === 'EEXIST' || code === reason) return false;
+    if (code === 'EEXIST' || code === ignoredCode) return false;
     throw error;
   }
 }

@@ -28,7 +28,9 @@ const AHEAD = Buffer.allocUnsafeSlow(2 * INLINE_BYTES_MAX);
 
 interface Segment {
   readonly handle: FileHandle;
+  /** The offset at which the next entry is written. */
   end: number;
+  /** The length of the file. */
   bytes: number;
 }
 
@@ -159,9 +161,9 @@ export class CommitLog {
     const segment = this.#segments[this.#active] as Segment;
     const { handle, end } = segment;
     try {
-      if (entry.length <= INLINE_BYTES_MAX) writeWhole(handle.fd, entry, end);
+      if (entry.length <= INLINE_BYTES_MAX) writeAllSync(handle.fd, entry, end);
       else await writeAll(handle, entry, end);
-      await synced(handle.fd);
+      await syncData(handle.fd);
     } catch (error) {
       await this.#eraseFailedEntry(segment);
       throw error;
@@ -186,8 +188,8 @@ export class CommitLog {
    */
   async #eraseFailedEntry(segment: Segment): Promise<void> {
     try {
-      writeWhole(segment.handle.fd, Buffer.alloc(SECTOR_BYTES), segment.end);
-      await synced(segment.handle.fd);
+      writeAllSync(segment.handle.fd, Buffer.alloc(SECTOR_BYTES), segment.end);
+      await syncData(segment.handle.fd);
       this.#hasDoubtfulTail = false;
     } catch {
       this.#hasDoubtfulTail = true;
@@ -202,7 +204,8 @@ export class CommitLog {
   async settle(): Promise<void> {
     if (!this.#hasDoubtfulTail) return;
     await this.#eraseFailedEntry(this.#segments[this.#active] as Segment);
-    if (this.#hasDoubtfulTail) throw new Error('a failed commit could not be taken back');
+    if (this.#hasDoubtfulTail)
+      throw new Error('a failed commit could not be erased from the commit log; check the disk');
   }
 
   /** Continues the log at the start of the other segment. That segment must have been flushed, and no failed entry may be left. */
@@ -352,7 +355,7 @@ async function ensureNoCommits(path: string, file: string): Promise<void> {
   try {
     const { size } = await handle.stat();
     if (!new SegmentReader(handle.fd, size, undefined).entryAt(0)) return;
-    throw unreadable(path, `${file} has commits, but the rows that they belong to are not there`);
+    throw unreadable(path, `${file} has commits, but the store's LevelDB data is missing`);
   } finally {
     await handle.close();
   }
@@ -367,10 +370,10 @@ function creationError(path: string, bytes: number, error: unknown): StoreOpenEr
       `the disk of ${path} has too little room for the log of a store, which takes ${bytes} bytes`,
       error,
     );
-  return new StoreOpenError('NOT_WRITABLE', `no log can be made at ${path} (${messageOf(error)})`, error);
+  return new StoreOpenError('NOT_WRITABLE', `cannot create the commit log at ${path} (${messageOf(error)})`, error);
 }
 
-function writeWhole(fd: number, bytes: Buffer, at: number): void {
+function writeAllSync(fd: number, bytes: Buffer, at: number): void {
   for (let written = 0; written < bytes.length; ) {
     written += writeSync(fd, bytes, written, bytes.length - written, at + written);
   }
@@ -382,7 +385,7 @@ async function writeAll(handle: FileHandle, bytes: Buffer, at: number): Promise<
   }
 }
 
-function synced(fd: number): Promise<void> {
+function syncData(fd: number): Promise<void> {
   return new Promise((resolve, reject) => fdatasync(fd, (error) => (error ? reject(error) : resolve())));
 }
 

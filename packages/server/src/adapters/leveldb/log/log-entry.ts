@@ -23,8 +23,11 @@ export interface LogEntry {
 /** A commit's changes to the store's metadata. Most commits change only the sequence, and have no `StateChange`. */
 export interface StateChange {
   readonly id: StoreId;
+  /** The replication positions that changed, by the store whose writes they track. */
   readonly positions: readonly (readonly [StoreId, StreamPosition])[];
+  /** The stores whose replication positions were deleted. */
   readonly forgotten: readonly StoreId[];
+  /** The named metadata entries that changed. */
   readonly notes: readonly (readonly [string, string])[];
 }
 

@@ -23,7 +23,10 @@ import { overlaid } from './overlaid.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';
 
 const ROWS_AT_ONCE = 512;
-/** One page examines at most this many entries of the index of dead rows. That takes about 3 ms, even if all of them are stale. */
+/**
+ * One page examines at most this many entries of the index of dead (deleted or expired) rows. That takes about 3 ms,
+ * even if all of them are *stale*, which means that their keys have been written or removed since.
+ */
 const DEAD_ENTRIES_PER_PAGE_MAX = 2_048;
 /** Without this minimum, a small page would need very many reads to skip stale entries. */
 const DEAD_ENTRIES_READ_MIN = 64;
@@ -44,13 +47,13 @@ export class LayeredPages {
    * is closed.
    * @throws while LevelDB is closed
    */
-  readonly #below: () => Database;
+  readonly #levelDb: () => Database;
   readonly #frozen: PendingRows | undefined;
   readonly #active: PendingRows;
   readonly #logged: Logged;
 
-  constructor(below: () => Database, frozen: PendingRows | undefined, active: PendingRows, logged: Logged) {
-    this.#below = below;
+  constructor(levelDb: () => Database, frozen: PendingRows | undefined, active: PendingRows, logged: Logged) {
+    this.#levelDb = levelDb;
     this.#frozen = frozen;
     this.#active = active;
     this.#logged = logged;
@@ -63,8 +66,8 @@ export class LayeredPages {
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits, mayLeaveOut?: MayLeaveOut): Promise<RowPage> {
     const { rowsMax, isReverse } = limits;
     const compare = keyOrder(isReverse);
-    const below = this.#below().rows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
-    // Omitted rows add no bytes to the page.
+    const fromLevelDb = this.#levelDb().rows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
+    // Rows that `mayLeaveOut` omits add no bytes to the page, so the byte limit cannot bound the memtable rows needed.
     const bytesMax = mayLeaveOut ? Number.POSITIVE_INFINITY : limits.bytesMax;
     const pending = upToFull(this.#pendingBetween(from, to, isReverse), { rowsMax, bytesMax });
     const page = new RowPageBuilder(limits);
@@ -77,7 +80,7 @@ export class LayeredPages {
       return true;
     };
     let next = 0;
-    for await (const rows of below) {
+    for await (const rows of fromLevelDb) {
       for (const row of rows) {
         let isReplaced = false;
         for (; next < pending.length && !isReplaced; next++) {
@@ -120,13 +123,13 @@ export class LayeredPages {
     }
     if (after < (frozen ?? active).before.sequence) {
       const isReplaced = (key: RecordKey) => active.heldAtCount(key, count) || frozen?.get(key) !== undefined;
-      for await (const rows of this.#below().rowsAfter(after, isReplaced, limits.rowsMax + 1))
+      for await (const rows of this.#levelDb().rowsAfter(after, isReplaced, limits.rowsMax + 1))
         if (!addAll(page, rows)) return pageUpTo(page);
     }
     return addAll(page, pending) ? { ...page.end(true), upTo } : pageUpTo(page);
   }
 
-  /** See `Store.deadRows`. */
+  /** Returns a page of the rows that are deleted or expired at `atMs`, continuing after the cursor `place`. */
   async deadRows(atMs: number, place: DeadPlace | undefined, { rowsMax, bytesMax }: PageLimits): Promise<DeadPage> {
     const rows: StoredRow[] = [];
     let bytes = 0;
@@ -157,14 +160,14 @@ export class LayeredPages {
    * If LevelDB's index was read only in part, `end` is the last entry read.
    */
   async #deadEntries(atMs: number, after: DeadOrder | undefined, rowsMax: number) {
-    const below = this.#below().dead(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));
+    const fromLevelDb = this.#levelDb().dead(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));
     const pending = [this.#active, this.#frozen].flatMap((rows) => firstOf(rows?.dead(atMs, after) ?? []));
     const isCurrent = ({ key }: DeadEntry) =>
       this.#active.get(key) === undefined && this.#frozen?.get(key) === undefined;
     const found: DeadEntry[] = [];
     let current = 0;
     let end: DeadOrder | undefined;
-    for await (const entries of below) {
+    for await (const entries of fromLevelDb) {
       found.push(...entries);
       current += entries.filter(isCurrent).length;
       if (current <= rowsMax && found.length <= DEAD_ENTRIES_PER_PAGE_MAX) continue;
@@ -194,6 +197,7 @@ function upToFull(rows: Iterable<PendingRow>, limits: PageLimits): readonly Pend
   return taken;
 }
 
+/** Takes as many entries as one page may examine, and one more. */
 function firstOf(entries: Iterable<DeadEntry>): readonly DeadEntry[] {
   const first: DeadEntry[] = [];
   for (const entry of entries) {
@@ -212,6 +216,7 @@ function addAll(page: RowPageBuilder, rows: readonly StoredRow[]): boolean {
   return true;
 }
 
+/** Ends a full page of changes, which covers the sequences up to that of its last row. */
 function pageUpTo(page: RowPageBuilder): ChangesPage {
   const { rows, isComplete } = page.end(false);
   return { rows, isComplete, upTo: (rows.at(-1) as StoredRow).sequence };

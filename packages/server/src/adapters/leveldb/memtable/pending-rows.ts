@@ -34,7 +34,10 @@ export interface PendingRow {
 export class PendingRows {
   readonly #arena = new RowArena();
   readonly #sorted = new SortedKeys();
-  /** These four arrays are indexed by key number. `#latest` holds the address of the key's latest row. */
+  /**
+   * These four arrays are indexed by key number: keys are numbered in order of first appearance. `#latest` holds the
+   * address of the key's latest row in `#arena`, which stores the rows' bytes.
+   */
   readonly #keys: RecordKey[] = [];
   readonly #latest: number[] = [];
   readonly #replaces: Sequence[] = [];
@@ -51,7 +54,7 @@ export class PendingRows {
   readonly before: StoreState;
   #after: StoreState;
   #recordBytes = 0;
-  #added = 0;
+  #keysAdded = 0;
 
   constructor(before: StoreState) {
     this.before = before;
@@ -78,7 +81,7 @@ export class PendingRows {
 
   /** The net number of keys that these rows add to the store. */
   get keysAdded(): number {
-    return this.#added;
+    return this.#keysAdded;
   }
 
   /** Returns `null` if the key was removed, and `undefined` if this memtable has no entry for the key. */
@@ -108,7 +111,7 @@ export class PendingRows {
     const isNew = number === this.#keys.length;
     const bytesBefore = isNew ? undefined : this.#arena.recordLength(this.#latest[number] as number);
     const existed = (isNew ? replaced : bytesBefore) !== undefined;
-    this.#added += (now ? 1 : 0) - (existed ? 1 : 0);
+    this.#keysAdded += (now ? 1 : 0) - (existed ? 1 : 0);
     this.#recordBytes += (now?.record.length ?? 0) - (bytesBefore ?? 0);
     this.#latest[number] = row;
     if (!isNew) return row;
@@ -131,7 +134,7 @@ export class PendingRows {
   }
 
   /** The row at this index of `#inOrder`, unless it has since been replaced or removed. */
-  #arrived(place: number): PendingRow | undefined {
+  #currentRowAt(place: number): PendingRow | undefined {
     const row = this.#inOrder[place] as number;
     return this.#latest[this.#arena.keyNumber(row)] === row ? this.#rowAt(row) : undefined;
   }
@@ -156,7 +159,7 @@ export class PendingRows {
       place < this.#inOrder.length;
       place++
     ) {
-      const row = this.#arrived(place);
+      const row = this.#currentRowAt(place);
       if (row) yield row;
     }
   }
@@ -176,7 +179,7 @@ export class PendingRows {
     const known = this.#dead.length;
     const end = Math.min(this.#inOrder.length, this.#deadExamined + EXAMINED_ROWS_MAX);
     for (; this.#deadExamined < end; this.#deadExamined++) {
-      const row = this.#arrived(this.#deadExamined);
+      const row = this.#currentRowAt(this.#deadExamined);
       const fromMs = row?.record && deadFromMs(row.record);
       if (row && fromMs !== undefined) this.#dead.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
     }

@@ -1,4 +1,5 @@
-// Migrates an earlier release's LMDB store to LevelDB.
+// Earlier releases kept a store in LMDB. This file migrates such a store to LevelDB: it copies the rows, and then
+// replays the old store's write-ahead log. Crash recovery and salvage share the first two functions.
 
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';
@@ -9,6 +10,7 @@ import { PendingRows } from '../memtable/pending-rows.ts';
 import type { Origin } from '../stored-form.ts';
 import { type LogCheckpoint, type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
 
+/** The metadata of a store without commits: no replication positions, and no named metadata entries (`notes`). */
 export function emptyState(id: StoreId): StoreState {
   return { id, sequence: NO_SEQUENCE, positions: new Map(), notes: new Map() };
 }
@@ -16,11 +18,11 @@ export function emptyState(id: StoreId): StoreState {
 /**
  * Builds a memtable from log entries, so that they can be replayed into LevelDB. The log does not record
  * which older rows the entries replaced, so the flush must look those rows up in LevelDB.
- * `state` is the store's metadata before the entries. `from` is the metadata that LevelDB holds. The
+ * `state` is the store's metadata before the entries. `stateInLevelDb` is the metadata that LevelDB holds. The
  * two differ only in a migration from LMDB, when LevelDB has no metadata yet.
  */
-export function rowsOf(entries: readonly LogEntry[], state: StoreState, from = state): PendingRows {
-  const rows = new PendingRows(from);
+export function rowsOf(entries: readonly LogEntry[], state: StoreState, stateInLevelDb = state): PendingRows {
+  const rows = new PendingRows(stateInLevelDb);
   rows.addCommit({ rows: [], removed: [], after: state });
   for (const entry of entries)
     rows.addCommit({
@@ -32,8 +34,11 @@ export function rowsOf(entries: readonly LogEntry[], state: StoreState, from = s
 }
 
 export interface LmdbMigration {
+  /** The LMDB store that an earlier release has left. */
   readonly released: LegacyLmdbStore;
+  /** Identifies the new, empty write-ahead log. It is saved in LevelDB's metadata. */
   readonly log: LogCheckpoint;
+  /** Describes the LMDB store. It is saved in LevelDB, so that a later startup notices writes to the old store. */
   readonly origin: Origin;
   readonly hasRoomFor: RoomCheck;
   readonly onProgress: (rowsDone: number, rowsInAll: number) => void;
@@ -46,13 +51,13 @@ export interface LmdbMigration {
  */
 export async function migrateFromLmdb(
   database: Database,
-  { released, log, origin, hasRoomFor, onProgress }: LmdbMigration,
+  { released: lmdbStore, log, origin, hasRoomFor, onProgress }: LmdbMigration,
 ): Promise<StoreState> {
-  const { records, state, entries } = released;
+  const { records, state, entries } = lmdbStore;
   const writer = new RowWriter(database, hasRoomFor);
   try {
     let done = 0;
-    for (const row of released.rows()) {
+    for (const row of lmdbStore.rows()) {
       done += 1;
       if (await writer.add({ ...row, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined })) onProgress(done, records);
     }

@@ -1,4 +1,7 @@
-// Inspects a store's SSTables for the effects of LevelDB's snapshot bug, and computes the writes that repair them.
+// LevelDB 1.20 has a bug: if a compaction keeps two versions of a key for an open snapshot, the older version can end
+// up in a table that lookups search first. Lookups then return old values, and removed rows reappear.
+// This file inspects a store's SSTables for these effects, and computes the writes that repair them. It relies on the
+// store's two indexes: one of all rows by sequence, and one of dead (deleted or expired) rows by time.
 
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
@@ -40,6 +43,7 @@ export interface Inspection {
   readonly bytesToRewrite: number;
   /** The true number of rows. */
   readonly records: number;
+  /** The store's main metadata entry, with its id and format. */
   readonly head: StoredHead | undefined;
 }
 
@@ -89,7 +93,8 @@ class Inspector {
   readonly #toRewrite = new Map<string, number>();
   /** The sequences in the index. Sequences that have a row are marked. */
   readonly #indexed = new SequenceSet();
-  readonly #returned = new Map<RecordKey, Sequence>();
+  /** The rows without an index entry. They were removed, and have reappeared. */
+  readonly #reappearedRows = new Map<RecordKey, Sequence>();
   #records = 0;
   #storedCount = 0;
   #head: StoredHead | undefined;
@@ -110,7 +115,7 @@ class Inspector {
     if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
     // The bug only ever leaves too many entries in the index. If there are too few, rows without an entry
     // may be valid, and must not be deleted.
-    if (this.#returned.size > 0 && this.#indexed.size < this.#storedCount) throw new CorruptReadError();
+    if (this.#reappearedRows.size > 0 && this.#indexed.size < this.#storedCount) throw new CorruptReadError();
     return {
       faults: this.#faults,
       toDelete: [...this.#toDelete].map(bytesOf),
@@ -134,6 +139,7 @@ class Inspector {
     }
   }
 
+  /** Handles a key with an older version in a table that a lookup searches no later than that of the newest one. */
   #onMisplaced({ key, value, table, olderIn }: NewestEntry<RankedTable>): void {
     if (this.#toRewrite.has(key) || this.#toDelete.has(key)) return;
     if (value) this.#toRewrite.set(key, value.length);
@@ -148,7 +154,7 @@ class Inspector {
       this.#records += 1;
       return;
     }
-    this.#returned.set(key, sequence);
+    this.#reappearedRows.set(key, sequence);
     this.#faults.returnedRows += 1;
     this.#delete(stored);
   }
@@ -156,8 +162,9 @@ class Inspector {
   #onIndexEntry(stored: string, value: Buffer): void {
     if (this.#indexed.isMarked(numberOf(stored, 1))) return;
     const { key, sequence } = indexEntryOf([stored, value]);
-    // Here the older row has not lost a tombstone: the newer row that shadowed it is missing.
-    if (sequence > (this.#returned.get(key) ?? sequence)) throw new CorruptReadError();
+    // This index entry has no row. If it is newer than a row of its key that seemed to have reappeared, that row has
+    // not lost a tombstone. Instead, the newer row is missing, which is corruption.
+    if (sequence > (this.#reappearedRows.get(key) ?? sequence)) throw new CorruptReadError();
     this.#onStray(stored);
   }
 

@@ -1,3 +1,6 @@
+// Under releases up to 0.5.0, a bug in LevelDB could make reads return outdated or removed rows. This file applies the
+// corrections that `inspectTables` has computed. A store is then marked as *sound*, and is not inspected again.
+
 import { join } from 'node:path';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
 import { CorruptStoreError, isCorruption } from '../corruption/corrupt-file.ts';
@@ -34,8 +37,8 @@ export async function repairStore(database: Database, found: Inspection, hasRoom
 }
 
 /**
- * Whether a store that stopped as corrupt, without naming a file, only needs the repair. Earlier
- * releases stopped that way when a lookup found an older row than the index referred to. LevelDB is
+ * Whether a corruption report that names no file is a false alarm, so that `repairStore` is enough. Earlier
+ * releases wrote such a report when the bug made a lookup find an older row than the index referred to. LevelDB is
  * not opened, because its compactions could hide real corruption.
  */
 export async function needsOnlyRepair(directory: string, onProgress: OnProgress | undefined): Promise<boolean> {

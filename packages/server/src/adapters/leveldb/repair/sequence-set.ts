@@ -6,12 +6,13 @@ interface Page {
   readonly first: number;
   /** Each sequence's offset from `first`. */
   readonly offsets: Uint32Array;
+  /** 1 for each sequence that is marked, and 0 for the others. */
   readonly ticks: Uint8Array;
   length: number;
 }
 
 /**
- * A compact set of sequences, each of which can be marked. It takes five bytes per sequence, whereas a
+ * A compact set of sequence numbers, each with a flag that `mark` sets. It takes five bytes per sequence, whereas a
  * `Set` cannot hold a large store's sequences at all.
  */
 export class SequenceSet {

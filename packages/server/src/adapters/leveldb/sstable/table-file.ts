@@ -181,8 +181,11 @@ export function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] 
   const reader = new LevelByteReader(bodyOf(stored));
   const pairs: (readonly [Buffer, Buffer])[] = [];
   for (let key: Buffer = Buffer.alloc(0); !reader.isAtEnd; ) {
-    const [shared, own, valueBytes] = [reader.varint(), reader.varint(), reader.varint()];
-    key = shared === 0 ? reader.bytes(own) : Buffer.concat([key.subarray(0, shared), reader.bytes(own)]);
+    const [shared, unsharedBytes, valueBytes] = [reader.varint(), reader.varint(), reader.varint()];
+    key =
+      shared === 0
+        ? reader.bytes(unsharedBytes)
+        : Buffer.concat([key.subarray(0, shared), reader.bytes(unsharedBytes)]);
     pairs.push([key, reader.bytes(valueBytes)]);
   }
   return pairs;

@@ -1,7 +1,7 @@
 import { KeySearch, type SortedKeyList } from './key-search.ts';
 import type { TableReader } from './table-reader.ts';
 
-/** Tables that do not overlap, in key order: one level of LevelDB, or a single table. */
+/** A sorted run: SSTables that do not overlap, in key order: one level of LevelDB, or a single table. */
 export class TableRun implements SortedKeyList {
   readonly tables: readonly TableReader[];
   #search: KeySearch | undefined;
@@ -40,8 +40,9 @@ export function isBelow(one: Buffer, other: Buffer): boolean {
 type BlockOfRun = readonly [table: number, block: number];
 
 /**
- * Yields the blocks of a run on which a scan from `first` to `last` depends. They include one extra block in the scan's
- * direction: LevelDB has read that block's nearest key, which corruption may have moved into the range.
+ * Yields the blocks of a run that must be verified after LevelDB has scanned the keys from `first` to `last`. They
+ * include one extra block in the scan's direction. LevelDB has read that block's nearest key, and if that key is
+ * corrupt, the scan's result may be wrong.
  */
 export function* blocksOfScan(
   run: TableRun,

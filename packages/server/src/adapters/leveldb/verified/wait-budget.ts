@@ -1,3 +1,7 @@
+// A synchronous read is cheapest if its bytes are in the page cache, but blocks the event loop if they are not. This
+// file times such reads, and charges their disk waits to a budget. While the budget is spent, the caller first loads
+// the bytes on the thread pool, which is called a *fetch*.
+
 /** A read from the page cache takes less than this, plus the time to copy its bytes. Even a fast SSD takes more. */
 const CACHED_MS = 0.05;
 const COPIED_BYTES_PER_MS = 1_000_000;
@@ -12,7 +16,7 @@ const SAVED_MS = 1_000;
 const EARNED = { ms: 0.01, msMax: 25 };
 /** Querying the system's disk read counter takes time, so only one fetch in this many is sampled. */
 const FETCHES_SAMPLED = 16;
-/** No wait exhausts the budget for longer than this, because the process may have been paused during the wait. */
+/** One slow read exhausts the budget for at most this long, because its cause may have been a paused process. */
 const SPENT_MS_MAX = 20_000;
 /** A series is `length` slow reads, with fewer than `gap` fast reads between them. */
 const SERIES = { length: 4, gap: 16 };
@@ -27,7 +31,7 @@ export class WaitBudget {
   #earnedMs = 0;
   #fetches = 0;
   /** Whether the system's disk read counter has ever registered a wait. If not, the counter cannot show that a fetch was unnecessary. */
-  #isCounted = false;
+  #doesCounterWork = false;
 
   constructor(countDeviceReads = () => process.resourceUsage().fsRead) {
     this.#countDeviceReads = countDeviceReads;
@@ -45,19 +49,19 @@ export class WaitBudget {
       this.#earn(1, nowMs);
       if (++this.#quickReads % SERIES.gap > 0) return;
       this.#slowReads = 0;
-      // The counter includes reads by compactions, so an old reading would prove nothing.
+      // Refresh the baseline of the disk read counter. Compactions increase it too, so an old one would prove nothing.
       this.#deviceReads = this.#countDeviceReads();
       return;
     }
     // A read is also slow if the thread was preempted. The system's disk read counter distinguishes the two cases. But
     // some file systems are not counted, so a series of slow reads is attributed to the disk too.
     const deviceReads = this.#countDeviceReads();
-    const isCounted = deviceReads !== this.#deviceReads;
-    const wasDisk = ++this.#slowReads >= SERIES.length || isCounted;
+    const hasCounterRisen = deviceReads !== this.#deviceReads;
+    const wasDisk = ++this.#slowReads >= SERIES.length || hasCounterRisen;
     this.#deviceReads = deviceReads;
     this.#quickReads = 0;
     if (!wasDisk) return;
-    this.#isCounted ||= isCounted;
+    this.#doesCounterWork ||= hasCounterRisen;
     const paidMs = Math.min(this.#earnedMs, tookMs);
     this.#earnedMs -= paidMs;
     const fromMs = Math.max(this.#spentUntilMs, nowMs - SAVED_MS);
@@ -69,7 +73,7 @@ export class WaitBudget {
    * ended. A fetch that did not touch the disk earns budget like a fast read.
    */
   onFetch(): ((nowMs: number) => void) | undefined {
-    if (!this.#isCounted || ++this.#fetches % FETCHES_SAMPLED > 0) return undefined;
+    if (!this.#doesCounterWork || ++this.#fetches % FETCHES_SAMPLED > 0) return undefined;
     const before = this.#countDeviceReads();
     return (nowMs) => {
       if (this.#countDeviceReads() === before) this.#earn(FETCHES_SAMPLED, nowMs);
