@@ -17,10 +17,11 @@ export function checkKey(key: string): string {
   if (key.startsWith(IDEMPOTENCY_RECORD_PREFIX))
     throw new MeridianError(
       'INVALID_KEY',
-      'Keys that begin like this are reserved for the receipts of transactions. Use another key.',
+      'Keys with this prefix are reserved for the idempotency records of transactions. Use another key.',
     );
   if (!key.isWellFormed())
     throw new MeridianError('INVALID_KEY', 'The key has half a surrogate pair, which UTF-8 cannot encode.');
+  // A UTF-16 unit takes at most three bytes of UTF-8, so a short key need not be measured.
   const bytes = key.length * 3 <= KEY_BYTES_MAX ? 0 : Buffer.byteLength(key, 'utf8');
   if (bytes > KEY_BYTES_MAX) {
     const detail = `The key has ${bytes} bytes, but at most ${KEY_BYTES_MAX} are allowed.`;

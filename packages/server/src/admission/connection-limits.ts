@@ -1,4 +1,4 @@
-/** A connection that was used a moment ago will probably be used again soon. */
+/** Only a connection that has been idle this long may be evicted. One used more recently will probably be reused. */
 const IDLE_MS_MIN = 1_000;
 /**
  * One scan collects up to this many idle connections, because scanning thousands for each new connection would cost more than serving it.

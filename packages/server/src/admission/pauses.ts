@@ -7,7 +7,8 @@ const WAKING_MS = 5_000;
 
 /**
  * Detects pauses of this process: a suspended machine, SIGSTOP, or work that blocks the event loop. A client that timed out
- * during a pause may have written a newer value at another node, which its old request must not overwrite.
+ * during a pause may have written a newer value at another node, which its old request must not overwrite. So after a
+ * pause, the front ends check that the client is still connected before they run a write.
  */
 export class Pauses {
   readonly #pauseMsMin: number;
@@ -42,8 +43,8 @@ export class Pauses {
 }
 
 /**
- * Calls `next` once it is known whether a client has disconnected. Its request is read first, and the
- * end of its connection only in the next event loop iteration.
+ * Calls `next` after the next event loop iteration. By then it is known whether the client of a request that was just
+ * read has disconnected, because Node.js reads the end of a connection one iteration after its data.
  */
 export function afterNextTurn(next: () => void): void {
   setImmediate(() => setImmediate(next));

@@ -28,8 +28,8 @@ export const OVERDUE = { ms: 2_000, waitingMin: 16 };
 /** How often to check whether the overload has ended. */
 const CHECK_MS = 1_000;
 /**
- * The fraction of that interval for which the node must have been idle. After a process pause, many
- * requests arrive at once even without overload.
+ * The overload has ended if the node was idle for this fraction of `CHECK_MS`. Idle time is used because the queue can
+ * mislead: after a process pause, many requests arrive at once even without overload.
  */
 const IDLE_SHARE = 0.05;
 
@@ -117,7 +117,7 @@ export class RequestQueue<Request> {
     this.#checkOverload(nowMs);
     const turnMs = this.#turnMs;
     this.#turnMs = TURN_MS;
-    // The rest of the turn was spent on work caused by earlier requests.
+    // The time for rejections is a fraction of the whole turn, including the work that earlier requests caused in it.
     const tookMs = Math.max(turnMs, nowMs - this.#startedAtMs);
     const untilMs = nowMs + turnMs;
     for (let next = this.#waiting.shift(); next; next = nowMs < untilMs ? this.#waiting.shift() : undefined) {

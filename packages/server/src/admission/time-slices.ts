@@ -63,6 +63,7 @@ function doTurn(): void {
   if (waiting.length > 0) scheduleTurn();
 }
 
+/** Whether work may still start immediately in this turn. Also schedules `doTurn`, which resets that budget. */
 function hasTime(): boolean {
   const nowMs = performance.now();
   immediateUntilMs ??= nowMs + TURN_MS;

@@ -14,14 +14,15 @@ const LIMITED_PAUSE_MS = 1_000;
 export type Pause = (ms: number) => Promise<void>;
 
 /**
- * Decides when one request is retried. The backoff doubles up to a maximum, and progress resets it. A rate
+ * Decides when one request of a bulk write (an import or a restore) is retried.
+ * The backoff doubles up to a maximum, and is reset whenever some of the request's rows are written. A rate
  * limit rejection does not count as an attempt, and the node specifies how long to wait.
  */
 export class RetryPolicy {
   #attempts = 0;
-  #left = Number.POSITIVE_INFINITY;
-  #limitedMs = 0;
-  #written = 0;
+  #rowsLeft = Number.POSITIVE_INFINITY;
+  #rateLimitedMs = 0;
+  #rowsWritten = 0;
   readonly #attemptsMax: number;
 
   constructor(attemptsMax = ATTEMPTS_MAX) {
@@ -34,8 +35,8 @@ export class RetryPolicy {
    * is the number of rows that the whole import has written, because all its requests share one rate limit.
    */
   after(error: unknown, left = 1, written = 0): number | undefined {
-    if (left < this.#left) this.#attempts = 0;
-    this.#left = left;
+    if (left < this.#rowsLeft) this.#attempts = 0;
+    this.#rowsLeft = left;
     if (isRateLimited(error)) return this.#afterLimit(error, written);
     this.#attempts += 1;
     if (this.#attempts === this.#attemptsMax) return undefined;
@@ -43,12 +44,12 @@ export class RetryPolicy {
   }
 
   #afterLimit({ figures: details }: MeridianRequestError, written: number): number | undefined {
-    if (written > this.#written) this.#limitedMs = 0;
-    this.#written = written;
-    if (this.#limitedMs >= LIMITED_MS_MAX) return undefined;
+    if (written > this.#rowsWritten) this.#rateLimitedMs = 0;
+    this.#rowsWritten = written;
+    if (this.#rateLimitedMs >= LIMITED_MS_MAX) return undefined;
     const { retryAfterSeconds } = details;
     const pauseMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1_000 : LIMITED_PAUSE_MS;
-    this.#limitedMs += pauseMs;
+    this.#rateLimitedMs += pauseMs;
     return pauseMs;
   }
 }

@@ -15,12 +15,17 @@ import { named, type Statement } from './statement.ts';
 const CHECK_MS = 1_000;
 /** How long running nodes get to restore their deleted rows. */
 const RESTORE_MS = 4 * CHECK_MS;
+/** The delay before the next check, after a check has failed. */
 const AFTER_FAILURE_MS = 10_000;
+/** How often a node updates the timestamp in its row. */
 const RENEW_MS = 600_000;
 /** How long a row stays valid. An idle node renews its row only when it wakes. The extra margin allows for clock skew. */
 const VALID_MS = IDLE_MS_MAX + 3 * RENEW_MS;
 const ALL_ROWS = "tag LIKE 'node:%'";
-/** A lost row is restored anyway, and waiting for a stopped standby would block a read connection. */
+/**
+ * Makes a write of a presence row commit asynchronously. Its node rewrites a lost row anyway, and waiting for a
+ * stopped standby would block a read connection.
+ */
 const WITHOUT_WAIT = named('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
 
 export interface DatabaseUser {
@@ -92,7 +97,7 @@ export class Presence {
     if (running) throw this.#inUse(running, 'To rename a cluster, stop all its nodes first');
   }
 
-  /** Never rejects. */
+  /** Writes this node's row if it is missing or outdated, at most once per `CHECK_MS`. Never rejects. */
   renewIfDue(): Promise<void> | undefined {
     const { clock } = this.#dependencies;
     if (clock.monotonicMs() < this.#dueAtMs) return undefined;
@@ -108,7 +113,7 @@ export class Presence {
     return this.#running;
   }
 
-  /** If the database does not respond in time, the row remains, as after a crash. */
+  /** Deletes this node's row. If the database does not respond in time, the row remains, as after a crash. */
   leave(): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#dependencies.clock.timer(CLOSE_TIMEOUT_MS / 2, resolve);
@@ -133,7 +138,11 @@ export class Presence {
     return `${system} ${placeOf(settings)} ${settings.schema}`;
   }
 
-  /** An idle node would not restore its row. The nodes of this cluster file are exempt, so that a rename works after a crash. */
+  /**
+   * Whether the row may belong to a node that is running but idle. Such a node would not restore a deleted row, so
+   * deleting it proves nothing. Rows of the nodes in this node's cluster file never count as idle, so that a cluster
+   * can be renamed after a crash.
+   */
   #mayBeIdle({ fingerprint, database, atMs }: Entry): boolean {
     if (database !== this.#database || this.#user.clusterFingerprints.includes(fingerprint)) return false;
     return this.#dependencies.clock.wallMs() - atMs < VALID_MS;
@@ -150,11 +159,11 @@ export class Presence {
     return this.#dependencies.connections.borrow((one) => rowsOf(one, bind(WITHOUT_WAIT), bind(statement, ...values)));
   }
 
-  #inUse({ cluster, node }: Entry, otherwise: string): StoreOpenError {
+  #inUse({ cluster, node }: Entry, furtherAdvice: string): StoreOpenError {
     const place = placeOf(this.#dependencies.connections.settings);
     return new StoreOpenError(
       'IN_USE',
-      `the database ${place} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${otherwise}`,
+      `the database ${place} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${furtherAdvice}`,
     );
   }
 }

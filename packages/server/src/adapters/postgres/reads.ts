@@ -22,13 +22,14 @@ import { includesTransaction, NO_STORE, StateRow } from './state-row.ts';
 import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
 
+/** The table "turns" has one row per recent write transaction. Its newest row holds the store's state. */
 const NO_STATE =
   'the table "turns" of its database is empty: restore it, or restart all nodes of this store, which then keep its records and bootstrap';
 /** Upper limits of a page: the server measures every row in the page, and this process briefly holds its bytes twice. */
 const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The leading cells of each row that a `view` statement returns. */
+/** The leading cells of each row from a `view` statement, which reads records together with the store's state. */
 type ViewCells = [id: StoreId, version: number, transaction: string, seenTransaction: string | null];
 
 export interface ReadsOptions {
@@ -49,6 +50,7 @@ export class PostgresReads {
     this.#options = options;
   }
 
+  /** `seen` is the latest transaction known to the caller. The result's `hasSeen` says whether the database has it. */
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
     return this.#confirmingLoss(seen, () => this.#get(keys, seen));
   }
@@ -62,6 +64,10 @@ export class PostgresReads {
     return this.#confirmingLoss(seen, () => this.#readState(seen));
   }
 
+  /**
+   * Runs `read`. If the server lacks the transaction `seen`, either the database has lost commits, or the connection
+   * leads to a former primary. To rule out the latter, the read is repeated on a new connection.
+   */
   async #confirmingLoss<Found extends { readonly hasSeen: boolean }>(
     seen: TransactionRef,
     read: () => Promise<Found>,

@@ -1,4 +1,6 @@
-// Why a server that responds as a primary must not be used.
+// After a failover, several servers in the database URL may each claim to be the primary. This file has checks for a
+// server that must not be used, and the messages that tell the operator why. In the messages for `meridian status`,
+// "it" and "its" refer to the node.
 
 import type { ClientBase } from 'pg';
 import type { Timeline } from '../../ports/store.ts';
@@ -14,11 +16,13 @@ export interface Rejection {
   readonly problem?: string | undefined;
 }
 
-const RESTART = 'remove it from the URL or rebuild it as a standby, stop all nodes of this store, and start them again';
+const RESTART_ADVICE =
+  'remove it from the URL or rebuild it as a standby, stop all nodes of this store, and start them again';
 const NEEDS_STANDBY = `SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''
   AND current_setting('synchronous_commit') <> 'local'`;
 const CANNOT_COMMIT = `${NEEDS_STANDBY} AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
 
+/** Whether the server commits without waiting for a synchronous standby. */
 export async function commitsAlone(client: ClientBase): Promise<boolean> {
   return (await client.query(NEEDS_STANDBY).catch(ignoreUnsupported))?.rows.length === 0;
 }
@@ -35,14 +39,15 @@ export function otherInstallation(host: number, inUse: number): string {
 export function formerPrimary(server: ServerIdentity, newest: Timeline | undefined): Rejection {
   return {
     reason: `the server is a former primary: it is on timeline ${server.number}, and a standby was promoted to ${newest?.number}`,
-    problem: `it rejects a former primary of its database, because a standby was promoted and may have newer writes: make that server reachable, or to discard its writes, ${RESTART}`,
+    problem: `it rejects a former primary of its database, because a standby was promoted and may have newer writes: make that server reachable, or to discard its writes, ${RESTART_ADVICE}`,
   };
 }
 
 /**
- * Checks whether a promoted server must be rejected. A promoted server that lacks writes is normally followed, as
- * after a failover to a lagging standby. But if it cannot commit, following it would only cause stale reads. And if
- * the nodes have abandoned it, the writes made since then are the valid history.
+ * Checks whether a promoted server must be rejected. A promoted server that lacks writes is normally used anyway,
+ * as after a failover to a lagging standby. It is rejected in two cases:
+ * - The nodes have already left it and returned to the previous primary. The writes made since are the valid history.
+ * - It cannot commit, because it has no synchronous standby. Using it would only cause stale reads.
  */
 export async function mistakenPromotion(
   client: ClientBase,
@@ -51,7 +56,7 @@ export async function mistakenPromotion(
   timelines: Timelines,
 ): Promise<Rejection | undefined> {
   const required = timelines.requiredOf(server);
-  if (required && !(await hasTransaction(client, schema, required))) return lacksWrites(RESTART);
+  if (required && !(await hasTransaction(client, schema, required))) return lacksWrites(RESTART_ADVICE);
   if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(ignoreUnsupported))?.rows.length)
     return undefined;
   for (const transaction of timelines.expected)
@@ -60,9 +65,9 @@ export async function mistakenPromotion(
   return undefined;
 }
 
-function lacksWrites(toDiscard: string): Rejection {
+function lacksWrites(howToDiscard: string): Rejection {
   return {
     reason: 'the server was promoted, but lacks writes of the previous primary',
-    problem: `it rejects a promoted database server that lacks writes: make the previous primary reachable, or to discard those writes, ${toDiscard}`,
+    problem: `it rejects a promoted database server that lacks writes: make the previous primary reachable, or to discard those writes, ${howToDiscard}`,
   };
 }

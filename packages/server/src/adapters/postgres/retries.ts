@@ -4,12 +4,13 @@ import type { Random } from '../../ports/random.ts';
 import { type FailureKind, PostgresFailure } from './failures.ts';
 import { PAUSE_MS_MAX, PAUSE_MS_MIN } from './settings.ts';
 
+/** `undone`: the server rolled the statement back. `lost`: the connection is no longer usable. */
 const TEMPORARY: ReadonlySet<FailureKind> = new Set(['undone', 'lost']);
 
 export interface RetriesOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** No new attempt starts after this time. */
+  /** No new attempt starts later than this many milliseconds after the first. */
   readonly withinMs: number;
 }
 

@@ -2,7 +2,10 @@ import type { ClientBase } from 'pg';
 import type { Timeline } from '../../ports/store.ts';
 import { failureOf } from './failures.ts';
 
-/** A primary server, and its timeline. */
+/**
+ * A primary server and its PostgreSQL timeline. `system` identifies the installation, which a primary shares with its
+ * standbys. `number` is the timeline number, which grows with each promotion of a standby.
+ */
 export interface ServerIdentity extends Timeline {
   readonly startedAtMs: number;
 }

@@ -12,7 +12,7 @@ type Setting = readonly [name: string, value: string | number];
 /** Some engines report an unknown setting this way. */
 const FEATURE_NOT_SUPPORTED = '0A000';
 const IS_STANDBY = 'pg_catalog.pg_is_in_recovery()';
-/** The default, pglz, takes several times as long for a large record, and runs while the store is locked. */
+/** Compresses large records with lz4. The default, pglz, takes several times as long, while the store is locked. */
 const LZ4: Setting = ['default_toast_compression', 'lz4'];
 
 /**
@@ -26,22 +26,23 @@ export async function setUpSession(
 ): Promise<BoundStatement | undefined> {
   const isPooled = settings.isPooled || (await isBehindPooler(client, settings));
   const wanted = sessionSettings(settings);
-  const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, ignoreUnsupported);
+  const queryIfSupported = (text: string) =>
+    client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, ignoreUnsupported);
   // Outside a transaction, a local setting expires immediately. So behind a pooler this only tests
   // whether the engine supports the setting.
   const [recovery, lz4, ...results] = await Promise.all([
-    ask(`SELECT ${IS_STANDBY}`),
-    ask(lz4IfAvailable(isPooled)),
-    ...wanted.map((one) => ask(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
+    queryIfSupported(`SELECT ${IS_STANDBY}`),
+    queryIfSupported(lz4IfAvailable(isPooled)),
+    ...wanted.map((one) => queryIfSupported(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
   ]);
   rejectStandby({ rows: recovery ?? [] });
   if (!isPooled) return undefined;
   prepareNothingOn(client);
-  const known = wanted.filter((_setting, at) => results[at] !== undefined);
-  if (lz4?.length) known.push(LZ4);
+  const supported = wanted.filter((_setting, at) => results[at] !== undefined);
+  if (lz4?.length) supported.push(LZ4);
   return bind({
     name: 'local_settings',
-    text: `SELECT ${[recovery ? IS_STANDBY : 'false', ...known.map(locally)].join()}`,
+    text: `SELECT ${[recovery ? IS_STANDBY : 'false', ...supported.map(locally)].join()}`,
   });
 }
 

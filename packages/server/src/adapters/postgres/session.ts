@@ -10,7 +10,10 @@ import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
 /** SQLSTATE of a general warning. */
 const GENERAL_WARNING = '01000';
 
-/** A connection that pipelines statements, without waiting for earlier responses. */
+/**
+ * The connection on which a node runs its write transactions. It pipelines statements: each is sent without waiting
+ * for earlier responses.
+ */
 export class Session {
   readonly #client: Client;
   readonly #connections: Connections;
@@ -40,6 +43,7 @@ export class Session {
     const session = new Session(client, connections);
     try {
       const [safeguards, elsewhere] = await Promise.all([
+        // `SAFEGUARDS` turns on synchronous commits for one transaction, and returns the server's durability settings.
         // Outside a transaction these statements change nothing, so this only tests whether the engine supports them.
         session.#runIfSupported(SAFEGUARDS),
         session.#runIfSupported(STORES_ELSEWHERE),
@@ -69,7 +73,10 @@ export class Session {
     return this.#safeguards;
   }
 
-  /** Whether a crash of the server's machine cannot corrupt committed data, regardless of the server's settings. */
+  /**
+   * Whether the engine stores committed data outside the server, as Neon and Aurora do. A crash of the server's machine
+   * then cannot corrupt that data, regardless of the server's settings.
+   */
   get storesElsewhere(): boolean {
     return this.#storesElsewhere;
   }
@@ -100,7 +107,8 @@ export class Session {
   }
 
   /**
-   * Commits. `warned` means that the server has committed, but its wait for the synchronous standbys was cancelled.
+   * Commits. `undone` means that the server has rolled the transaction back instead.
+   * `warned` means that the server has committed, but its wait for the synchronous standbys was cancelled.
    * @throws PostgresFailure
    */
   async commit(): Promise<'committed' | 'undone' | 'warned'> {

@@ -60,7 +60,10 @@ export function addressText({ host, port }: Address): string {
 export const IDLE_IN_TRANSACTION_MS = 2_000;
 /** How long a transaction waits for the store's lock: longer than a frozen node can hold it. */
 export const LOCK_TIMEOUT_MS = 4_000;
-/** Also ends a session whose client stops reading: the server does not check its other timeouts while it sends. */
+/**
+ * The server's `tcp_user_timeout`. It ends a session whose client has stopped reading, which the other timeouts cannot
+ * do, because the server does not check them while it sends.
+ */
 export const UNSENT_BYTES_MS = 4_000;
 export const CONNECT_TIMEOUT_MS = 3_000;
 /**
@@ -73,9 +76,11 @@ export const RESPONSE_GRACE_MS = 1_000;
 /** How long to wait for the server when a connection is closed. */
 export const CLOSE_TIMEOUT_MS = 2_000;
 export const KEEP_ALIVE_MS = 10_000;
+/** A connection that has been unused for this long is closed. */
 export const POOL_IDLE_MS = 60_000;
 /** No new attempt of a transaction or a read starts after this time. */
 export const RETRY_MS = 5_000;
+/** The same limit for attempts to open the store. */
 export const OPEN_MS = 10_000;
 /** The initial and the maximum backoff between attempts. */
 export const PAUSE_MS_MIN = 10;

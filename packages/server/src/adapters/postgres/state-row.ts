@@ -11,6 +11,7 @@ import type { StatementResult } from './pipeline.ts';
 export interface KnownMetadata {
   /** A random tag that changes with the metadata entries. A counter could repeat in a database that was restored from a backup. */
   readonly tag: string;
+  /** The metadata entries, by name. */
   readonly notes: ReadonlyMap<string, string>;
 }
 
@@ -61,8 +62,9 @@ export class StateRow {
 }
 
 /**
- * Whether the state `found` includes the transaction `seen`. `seenTransaction` is the name that the database has for
- * that version, if any.
+ * Whether the database, whose latest transaction is `found`, still has the earlier observed transaction `seen`. If not,
+ * it has lost commits. Each transaction has a version number and a unique name. `seenTransaction` is the name that the
+ * database has for `seen.version`, or null if it has none. Versions under different store ids are not compared.
  */
 export function includesTransaction(
   seen: TransactionRef,

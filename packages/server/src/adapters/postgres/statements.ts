@@ -1,4 +1,9 @@
-// The SQL statements that read and write a store in PostgreSQL.
+// The SQL statements that read and write a store in PostgreSQL. They use these tables:
+// - `store`: a single row, which each write transaction locks.
+// - `records`: each key's record, and the sequence number of its last write.
+// - `turns`: one row per recent write transaction, with its number (`version`), its unique name (`writer`), and the
+//   store's state after it. The newest row is the current state.
+// - `notes`: the store's metadata entries, under the tag that `turns.notes_tag` refers to.
 
 import { deadStatementsFor } from './dead-statements.ts';
 import { asText, bytesOf } from './rows.ts';
@@ -43,8 +48,9 @@ export type Statements = Readonly<ReturnType<typeof statementsFor>>;
 /** `schema` must be a plain identifier: it is not escaped. */
 export function statementsFor(schema: string) {
   return {
-    // Deletes nothing. A move of a Citus shard waits only for the shard's metadata lock, which writes take (`CitusBeginModifyScan` in its
-    // source) and `SELECT FOR UPDATE` does not. Without this, the row lock could stay behind on the old worker.
+    // For Citus only: keeps the shard from moving to another worker during the transaction, which would leave the row
+    // lock behind on the old worker. A move waits only for the shard's metadata lock. Writes take that lock
+    // (`CitusBeginModifyScan` in the Citus source) and `SELECT FOR UPDATE` does not, so this is a DELETE of no rows.
     pin: named('pin', `DELETE FROM "${schema}".store WHERE one = 0`),
     lock: named('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
     // Reads from the upper end of the index, so it never scans deleted rows that cannot be vacuumed yet.
@@ -79,7 +85,8 @@ export function statementsFor(schema: string) {
       'make_store',
       `INSERT INTO "${schema}".store (one, name) VALUES (1, $1) ON CONFLICT (one) DO NOTHING`,
     ),
-    // Records already exist if only this table has lost its rows. Their sequences are unique, and must not be reused.
+    // Inserts the initial state. If only `turns` has lost its rows, records already exist. The state then starts at
+    // their highest sequence, because sequences must not be reused.
     createTransaction: named(
       'make_turn',
       `INSERT INTO "${schema}".turns (version, writer, id, sequence, positions, notes_tag)
@@ -113,7 +120,8 @@ function viewStatement(name: string, schema: string, record: string): Statement 
 /**
  * Selects a row's record, or NULL if the node's cached copy is current (see `LargeRows`). The server then
  * does not even read the record. The three parameters starting at number `first` list the sequences of the
- * copies, and the versions and names of their witness transactions.
+ * copies, and the versions and names of their witnesses. A copy's witness is a transaction after which the database
+ * had that row. The witness must still be in `turns`, because a database that has lost commits reuses sequences.
  */
 function recordUnlessKept(schema: string, first: number): string {
   return `CASE WHEN records.sequence = ANY(ARRAY(

@@ -1,4 +1,5 @@
-// Checks which of the store's data a server holds, before a connection to that server is used.
+// Checks which of the store's data a server holds, before a connection to that server is used. The table
+// "turns" has one row per recent write transaction, with its number (`version`) and its unique name (`writer`).
 
 import type { ClientBase } from 'pg';
 import type { TransactionRef } from '../../ports/store.ts';

@@ -17,7 +17,11 @@ const ESTIMATE = named(
     FROM pg_class WHERE oid = %L::regclass AND relpages > 0 AND reltuples > 0`,
 );
 
-/** `bytesUsed` is 0 on an engine that cannot report it. `bytesFree` is unknown, because a server does not report its free disk space. */
+/**
+ * `isOnWorker` is true if Citus keeps the table on a worker server, which must then be asked for the statistics.
+ * `bytesUsed` is 0 on an engine that cannot report it. `bytesFree` is unknown, because a server does not report its
+ * free disk space.
+ */
 export async function measureStore(reads: PostgresReads, schema: string, isOnWorker: boolean): Promise<StoreMetrics> {
   const table = `"${schema}".records`;
   const ask = async (name: string, text: string) => (await reads.run({ name, text }))[0]?.[0];

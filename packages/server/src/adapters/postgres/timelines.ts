@@ -7,10 +7,12 @@ export const GONE_MS = 10_000;
 
 /**
  * Tracks a database's newest PostgreSQL timeline (each promotion starts a new timeline), and whether
- * this process could return to the previous timeline without losing a transaction.
+ * this process could return to the previous timeline without losing a transaction. Returning is useful if a promoted
+ * server disappears while the previous primary still responds. The promoted server is then called *abandoned*.
  */
 export class Timelines {
   newest: Timeline | undefined;
+  /** Set when the newest timeline could be abandoned: its primary is gone, and the previous primary has `latest`. */
   unused: UnusedTimeline | undefined;
   /** The latest transaction known to this process. */
   latest: TransactionRef | undefined;
@@ -19,10 +21,12 @@ export class Timelines {
   readonly #clock: Clock;
   readonly #onReturn: (server: ServerIdentity) => void;
   #previous: Timeline | undefined;
+  /** When this process first learned of any timeline, and when it learned of the newest. */
   #connectedAtMs: number | undefined;
   #learnedAtMs = 0;
   /** The time since which only the previous primary has responded. */
   #goneSinceMs: number | undefined;
+  /** Set after a return: the timeline returned to, the transaction version then, and the first commit after it. */
   #returned: { readonly to: Timeline; readonly atVersion: number; firstCommit?: TransactionRef } | undefined;
 
   constructor(clock: Clock, onReturn: (server: ServerIdentity) => void) {
@@ -30,13 +34,17 @@ export class Timelines {
     this.#onReturn = onReturn;
   }
 
-  /** The transactions whose absence would count as a loss. A new store id means that the loss of `missed` has been handled. */
+  /**
+   * The transactions that a server must have, or else it has lost commits. A store takes a new id after such a loss, so
+   * `missed` no longer counts once the id has changed.
+   */
   get expected(): readonly TransactionRef[] {
     const { latest, missed } = this;
     if (!latest) return [];
     return missed?.id === latest.id ? [latest, missed] : [latest];
   }
 
+  /** Records `timeline` as the newest. */
   follow(timeline: Timeline): void {
     // The first observation of a timeline is kept, because it is closest in time to the promotion.
     if (isSameTimeline(timeline, this.newest)) return;
@@ -47,6 +55,7 @@ export class Timelines {
     this.unused = this.#goneSinceMs = undefined;
   }
 
+  /** Records `transaction` as the latest. */
   see(transaction: TransactionRef): void {
     this.latest = transaction;
     if (this.#returned && transaction.version > this.#returned.atVersion) this.#returned.firstCommit ??= transaction;
@@ -73,14 +82,18 @@ export class Timelines {
   }
 
   /**
-   * The transaction that this server must have, if it may be an abandoned server. The timeline number cannot
-   * identify such a server, because without a WAL archive the next promotion reuses that number.
+   * After a return, a server on a newer timeline is either the abandoned server or a newly promoted standby. Returns
+   * the transaction that tells them apart: the first commit since the return, which the abandoned server lacks. The
+   * timeline number cannot tell them apart, because without a WAL archive the next promotion reuses that number.
    */
   requiredOf(server: ServerIdentity | undefined): TransactionRef | undefined {
     return isNewer(server, this.#returned?.to) ? this.#returned?.firstCommit : undefined;
   }
 
-  /** `unused` is kept, because the other nodes may still be waiting for this node's confirmation. */
+  /**
+   * Returns to the previous primary. `unused` stays set, because the store's other nodes may still be waiting for this
+   * node to confirm that it never used the abandoned timeline.
+   */
   #returnTo(server: ServerIdentity): void {
     if (!this.#previous) return;
     this.#returned = { to: this.#previous, atVersion: this.latest?.version ?? 0 };

@@ -28,12 +28,14 @@ const PROCESS_ID_LENGTH = 20;
 export interface TransactionsOptions extends ReadsOptions {
   readonly clock: Clock;
   readonly random: Random;
+  /** How many recent transactions the database retains, so that the outcome of a commit can be looked up. */
   readonly transactionsKept: number;
   readonly crashSafety: CrashSafety;
 }
 
 interface WantedRows {
   readonly keys: readonly Uint8Array[];
+  /** This node's cached copies of large rows. The database does not resend a row whose copy is current. */
   readonly recalled: Recalled;
 }
 
@@ -79,7 +81,7 @@ export class PostgresTransactions {
   readonly #stateRow = new StateRow();
   #session: Session | undefined;
   #lastSession: Session | undefined;
-  #previous: Promise<unknown> = Promise.resolve();
+  #previousRun: Promise<unknown> = Promise.resolve();
   #usedAtMs = 0;
   #cancelIdle: CancelTimer | undefined;
 
@@ -88,10 +90,14 @@ export class PostgresTransactions {
     this.#processId = options.random.id(PROCESS_ID_LENGTH);
   }
 
-  /** @throws StoreFullError, StoreFailedError, or the error that `decide` throws */
+  /**
+   * Locks the store, reads the rows of `keys`, and commits the changes that `decide` returns. `latest` supplies the
+   * latest transaction known to the caller. If the database lacks that transaction, it has lost commits.
+   * @throws StoreFullError, StoreFailedError, or the error that `decide` throws
+   */
   run(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
-    const transaction = this.#previous.then(() => this.#runNow(keys, decide, latest));
-    this.#previous = transaction.catch(() => undefined);
+    const transaction = this.#previousRun.then(() => this.#runNow(keys, decide, latest));
+    this.#previousRun = transaction.catch(() => undefined);
     this.#usedAtMs = this.#options.clock.monotonicMs();
     this.#endWhenIdle(POOL_IDLE_MS);
     return transaction;
@@ -104,7 +110,7 @@ export class PostgresTransactions {
       this.#cancelIdle = undefined;
       const leftMs = this.#usedAtMs + POOL_IDLE_MS - clock.monotonicMs();
       if (leftMs > 0) this.#endWhenIdle(leftMs);
-      else this.#previous = this.#previous.then(() => this.#endSession());
+      else this.#previousRun = this.#previousRun.then(() => this.#endSession());
     });
   }
 
@@ -116,7 +122,7 @@ export class PostgresTransactions {
   /** Waits for the transactions that were already started. */
   async close(): Promise<void> {
     this.#cancelIdle?.();
-    await this.#previous;
+    await this.#previousRun;
     this.#endSession();
   }
 
@@ -209,7 +215,8 @@ export class PostgresTransactions {
     const { pin, lock } = this.#options.statements;
     const isPinned = isCitus(session.safeguards);
     const begun = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
-    // Behind a pooler, a connection outlives a restart of the server.
+    // Citus needs the `pin` statement before the lock. Behind a pooler, a connection outlives a restart of the server,
+    // so Citus may have been loaded since this session was opened. Failing here retries with a new session.
     if (session.safeguards && !isPinned && isCitus(begun[1]))
       throw new PostgresFailure('lost', 'the server has loaded Citus');
     return begun;
@@ -275,7 +282,7 @@ export class PostgresTransactions {
       const name = found?.rows[0]?.[0];
       const isCommitted = name === after.transaction;
       // If the transaction's session ended while it waited for the standbys, the commit is visible before they have it.
-      // This session's own commit waits for the standbys, and comes after all earlier commits.
+      // So this session commits too: its commit waits for the standbys, and comes after all earlier commits.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
       const { state } = this.#stateRow.parse(last as StatementResult, known, after);
@@ -289,7 +296,8 @@ export class PostgresTransactions {
 
   /** Rolls back, or drops the session if it cannot be used any more. */
   async #rollBack(session: Session, error: unknown): Promise<void> {
-    // On a former primary, a commit waits for its standby forever and keeps the lock. Only a new connection finds the new primary.
+    // The session is dropped after a timeout too, because it may lead to a former primary. There, a commit waits for
+    // its standby forever and keeps the lock. Only a new connection finds the new primary.
     const isUsable =
       error instanceof DecisionFailure ||
       (error instanceof PostgresFailure && error.kind === 'undone' && !isTimeout(error));

@@ -16,9 +16,11 @@ const DELETED_AT_ONCE = 64;
 const PUT_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface WrittenTransaction {
+  /** The store's state before the transaction. */
   readonly found: FoundRow;
   readonly after: SharedState;
   readonly changes: CommitChanges;
+  /** How many recent transactions keep their row in the database's transaction history. */
   readonly transactionsKept: number;
 }
 
@@ -44,6 +46,7 @@ export function writeStatements(
     const saveMetadata = bind(statements.saveMetadata, metadataTag, metadataTextOf(notes));
     groups.push([saveMetadata, bind(statements.deleteMetadata, found.metadataTag)]);
   }
+  // Maintains the index of deleted and expiring ("dead") rows, which garbage collection reads.
   const dead = recordDeadRows(statements.dead, 'put', rows);
   if (dead.length > 0) groups.push([...dead]);
   const puts = chunksOf(rows).map((chunk) => [putOf(statements, chunk)]);

@@ -10,6 +10,9 @@ import type { CacheEntry, CacheLease, CacheLookup } from '../../ports/cache.ts';
  *   kind (R record, N none, L lease) | sequence | own claim | time     1 + 3 x 16 characters
  * After that, a lease has its token. An entry has its claims, its key, its record, and a CRC-32 of all preceding
  * bytes. The key is included so that the reply to another request is never used by mistake.
+ * An *entry* caches a key's record (R), or the fact that the key has no record (N). A *lease* is a placeholder stored
+ * after a cache miss, which permits its holders to fill the key. The *own claim* is the entry's claim for the cached
+ * store itself.
  */
 const DIGITS = 16;
 export const HEADER_BYTES = 1 + 3 * DIGITS;
@@ -36,7 +39,7 @@ export function encodeEntry(store: StoreId, key: RecordKey, entry: CacheEntry): 
   return value;
 }
 
-/** Encodes the lease that a reader stores after a cache miss. `reached` is explained at `Cache.look`. */
+/** Encodes the lease that a reader stores after a cache miss. `reached` is the store's sequence as it knows it. */
 export function encodeLease(reached: Sequence, token: string): string {
   return `L${digits(reached)}${digits(0)}${digits(0)}${token}`;
 }

@@ -18,6 +18,10 @@ const FORMAT_VERSION = '2';
 /** A reader that takes longer than this between its lookup and its fill does not fill the cache. */
 const LEASE_MS = 10_000;
 const TOKEN_LENGTH = 10;
+/**
+ * The result letters of the `PUT` script. K: the entry was stored. Y: the cached entry is at least as new. A: there was
+ * no entry or lease to replace. D: the cached entry was removed.
+ */
 const OUTCOMES: Readonly<Record<string, CacheOutcome>> = { K: 'kept', Y: 'younger', A: 'absent', D: 'dropped' };
 
 export interface RedisCacheOptions extends RedisServers {
@@ -32,13 +36,17 @@ export interface RedisCacheOptions extends RedisServers {
 type Argument = string | Buffer;
 
 interface Put {
+  /** The Redis key. */
   readonly place: string;
+  /** `WRITTEN` for a committed write. For a reader's fill, its lease, or an empty string if it had none. */
   readonly how: string;
   readonly value: Buffer;
 }
 
 /**
  * Implements the `Cache` port with Redis 6.2 or newer. Each key is read and changed separately, so a Redis Cluster works too.
+ * A lookup that misses stores a *lease* at the key: a token that lets the reader *fill* the key with what it then reads
+ * from the store. A write in between ends the lease, so a slow reader cannot cache a stale record.
  */
 export class RedisCache implements Cache {
   readonly #connection: RedisConnection;
@@ -61,7 +69,7 @@ export class RedisCache implements Cache {
   async lookup(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]> {
     const lease = encodeLease(reached, `${this.#tokenBase}.${(this.#tokens++).toString(36)}`);
     const redisKeys = keys.map((key) => this.#redisKeyOf(store, key));
-    const values = await this.#each(LOOKUP, redisKeys, () => [String(LEASE_MS), lease]);
+    const values = await this.#runForKeys(LOOKUP, redisKeys, () => [String(LEASE_MS), lease]);
     if (values.every((value) => value instanceof CacheFailedError) && values[0]) throw values[0];
     return keys.map((key, at) => {
       const value = values[at];
@@ -87,8 +95,8 @@ export class RedisCache implements Cache {
       if (entry) puts.push({ place: redisKey, how: WRITTEN, value: encodeEntry(store, key, entry) });
       else drops.push(redisKey);
     }
-    const [kept] = await Promise.all([this.#put(puts), this.#drop(drops)]);
-    const outcomes = kept.values();
+    const [putOutcomes] = await Promise.all([this.#put(puts), this.#drop(drops)]);
+    const outcomes = putOutcomes.values();
     return writes.map(({ entry }) => (entry ? (outcomes.next().value ?? 'absent') : 'dropped'));
   }
 
@@ -107,7 +115,7 @@ export class RedisCache implements Cache {
     if (puts.length === 0) return [];
     const redisKeys = puts.map(({ place: redisKey }) => redisKey);
     const ttl = String(this.#ttlMs);
-    const letters = await this.#each(PUT, redisKeys, (from, to) => {
+    const letters = await this.#runForKeys(PUT, redisKeys, (from, to) => {
       const some = from === 0 && to === puts.length ? puts : puts.slice(from, to);
       // The values go in one buffer, because the client would otherwise write each value to the socket separately.
       const values = Buffer.concat(some.map(({ value }) => value));
@@ -127,7 +135,7 @@ export class RedisCache implements Cache {
   }
 
   /** Returns one reply or error per Redis key. Keys on different servers of a cluster cannot share a command. */
-  async #each(
+  async #runForKeys(
     script: CacheScript,
     redisKeys: readonly string[],
     parametersOf: (from: number, to: number) => readonly Argument[],

@@ -1,4 +1,7 @@
 // The Lua scripts that read and write cache entries atomically in Redis.
+// An entry holds a key's record (kind R) or "no record" (kind N), with a store sequence that orders it among entries.
+// After a miss, the key holds a *lease* (kind L): a token that lets readers fill the key with what they then read from
+// the store. A write in between ends the lease, so a slow reader cannot cache a stale record.
 
 import { createHash } from 'node:crypto';
 
@@ -31,15 +34,15 @@ end
 return found
 `);
 
-/** Used instead of a lease for values that were committed. */
+/** Passed to `PUT` in place of a lease if the entry comes from a committed write, not from a reader. */
 export const WRITTEN = '*';
 
 /**
  * KEYS: the keys to write. ARGV: TTL of an entry in ms; all entries in one string; then, per key, the reader's lease (empty if it
  * had none) or `WRITTEN`, and the length of the entry. Returns one letter per key: K kept, Y a newer value exists, A nothing
  * exists that the entry may replace, D removed. The offsets are those of `entry-codec.ts`. Lua's numbers are exact up to 2^53.
- * - Only a lease's holders can fill it. A committed write may arrive late, and the key may have been
- * written or removed again before the lease started. So the write ends the lease, unless the lease's
+ * - Only a lease's holders can fill it. A committed write cannot, because it may arrive late, and the key may have been
+ * written or removed again before the lease started. Instead the write removes the lease, unless the lease's
  * sequence shows that its holder already knew of that write.
  * - A reader's "no record" has only the sequence known to the reader's node. A record with a higher
  * sequence was either removed before the read, or written after it. Whichever of the two entries arrives

@@ -1,6 +1,6 @@
 import type { Sequence } from '@meridian/core/base/ids';
 
-interface Reached {
+interface SequenceReport {
   readonly sequence: Sequence;
   readonly atMs: number;
 }
@@ -16,15 +16,15 @@ export class CaughtUpTime {
    * The report that this node is catching up to. Later reports are ignored until then, because a lagging
    * node would otherwise never catch up.
    */
-  #awaited: Reached | undefined;
+  #awaited: SequenceReport | undefined;
 
   constructor(nowMs: number) {
     this.#asOfMs = nowMs;
   }
 
   /**
-   * At `atMs`, a monotonic time, the store had not gone beyond `sequence`. This node has all commits up to
-   * `deliveredTo`.
+   * Records a report that the store's sequence was at most `sequence` at the monotonic time `atMs`. `deliveredTo` is
+   * the sequence up to which this node has all commits.
    */
   reached(sequence: Sequence, atMs: number, deliveredTo: Sequence): void {
     this.asOfMs(deliveredTo);

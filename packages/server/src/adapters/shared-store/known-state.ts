@@ -15,6 +15,8 @@ export interface KnownStateOptions {
 /**
  * This node's knowledge of a shared store: its state, and the latest transaction that any node has reported. If the database does
  * not have that transaction, it has lost commits: it was restored from a backup, or it failed over to a lagging standby.
+ * The store is then *regressed*, and accepts no writes until one of its nodes *renews* it by giving it a new id.
+ * The new id is needed because the database will reuse the sequence numbers of the lost commits.
  */
 export class KnownState {
   /** Why the last state was rejected, if it was. */
@@ -24,6 +26,7 @@ export class KnownState {
   #state: SharedState;
   #seen: TransactionRef;
   #epoch = 0;
+  /** The store's sequence, and its latest transaction, just before the loss was detected. */
   #lostFrom = NO_SEQUENCE;
   #lost: TransactionRef | undefined;
   #isRegressed = false;
@@ -90,7 +93,10 @@ export class KnownState {
     return !hasLost;
   }
 
-  /** Ignores older states, because responses may arrive in a different order than their transactions. */
+  /**
+   * Adopts `found` unless it is older than the known state: responses may arrive out of order. A state under a former
+   * id is older too. The store keeps a replication position for each of its former ids, which identifies them.
+   */
   update(found: SharedState): void {
     const known = this.#state;
     if (found.id === known.id ? found.version <= known.version : known.positions.has(found.id)) return;

@@ -1,11 +1,13 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { StoreCommit } from '../../ports/store.ts';
 
-/** How many out-of-order commits are buffered. Further commits are dropped, and read from the index later. */
+/** How many out-of-order commits are buffered. Further ones are read later from the store's write-order index. */
 const EARLY_MAX = 256;
 
 /**
- * Delivers commits in sequence order. This process sees its own commits immediately and other nodes' commits later, so
+ * Delivers the commits of a store that several nodes share, in sequence order. Each commit covers the sequences after
+ * `from`, up to `upTo`.
+ * This process sees its own commits immediately and other nodes' commits later, so
  * commits after a gap are buffered until the missing commit arrives or is read from the index.
  */
 export class OrderedCommits {

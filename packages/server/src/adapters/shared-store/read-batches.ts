@@ -35,14 +35,14 @@ export class ReadBatches {
   readonly #batcher: Batcher<RecordKey, StoredRow | undefined>;
   #keysMax = FIRST_KEYS_MAX;
   /** Reads that have not been sent yet, so that a key is read once per tick. */
-  #waiting = new Map<RecordKey, Promise<StoredRow | undefined>>();
+  #unsentReads = new Map<RecordKey, Promise<StoredRow | undefined>>();
 
   constructor(options: ReadBatchesOptions) {
     this.#options = options;
     this.#batcher = new Batcher({
       clock: options.clock,
       send: (keys) => {
-        if (this.#waiting.size > 0) this.#waiting = new Map();
+        if (this.#unsentReads.size > 0) this.#unsentReads = new Map();
         return this.readTogether(keys);
       },
       itemsMax: () => this.#keysMax,
@@ -50,10 +50,10 @@ export class ReadBatches {
   }
 
   read(key: RecordKey): Promise<StoredRow | undefined> {
-    const waiting = this.#waiting.get(key);
+    const waiting = this.#unsentReads.get(key);
     if (waiting) return waiting;
     const row = this.#batcher.ask(key);
-    this.#waiting.set(key, row);
+    this.#unsentReads.set(key, row);
     return row;
   }
 
@@ -68,7 +68,8 @@ export class ReadBatches {
       throw failure;
     }
     this.#adapt(keys.length, view);
-    // The read is not retried under a new id, because its caller may have relied on the store being bootstrapped.
+    // If the store's id has changed, the read fails instead of being retried. The caller may have checked that the
+    // store was bootstrapped, which need not hold under the new id.
     if (!isRecent(view)) throw new StoreFailedError(view.id === seen().id ? LOST_TRANSACTIONS : OTHER_ID);
     return keys.map((key) => view.rows.get(key));
   }

@@ -45,6 +45,10 @@ export interface SharedStoreOptions {
 /** A store that several nodes have open concurrently. The database isolates their transactions. */
 export class SharedStore implements Store {
   readonly isNew: boolean;
+  /**
+   * Tracks the store's state and the other nodes' commits by polling the database. Polling stops while the store is
+   * idle (`isResting`). A call made through `shared.ask` counts as use, and fails if the store is closed.
+   */
   readonly shared: SharedView;
   readonly #database: SharedDatabase;
   readonly #storeName: StoreName;
@@ -126,14 +130,16 @@ export class SharedStore implements Store {
     return this.shared.ask(() => this.shared.readRecent(() => this.#database.changes(after, limits)));
   }
 
+  /** Pages through the rows that are deleted or expired at `atMs`. An idle store reports none, to avoid a query. */
   async deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     if (this.shared.isResting()) return { rows: [], next: undefined };
     // This is polled continuously, so it does not count as use that keeps the store from going idle.
     const page = await this.shared.whileOpen(() =>
       this.shared.readRecent(() => this.#database.deadRows(atMs, after, limits)),
     );
-    const isFirst = atMs === 0 && after === undefined;
-    this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirst);
+    // Dead rows keep the store from going idle. Only an empty first page of deleted rows (`atMs` 0) clears the flag.
+    const isFirstPage = atMs === 0 && after === undefined;
+    this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirstPage);
     return page;
   }
 

@@ -47,12 +47,16 @@ const LOSS_CHECK_EVERY_MS = 50;
 const READ_ATTEMPTS = 3;
 /** How much of the index is read at a time to get other nodes' commits. */
 const INDEX_PAGE: PageLimits = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+/** A notice to the other nodes includes the commit's rows only up to these limits. */
 const NOTICE_ROWS_MAX = 512;
 const NOTICE_BYTES_MAX = 512 * 1024;
 
 /**
  * This node's view of a store that other nodes also write to. It receives their commits from their notices and from
  * the database, delivers all commits in order, and detects if the database has lost commits.
+ * A *notice* is the message in which a node reports one of its commits to the store's other nodes. The *index* lists
+ * the store's rows in write order. A database loses commits by a restore, or a failover to a lagging standby. A node
+ * that detects this gives the store a new id. `known.epoch` counts these losses and id changes.
  */
 export class SharedView implements Shared {
   readonly #database: SharedDatabase;
@@ -67,14 +71,14 @@ export class SharedView implements Shared {
   #found: TransactionRef;
   #latestOfOthers: () => Promise<readonly (TransactionRef | undefined)[]> = () => Promise.resolve([]);
   /** Whether a request for the database's state is still unanswered, and how many polls have started since it was sent. */
-  #isAwaited = false;
+  #isAwaitingState = false;
   #silentPolls = 0;
   #usedAtMs: number;
   metadataAsOfMs = Number.NEGATIVE_INFINITY;
   wokeAtMs = Number.NEGATIVE_INFINITY;
   /** The latest report from the store's other nodes. */
   #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
-  /** Whether dead rows are waiting to be removed. */
+  /** Whether deleted or expired rows are waiting to be removed. */
   hasDeadRows = false;
   #readingMetadata: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
   #refreshing: Promise<void> | undefined;
@@ -180,14 +184,16 @@ export class SharedView implements Shared {
     this.#usedAtMs = this.#clock.monotonicMs();
   }
 
+  /** Whether the store is idle, so that the database is not polled. */
   isResting(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#usedAtMs >= IDLE_MS_MAX) this.onUse();
-    const isNeeded = nowMs - this.#usedAtMs < IDLE_AFTER_MS || this.#isAwaited || this.hasDeadRows;
+    const isNeeded = nowMs - this.#usedAtMs < IDLE_AFTER_MS || this.#isAwaitingState || this.hasDeadRows;
     const { sequence, atMs } = this.#others;
     return !isNeeded && sequence <= this.#commits.deliveredTo && nowMs - atMs < REPORTED_MS;
   }
 
+  /** Runs a database request that counts as use of the store. */
   ask<Result>(ask: () => Promise<Result>): Promise<Result> {
     this.onUse();
     return this.whileOpen(ask);
@@ -198,13 +204,14 @@ export class SharedView implements Shared {
     return ask();
   }
 
-  /** A transaction has locked the store, so what it finds is the latest state. */
+  /** Checks the state that a transaction found after locking the store. Returns whether records may be written. */
   onTransaction(found: FoundState): boolean {
     this.#found = found;
     this.known.check(found, this.known.epoch);
     return !this.known.isRegressed;
   }
 
+  /** Called when a transaction of this node is durable. Delivers its commit, and emits a notice for the other nodes. */
   onDone(after: SharedState, changes: CommitChanges | undefined): void {
     this.known.update(after);
     if (!changes) return;
@@ -256,7 +263,10 @@ export class SharedView implements Shared {
     this.#commits.reset();
   }
 
-  /** After `renewedAt`, the rows under the new id differ from the rows that were delivered. */
+  /**
+   * The store got its new id at the sequence `renewedAt`. Any commits that were delivered beyond that sequence are not
+   * in the database any more, so delivery then restarts from the beginning.
+   */
   #onNewId(renewedAt: Sequence): void {
     this.#caughtUp.forget();
     if (renewedAt < this.#commits.deliveredTo) this.#commits.reset();
@@ -293,22 +303,23 @@ export class SharedView implements Shared {
     }
   }
 
+  /** Handles another node's notice. If the notice alone does not bring this node up to date, reads the database. */
   notice({ store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
     if (this.#isClosed) return;
     this.onUse();
     const { state, seen } = this.known;
-    const isOurs = store === state.id && store === seen.id;
+    const isSameStoreId = store === state.id && store === seen.id;
     const ahead = transaction.version - seen.version;
     const isNext = ahead === 1 && transaction.before === seen.transaction;
-    // The notice does not follow the latest transaction known to this node, so the database has lost one
-    // of the two. A refresh determines which.
-    const isOther = (ahead === 1 && !isNext) || (ahead === 0 && transaction.name !== seen.transaction);
-    if (!isOurs || isOther || ahead > 1 || changesState || !rows) this.#refreshInBackground();
-    if (!isOurs || isOther) return;
+    // Whether the notice contradicts the latest transaction known to this node. If so, the database has lost one of
+    // the two transactions, and a refresh determines which.
+    const isConflicting = (ahead === 1 && !isNext) || (ahead === 0 && transaction.name !== seen.transaction);
+    if (!isSameStoreId || isConflicting || ahead > 1 || changesState || !rows) this.#refreshInBackground();
+    if (!isSameStoreId || isConflicting) return;
     if (isNext) this.known.see({ id: store, version: transaction.version, transaction: transaction.name });
     if (!rows || upTo <= from) return;
     this.#commits.add({ from, upTo, rows, isWhole: true });
-    // Everything up to here is delivered.
+    // If only rows have changed, the known sequence can advance to the last delivered commit without a database read.
     if (!changesState) this.known.advanceTo(this.#commits.deliveredTo);
   }
 
@@ -321,7 +332,7 @@ export class SharedView implements Shared {
 
   #poll(): void {
     this.#cancelPoll = this.#clock.timer(POLL_MS, () => {
-      if (this.#isAwaited) this.#silentPolls += 1;
+      if (this.#isAwaitingState) this.#silentPolls += 1;
       if (!this.isResting()) this.#refreshInBackground();
       this.#poll();
     });
@@ -333,7 +344,10 @@ export class SharedView implements Shared {
     this.refresh().catch(() => undefined);
   }
 
-  /** Callers share a request that has not been sent yet. */
+  /**
+   * Reads the store's state and any missing commits. A refresh that is already running may miss the latest commits, so
+   * callers that arrive during it share the next one.
+   */
   refresh(): Promise<void> {
     if (this.#isClosed) return Promise.reject(new StoreFailedError('the store is closed'));
     if (!this.#refreshing) {
@@ -380,10 +394,10 @@ export class SharedView implements Shared {
   async #readState(): Promise<void> {
     const { epoch, seen } = this.known;
     const askedAtMs = this.#clock.monotonicMs();
-    this.#isAwaited = true;
+    this.#isAwaitingState = true;
     const found = await this.#database.readState(seen);
     this.known.check(found, epoch);
-    this.#isAwaited = false;
+    this.#isAwaitingState = false;
     this.#silentPolls = 0;
     this.metadataAsOfMs = Math.max(this.metadataAsOfMs, askedAtMs);
     this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);

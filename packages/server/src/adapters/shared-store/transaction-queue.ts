@@ -1,4 +1,6 @@
 // Group commit for a shared store: batches queued updates into database transactions.
+// An *update* reads and changes records through its `decide` function. An *amendment* changes only the store's own
+// state: its id, its metadata entries, or its replication positions (how far it has merged each other store's writes).
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
@@ -9,6 +11,7 @@ import { LOST_TRANSACTIONS } from './read-batches.ts';
 import type { FoundState, SharedDatabase, SharedState, SharedTransaction } from './shared-database.ts';
 
 interface Request extends BatchedUpdate {
+  /** Whether the request goes to the front of the queue, and runs even while the queue is paused. */
   readonly isFirst: boolean;
   readonly resolve: (result: never) => void;
   readonly reject: (failure: unknown) => void;
@@ -36,7 +39,7 @@ const GATHER_MS = 1;
  * With this many writers or more, a transaction takes half of them. Meanwhile, the others receive their responses and
  * send their next requests. With fewer writers, a second transaction costs more than it gains.
  */
-const HALVED_FROM = 40;
+const HALVE_BATCH_FROM_WRITERS = 40;
 const NO_KEYS: readonly RecordKey[] = [];
 /**
  * The queue limit, counted in requests plus their keys: 64 full transactions, or 32,768 single-key updates. A
@@ -49,8 +52,8 @@ const UNAVAILABLE_AFTER_MS = 1_000;
 const READ_BYTES_MAX = 32 * 1024 * 1024;
 /** The key limit for the first transaction, before the size of any record is known: 256 MiB if all keys had the largest value. */
 const FIRST_KEYS_MAX = 32;
-/** A ceiling for the adaptive key limit. A transaction never reaches it, because it is full before then. */
-const ANY_KEYS_MAX = 2 * COMMIT_KEYS_MAX;
+/** Stops the adaptive key limit from growing forever. It limits no transaction: `COMMIT_KEYS_MAX` applies first. */
+const KEY_LIMIT_CEILING = 2 * COMMIT_KEYS_MAX;
 
 /**
  * A transaction found an older state than this node has since learned of. The transaction is retried, and compared with the newer state.
@@ -67,7 +70,8 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   readonly #options: TransactionQueueOptions;
   #queue: Request[] = [];
   /** The size of the queue, counted as in `WAITING_MAX`. */
-  #waiting = 0;
+  #queueSize = 0;
+  /** The adaptive key limit: how many keys a transaction may read, to stay near `READ_BYTES_MAX`. */
   #readKeysMax = FIRST_KEYS_MAX;
   /** Only one transaction runs at a time. A second would wait for the first, contain fewer updates, and delay other nodes. */
   #isRunning = false;
@@ -76,7 +80,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
    * How many of the clients that just got a response are expected to write again. Clients that wait for
    * each response write again immediately.
    */
-  #expected = 0;
+  #expectedWriters = 0;
   #cancelGather: CancelTimer | undefined;
   #isPaused = false;
   #isClosed = false;
@@ -87,7 +91,8 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /**
-   * Rejects immediately if the queue is full, except for an update without keys, which advances positions.
+   * Queues an update. Rejects immediately if the queue is full. An update without keys is always accepted, because it
+   * only records replication progress.
    * @throws StoreFailedError, StoreFullError, or the error that `decide` throws
    */
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result> {
@@ -130,7 +135,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
         reject(new StoreFailedError('the store is closed'));
         return;
       }
-      if (keys.length > 0 && this.#waiting >= WAITING_MAX) {
+      if (keys.length > 0 && this.#queueSize >= WAITING_MAX) {
         reject(new StoreFailedError('too many writes are queued for the database; nothing was written'));
         return;
       }
@@ -147,8 +152,8 @@ export class DatabaseTransactionQueue implements UpdateQueue {
       };
       if (isFirst) this.#queue.unshift(request);
       else this.#queue.push(request);
-      this.#waiting += sizeOf(request);
-      if (this.#expected > 0) this.#expected -= 1;
+      this.#queueSize += sizeOf(request);
+      if (this.#expectedWriters > 0) this.#expectedWriters -= 1;
       this.#schedule();
     });
   }
@@ -162,7 +167,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     if (this.#isScheduled || this.#isRunning || !this.#hasReady) return;
     if (this.#queue.length < this.#targetBatchSize()) {
       this.#cancelGather ??= this.#options.clock.timer(GATHER_MS, () => {
-        this.#expected = 0;
+        this.#expectedWriters = 0;
         this.#schedule();
       });
       return;
@@ -179,8 +184,8 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   /** How many updates the next transaction should have. */
   #targetBatchSize(): number {
     if (this.#isPaused) return 1;
-    const writers = this.#queue.length + this.#expected;
-    return writers < HALVED_FROM ? writers : Math.ceil(writers / 2);
+    const writers = this.#queue.length + this.#expectedWriters;
+    return writers < HALVE_BATCH_FROM_WRITERS ? writers : Math.ceil(writers / 2);
   }
 
   #begin(): void {
@@ -225,30 +230,34 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /**
-   * If the database is unavailable, all queued updates fail along with the transaction. Otherwise 512 updates would fail every
-   * five seconds while thousands arrive, and clients would give up first. None of the queued updates was in a transaction, so
+   * If the database is unavailable, all queued updates fail along with the transaction. If they stayed queued, each
+   * transaction would fail only 512 of them after five seconds of retries, while thousands more arrive, and clients
+   * would time out before they got an error.
+   * None of the queued updates was in a transaction, so
    * none was written. After an immediate failure, the queued updates are still attempted, unless the queue is closing.
    */
   #onStoreFailed(cause: StoreFailedError, tookMs: number): void {
     if (tookMs < UNAVAILABLE_AFTER_MS && !this.#isClosed) return;
     const failure = new StoreFailedError('the database is unavailable; nothing was written', { cause });
     for (const request of this.#queue.splice(0)) request.reject(failure);
-    this.#waiting = 0;
+    this.#queueSize = 0;
   }
 
   /**
    * Adapts the key limit. It drops immediately to the number of keys that fits records of this size. It grows only by the number
-   * of keys just read, so the next transaction reads at most twice as many. If no records arrived, they may have been too large.
+   * of keys just read, so the next transaction reads at most twice as many.
+   * If the transaction failed before reading its records, they may have been too large, so the limit becomes half the
+   * number of its keys.
    */
   #adapt(keys: number, bytesPerKey: number | undefined): void {
     if (keys === 0) return;
     const fitting = bytesPerKey === undefined ? keys / 2 : READ_BYTES_MAX / Math.max(1, bytesPerKey);
-    this.#readKeysMax = Math.min(Math.max(1, Math.floor(fitting)), this.#readKeysMax + keys, ANY_KEYS_MAX);
+    this.#readKeysMax = Math.min(Math.max(1, Math.floor(fitting)), this.#readKeysMax + keys, KEY_LIMIT_CEILING);
   }
 
   #ended(count: number): void {
     this.#isRunning = false;
-    this.#expected = count;
+    this.#expectedWriters = count;
     this.#schedule();
     if (this.#queue.length > 0) return;
     for (const resolve of this.#whenIdle.splice(0)) resolve();
@@ -256,12 +265,12 @@ export class DatabaseTransactionQueue implements UpdateQueue {
 
   #take(): { readonly requests: Request[]; readonly keys: ReadonlySet<RecordKey> } {
     const keys = new Set<RecordKey>();
-    const share = this.#targetBatchSize();
+    const batchSize = this.#targetBatchSize();
     let size = 0;
     let count = 0;
     for (const request of this.#queue) {
       if (
-        count === share ||
+        count === batchSize ||
         size >= COMMIT_KEYS_MAX ||
         (count > 0 && keys.size + request.keys.length > this.#readKeysMax)
       )
@@ -270,13 +279,13 @@ export class DatabaseTransactionQueue implements UpdateQueue {
       size += sizeOf(request);
       count += 1;
     }
-    this.#waiting -= size;
+    this.#queueSize -= size;
     return { requests: this.#queue.splice(0, count), keys };
   }
 
   #requeue(requests: readonly Request[]): void {
     this.#queue.unshift(...requests);
-    for (const request of requests) this.#waiting += sizeOf(request);
+    for (const request of requests) this.#queueSize += sizeOf(request);
   }
 
   /** Runs the requests, and returns how many ran. If a request is large, the rest wait for the next transaction. */
@@ -284,8 +293,9 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     transaction: SharedTransaction,
     taken: readonly Request[],
   ): { changes: CommitChanges | undefined; ran: number } {
-    // Either the database has lost commits since this attempt began, or its session has ended and other transactions
-    // came after it.
+    // The state includes the latest transaction known when this attempt began (`hasSeen`), but lacks one that this node
+    // has learned of since. Either the database has lost commits, or this attempt's session has ended and other nodes
+    // have committed after it. A retry shows which.
     if (transaction.state.hasSeen && lacks(transaction.state, this.#options.seen())) throw new NewerStateKnown();
     const isWritable = this.#options.onTransaction(transaction.state);
     const batch = new CommitBatch(transaction, transaction.state);

@@ -1,4 +1,5 @@
-// Signs and verifies tokens with a keyed MAC.
+// Signs and verifies tokens with a keyed MAC. A token is its payload in base64url, followed by the MAC. The MAC also
+// covers the token's *purpose*, so that a token of one kind cannot be used as another kind.
 
 import { hash } from 'node:crypto';
 import type { Seal } from '../../ports/seal.ts';

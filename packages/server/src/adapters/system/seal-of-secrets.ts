@@ -4,15 +4,15 @@ import { keyedSeal } from './keyed-seal.ts';
 
 /** Signs tokens with the first of the cluster's secrets, and accepts tokens that were signed with any of them. */
 export function sealOfSecrets([first, ...more]: readonly [Uint8Array, ...Uint8Array[]]): Seal {
-  const [own, ...others] = [first, ...more].map((secret) => keyedSeal(deriveKey(secret, 'tokens'))) as [
+  const [current, ...others] = [first, ...more].map((secret) => keyedSeal(deriveKey(secret, 'tokens'))) as [
     Seal,
     ...Seal[],
   ];
-  if (others.length === 0) return own;
+  if (others.length === 0) return current;
   return {
-    seal: (purpose, payload) => own.seal(purpose, payload),
+    seal: (purpose, payload) => current.seal(purpose, payload),
     open: (purpose, text) => {
-      for (const seal of [own, ...others]) {
+      for (const seal of [current, ...others]) {
         const payload = seal.open(purpose, text);
         if (payload) return payload;
       }

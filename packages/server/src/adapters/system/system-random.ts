@@ -11,6 +11,7 @@ const FAIR_BELOW = 252;
 const pool = Buffer.alloc(4096);
 let used = pool.length;
 
+/** Reserves `count` unused random bytes, and returns their offset in `pool`. */
 function take(count: number): number {
   if (used + count > pool.length) {
     randomFillSync(pool);

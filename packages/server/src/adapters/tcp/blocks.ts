@@ -3,6 +3,7 @@ import { compress, expand } from '../compression/codings.ts';
 import type { LinkMetrics } from './metrics.ts';
 
 /**
+ * Nodes send each other messages in *frames*: a four-byte length header, then the message.
  * Between regions, where traffic costs money, the byte stream is divided into blocks, which are
  * compressed if that makes them smaller. A block has the same header as a frame, with the first bit set.
  * The second bit marks a compressed block. A frame may span several blocks.
@@ -20,11 +21,11 @@ const COMPRESSED_FROM_BYTES = 256;
 /** The fraction of CPU time that compression may use. Under higher load, some blocks are sent uncompressed. */
 const TIME_SHARE_MAX = 0.05;
 /** How much unused compression time can accumulate while little is sent. This is also the longest that compression can delay requests. */
-const TIME_SAVED_MS_MAX = 20;
+const BUDGET_MS_MAX = 20;
 /**
  * Node creates a new zstd context for each block, at both ends. For a short block that costs far more
- * than the compression itself, which saves few bytes. So a short block's time counts several times
- * over, and half of the accumulated budget is reserved for long blocks.
+ * than the compression itself, which saves few bytes. So the time spent on a block of less than `bytes` is multiplied
+ * by `cost`, and half of the accumulated budget is reserved for long blocks.
  */
 const SHORT = { bytes: 8 * 1024, cost: 10 };
 
@@ -40,13 +41,13 @@ function headerOf(length: number, isCompressed: boolean): Buffer {
 export class BlockWriter {
   readonly #clock: Clock;
   readonly #link: LinkMetrics;
-  #savedMs = TIME_SAVED_MS_MAX;
-  #atMs: number;
+  #budgetMs = BUDGET_MS_MAX;
+  #budgetUpdatedAtMs: number;
 
   constructor(clock: Clock, link: LinkMetrics) {
     this.#clock = clock;
     this.#link = link;
-    this.#atMs = clock.monotonicMs();
+    this.#budgetUpdatedAtMs = clock.monotonicMs();
   }
 
   /** Encodes the chunks as blocks. */
@@ -73,17 +74,17 @@ export class BlockWriter {
 
   #blockOf(pieces: readonly Uint8Array[], length: number): readonly Uint8Array[] {
     const nowMs = this.#clock.monotonicMs();
-    this.#savedMs = Math.min(TIME_SAVED_MS_MAX, this.#savedMs + TIME_SHARE_MAX * (nowMs - this.#atMs));
-    this.#atMs = nowMs;
+    this.#budgetMs = Math.min(BUDGET_MS_MAX, this.#budgetMs + TIME_SHARE_MAX * (nowMs - this.#budgetUpdatedAtMs));
+    this.#budgetUpdatedAtMs = nowMs;
     const isShort = length < SHORT.bytes;
-    if (length >= COMPRESSED_FROM_BYTES && this.#savedMs > (isShort ? TIME_SAVED_MS_MAX / 2 : 0)) {
-      // Without a checksum, most corrupt blocks would decompress to wrong data.
+    if (length >= COMPRESSED_FROM_BYTES && this.#budgetMs > (isShort ? BUDGET_MS_MAX / 2 : 0)) {
+      // `true` adds a checksum. Without it, most corrupt blocks would decompress to wrong data.
       const compressed = compress(
         pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces),
         'zstd',
         true,
       );
-      this.#savedMs -= (this.#clock.monotonicMs() - nowMs) * (isShort ? SHORT.cost : 1);
+      this.#budgetMs -= (this.#clock.monotonicMs() - nowMs) * (isShort ? SHORT.cost : 1);
       if (compressed.length < 0.9 * length) {
         this.#link.bytesSaved += length - compressed.length;
         return [headerOf(compressed.length, true), compressed];

@@ -15,6 +15,7 @@ export interface DialAttempt extends DialTarget {
   /** The node that relays the connection, if any. */
   readonly relay?: DialTarget | undefined;
   readonly intent: DialPurpose;
+  /** Called when both sides have authenticated. `version` is the protocol version that they agreed on. */
   onProved(connection: PeerConnection, version: number): void;
   onFailed(reason: string): void;
 }
@@ -47,7 +48,7 @@ export class Connector {
   readonly #dependencies: ConnectionDependencies;
   readonly #self: (isSecure: boolean) => HandshakeSelf;
   readonly #tls: PeerTls | undefined;
-  readonly #unproved = new Set<PeerConnection>();
+  readonly #unauthenticated = new Set<PeerConnection>();
   #isStopped = false;
 
   constructor(
@@ -73,38 +74,40 @@ export class Connector {
 
   stop(): void {
     this.#isStopped = true;
-    for (const connection of this.#unproved) connection.close('this node is stopping');
+    for (const connection of this.#unauthenticated) connection.close('this node is stopping');
   }
 
   #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialPurpose, through?: Socket): void {
     if (this.#isStopped) return;
-    const usual = this.#dependencies.owner;
+    const transportOwner = this.#dependencies.owner;
+    // Until the connection is authenticated, its events go to this attempt instead of the transport.
     let isHandedOver = false;
     const owner: ConnectionOwner = {
-      ...usual,
+      ...transportOwner,
       onClaimed: (_connection, _peer, decide) => decide(),
       onProved: (connection, _peer, version) => {
-        isHandedOver = this.#unproved.delete(connection);
+        isHandedOver = this.#unauthenticated.delete(connection);
         attempt.onProved(connection, version);
       },
+      // The relay has agreed to forward this socket. A second handshake, with the peer itself, now runs through it.
       onRelay: (connection, socket) => {
-        this.#unproved.delete(connection);
+        this.#unauthenticated.delete(connection);
         this.#connect(attempt, attempt, attempt.intent, socket);
       },
       onTlsNeeded: (connection) => {
-        this.#unproved.delete(connection);
+        this.#unauthenticated.delete(connection);
         connection.close('it is replaced by one with TLS');
 
         if (intent.purpose.kind === 'relay') attempt.onFailed('the relay has begun to use TLS');
         else this.connect({ ...attempt, usesTls: true });
       },
       onClosed: (connection, reason, rejection) => {
-        if (isHandedOver) usual.onClosed(connection, reason, rejection);
-        else if (this.#unproved.delete(connection) && !this.#isStopped) attempt.onFailed(reason);
+        if (isHandedOver) transportOwner.onClosed(connection, reason, rejection);
+        else if (this.#unauthenticated.delete(connection) && !this.#isStopped) attempt.onFailed(reason);
       },
     };
     const tls = usesTls || this.#tls?.mode === 'require' ? this.#tls : undefined;
     const handshake = dialerHandshake(this.#self(tls !== undefined), address.node, intent);
-    this.#unproved.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, through));
+    this.#unauthenticated.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, through));
   }
 }

@@ -26,6 +26,7 @@ export class Dialer {
   addresses: readonly TcpPeer[];
   failures = 0;
   connection: PeerConnection | undefined;
+  /** When the latest connection was authenticated. `undefined` if its handshake has not succeeded. */
   provedAtMs: number | undefined;
   /** Whether the peer has offered TLS. It must offer TLS again after each connection, because it may have restarted. */
   offersTls = false;
@@ -33,7 +34,10 @@ export class Dialer {
   rejection: string | undefined;
   /** The time since which the peer has rejected this node because another node with the same name is connected. */
   secondSinceMs: number | undefined;
-  /** Whether a connection is being opened on a route that has passed its probe. No other attempt may replace it. */
+  /**
+   * Whether the connection is being moved to a better route (direct, or through a relaying node), which a test
+   * connection has shown to work. No other attempt may start meanwhile.
+   */
   isMoving = false;
   cancelRetry: CancelTimer | undefined;
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
@@ -60,7 +64,10 @@ export class Dialer {
 /** Rejections that persist until an operator reconfigures one of the two nodes. */
 const CONFIGURATION_REJECTIONS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
-/** Describes a failed handshake to the node, whether the peer or this node ended it. */
+/**
+ * Converts a failed handshake, whichever side ended it, into the report that the transport passes up. `isStranger`: the
+ * peer does not know this node's name. `isOfSettings`: the two nodes' settings do not match.
+ */
 export function rejectionOf(rejection: Rejection, reason: string): ConnectionRejection {
   // A proxy without a server behind it also makes TLS fail, so a TLS failure counts only if the peer reports it.
   const isOfSettings =

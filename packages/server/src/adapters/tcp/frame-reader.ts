@@ -8,7 +8,9 @@ export type TakeFrame = (bytes: Uint8Array, from: number, to: number, isOwned: b
 export type TakeBlock = (bytes: Uint8Array, block: Block) => boolean;
 
 /**
- * Splits a byte stream into frames. A frame within one chunk is passed on without a copy. A frame that spans chunks is
+ * Splits a peer's byte stream into length-prefixed frames. The stream may also contain *blocks*: possibly compressed
+ * pieces of the stream, framed the same way but with a flag in the header. They go to `takeBlock`.
+ * A frame within one chunk is passed on without a copy. A frame that spans chunks is
  * assembled in a buffer of its size. Nothing else is buffered, so a peer can occupy at most one frame's memory.
  */
 export class FrameReader {
@@ -34,11 +36,11 @@ export class FrameReader {
     let at = 0;
     while (at < chunk.length) {
       if (!this.#frame) {
-        const whole = this.#headerFilled === 0 && chunk.length - at >= FRAME_HEADER_BYTES;
-        if (!whole) at = this.#fillHeader(chunk, at);
-        if (!whole && this.#headerFilled < FRAME_HEADER_BYTES) return undefined;
-        const length = whole ? lengthIn(chunk, at) : lengthIn(this.#header, 0);
-        if (whole) at += FRAME_HEADER_BYTES;
+        const hasWholeHeader = this.#headerFilled === 0 && chunk.length - at >= FRAME_HEADER_BYTES;
+        if (!hasWholeHeader) at = this.#fillHeader(chunk, at);
+        if (!hasWholeHeader && this.#headerFilled < FRAME_HEADER_BYTES) return undefined;
+        const length = hasWholeHeader ? lengthIn(chunk, at) : lengthIn(this.#header, 0);
+        if (hasWholeHeader) at += FRAME_HEADER_BYTES;
         this.#headerFilled = 0;
         this.#block = this.takeBlock && blockIn(length);
         const size = this.#block?.length ?? length;

@@ -14,8 +14,11 @@ export class Inbound {
   readonly #context: TransportContext;
   readonly #isOutbound: (connection: PeerConnection) => boolean;
   /** Incoming connections that are not authenticated yet, oldest first. */
-  readonly #unproved = new Set<PeerConnection>();
-  /** The latest incoming probe per peer and route. This node may never see a failed probe's connection close. */
+  readonly #unauthenticated = new Set<PeerConnection>();
+  /**
+   * The latest probe (a connection with which a peer tests a route) per peer and route. Each probe closes the previous
+   * one, because on a broken route this node may never see the peer close it.
+   */
   readonly #probes = new Map<string, PeerConnection>();
   #server: Server | undefined;
 
@@ -58,12 +61,12 @@ export class Inbound {
       this.#context.parts,
     );
     this.#context.open.add(connection);
-    this.#unproved.add(connection);
+    this.#unauthenticated.add(connection);
     if (this.#context.isStopping()) connection.finish('this node is stopping');
     const { unprovedMax } = this.#context.limits;
-    if (this.#unproved.size <= unprovedMax) return;
-    oldestOfBusiestAddress(this.#unproved)?.close(
-      `more than ${unprovedMax} connections have not proved themselves`,
+    if (this.#unauthenticated.size <= unprovedMax) return;
+    oldestOfBusiestAddress(this.#unauthenticated)?.close(
+      `more than ${unprovedMax} connections are waiting to authenticate`,
       'crowded',
     );
   }
@@ -75,24 +78,27 @@ export class Inbound {
   admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
     const { purpose } = connection;
     const link = this.#context.live.get(peer);
-    const former = link?.main;
-    const isOfFormer = purpose !== undefined && purpose.session === former?.purpose?.session;
+    const existing = link?.main;
+    const isSameProcess = purpose !== undefined && purpose.session === existing?.purpose?.session;
     const isRouteAllowed = (): boolean =>
       !purpose?.other || this.#context.relayPolicy.mayRelay(purpose.other as NodeName, peer);
+    // `purpose.other` names the node that relays the connection or, in a request to relay, the destination.
+    // A main connection is unwanted if a later attempt has already connected. A bulk connection must belong to the
+    // current main connection.
     const isWanted = {
       main: () => !link?.supersedes(connection) && isRouteAllowed(),
-      probe: () => (!former || isOfFormer) && isRouteAllowed(),
+      probe: () => (!existing || isSameProcess) && isRouteAllowed(),
       bulk: () => link?.awaits(purpose as Purpose),
       relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.other as NodeName),
     }[purpose?.kind ?? 'main']();
     if (!isWanted) connection.close('it is not wanted');
-    else if (!former || isOfFormer || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
+    else if (!existing || isSameProcess || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
     else
-      former.checkLiveness((isAlive) => {
+      existing.checkLiveness((isAlive) => {
         if (connection.isClosed) return;
-        if (isAlive) decide(secondNode(this.#context.self(false), peer, former.remote));
+        if (isAlive) decide(secondNode(this.#context.self(false), peer, existing.remote));
         else {
-          former.close('the peer has connected again');
+          existing.close('the peer has connected again');
           this.admit(connection, peer, decide);
         }
       });
@@ -100,7 +106,7 @@ export class Inbound {
 
   /** Stops counting the connection against `unprovedMax`. */
   onHandshakeEnded(connection: PeerConnection): void {
-    this.#unproved.delete(connection);
+    this.#unauthenticated.delete(connection);
   }
 
   keepProbe(connection: PeerConnection, peer: NodeName, purpose: Purpose): void {

@@ -44,11 +44,13 @@ export interface TcpLimits {
   readonly unprovedMax: number;
   readonly backoffMinMs: number;
   /**
-   * Must be well below `FIRST_HELLO_MS` of node/runtime/limits.ts, the one second for which a restarted node waits for other
-   * nodes. It may depend on all other nodes dialing it, and if none does so in time, its store takes a new id.
+   * The longest delay between two attempts to connect to a peer. Must be well below `FIRST_HELLO_MS` of
+   * node/runtime/limits.ts, the one second for which a restarted node waits to hear from other nodes. The restarted
+   * node may depend on the others to dial it, and if none does so in time, its store takes a new id.
    */
   readonly backoffMaxMs: number;
   /**
+   * Of two nodes, the one with the smaller name opens the connection, and the other waits.
    * A node that has waited this long for a peer to connect dials that peer to check whether it would be accepted.
    * Peers that can connect do so sooner, and a new node has the result before it reports ready.
    */

@@ -57,9 +57,9 @@ type Counted = Exclude<keyof TcpMetrics, 'rejected' | 'links'>;
 const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: string, help: string]>> = {
   framesIn: ['peer_frames_in', 'peer_received_frames_total', 'Messages received from other nodes'],
   framesOut: ['peer_frames_out', 'peer_sent_frames_total', 'Messages sent to other nodes'],
-  bytesIn: ['peer_bytes_in', 'peer_received_bytes_total', 'Bytes received from other nodes, as they came'],
+  bytesIn: ['peer_bytes_in', 'peer_received_bytes_total', 'Bytes received from other nodes, before decompression'],
   bytesOut: ['peer_bytes_out', 'peer_sent_bytes_total', 'Bytes sent to other nodes, before compression'],
-  bytesRelayed: ['peer_bytes_relayed', 'peer_relayed_bytes_total', 'Bytes passed on between two other nodes'],
+  bytesRelayed: ['peer_bytes_relayed', 'peer_relayed_bytes_total', 'Bytes relayed between two other nodes'],
   connects: ['peer_connects', 'peer_connections_total', 'Connections made with other nodes'],
   reconnects: [
     'peer_reconnects',
@@ -69,7 +69,7 @@ const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: strin
   sendsRejected: [
     'peer_sends_refused',
     'peer_refused_messages_total',
-    'Messages not sent because the node was down, or because too much waited for it',
+    'Messages not sent because the node was down, or because its send queue was full',
   ],
 };
 

@@ -15,18 +15,24 @@ const SESSION_CHARS = 16;
 
 type OnRejected = (peer: NodeName, rejection: ConnectionRejection | undefined) => void;
 
-/** Dials the peers in the layout, retries with backoff, and opens the connections that a route change needs. */
+/**
+ * Dials the peers in the layout, retries with backoff, and opens the connections that a route change needs. A route is
+ * either direct, or `via` a third node that relays. A *probe* is a connection that only tests a route.
+ * Of two nodes, the one with the smaller name opens the *main* connection, and then a second one for *bulk* data. The
+ * other node's dialer is *passive*: it dials only while the peer has not connected, to learn whether it is rejected.
+ */
 export class Outbound {
   readonly #context: TransportContext;
   readonly #onRejected: OnRejected;
   readonly #dialers = new Map<NodeName, Dialer>();
   readonly #connector: Connector;
   readonly #failover: RouteFailover;
-  /** See `Purpose`. */
+  /** A random id of this process. It lets a peer tell a reconnect from a second node with the same name. */
   readonly #session: string;
+  /** Numbers the main connections. If two attempts succeed, both ends keep the one with the higher number. */
   #lastNumber = 0;
   #isListening = false;
-  /** Whether the layout lists this node at another address, in which case this node may be a copy. */
+  /** Whether the layout lists this node at another address, in which case it may be a clone of the real node. */
   #isElsewhere = false;
 
   constructor(context: TransportContext, onRejected: OnRejected) {
@@ -67,14 +73,16 @@ export class Outbound {
     return dialer !== undefined && this.#failover.isFailing(dialer);
   }
 
+  /** Applies a new layout. */
   follow(nodes: readonly TransportNode[]): void {
-    const places = nodes.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) }));
-    const own = places.filter(({ node }) => node === this.#context.node);
-    this.#isElsewhere = own.length > 0 && !own.some((place) => isSameAddress(place, this.#context.listen));
-    this.connectTo(places);
+    const addressesOfNodes = nodes.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) }));
+    const ownAddresses = addressesOfNodes.filter(({ node }) => node === this.#context.node);
+    this.#isElsewhere =
+      ownAddresses.length > 0 && !ownAddresses.some((place) => isSameAddress(place, this.#context.listen));
+    this.connectTo(addressesOfNodes);
   }
 
-  /** Call it when a main connection is authenticated, whichever side has dialled. */
+  /** Clears the peer's recorded failures when a main connection is authenticated, whichever side has dialed. */
   onProved(peer: NodeName): void {
     const dialer = this.#dialers.get(peer);
     if (!dialer) return;
@@ -92,8 +100,8 @@ export class Outbound {
 
   /** Records why a dialer's connection has ended, and schedules the next attempt. */
   onClosed(dialer: Dialer, reason: string, rejection: Rejection | undefined): void {
-    const isSecond = rejection === 'second-node';
-    dialer.secondSinceMs = isSecond ? (dialer.secondSinceMs ?? this.#context.clock.monotonicMs()) : undefined;
+    const isDuplicateName = rejection === 'second-node';
+    dialer.secondSinceMs = isDuplicateName ? (dialer.secondSinceMs ?? this.#context.clock.monotonicMs()) : undefined;
     this.#recordRejection(dialer, rejection && rejectionOf(rejection, reason));
     this.#retry(dialer);
   }
@@ -245,7 +253,7 @@ export class Outbound {
   #retry(dialer: Dialer): void {
     const { clock, random } = this.#context;
     dialer.connection = undefined;
-    if (this.#context.isStopping() || this.#isCopy(dialer)) return;
+    if (this.#context.isStopping() || this.#isDuplicateNode(dialer)) return;
     const pauseMs = dialer.nextPauseMs(clock.monotonicMs(), this.#context.limits, random);
     dialer.cancelRetry?.();
     dialer.cancelRetry = clock.timer(pauseMs, () => this.#dial(dialer));
@@ -255,9 +263,9 @@ export class Outbound {
    * Whether this node is a duplicate of another node. If a duplicate kept dialing, it would replace the
    * real node as soon as that node restarts.
    */
-  #isCopy({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
-    const isSecond = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
-    if (!isSecond || !this.#isElsewhere) return false;
+  #isDuplicateNode({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
+    const isDuplicateName = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
+    if (!isDuplicateName || !this.#isElsewhere) return false;
     this.#context.log.error(
       { event: 'node.duplicate_name', peer: node },
       'another node with this name runs at the address in the layout, so this node stops connecting to the peer; to run a copy of a store, use a cluster file with a different cluster name and secret',

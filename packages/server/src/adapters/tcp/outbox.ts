@@ -21,7 +21,10 @@ const WRITE_BYTES_MAX = 1024 * 1024;
 export class Outbox {
   readonly #sink: Sink;
   readonly #onProgress: () => void;
-  /** Set once the peer can read blocks. A frame that was started without blocks is finished first. */
+  /**
+   * Wraps the outgoing bytes in compressed blocks. Set once the peer has announced that it can read them. It takes
+   * effect at the next frame boundary.
+   */
   blocks: BlockWriter | undefined;
   /** Counts the bytes written. */
   link: LinkMetrics = emptyLinkMetrics();
@@ -31,9 +34,9 @@ export class Outbox {
   #waiting: Uint8Array[] = [];
   #isWriting = false;
   /** Whether the last write ended within a frame. */
-  #isCut = false;
-  /** `blocks`, once they are in use. */
-  #blocks: BlockWriter | undefined;
+  #isMidFrame = false;
+  /** The value of `blocks` that has taken effect. */
+  #activeBlocks: BlockWriter | undefined;
   #bytes = 0;
 
   constructor(sink: Sink, onProgress: () => void) {
@@ -83,11 +86,11 @@ export class Outbox {
     if (this.#isWriting) return;
     this.#closeChunk();
     if (this.#waiting.length === 0) return;
-    if (!this.#isCut) this.#blocks = this.blocks;
+    if (!this.#isMidFrame) this.#activeBlocks = this.blocks;
     const taken = this.#takeParts();
     const total = taken.reduce((sum, part) => sum + part.length, 0);
     this.link.bytesWritten += total;
-    const parts = this.#blocks?.write(taken) ?? taken;
+    const parts = this.#activeBlocks?.write(taken) ?? taken;
     const last = parts.pop() as Uint8Array;
     this.#isWriting = true;
     this.#sink.cork();
@@ -106,8 +109,8 @@ export class Outbox {
     const parts = count === this.#waiting.length ? this.#waiting : this.#waiting.splice(0, count);
     if (parts === this.#waiting) this.#waiting = [];
     const last = parts[count - 1] as Uint8Array;
-    this.#isCut = total > WRITE_BYTES_MAX;
-    if (this.#isCut) {
+    this.#isMidFrame = total > WRITE_BYTES_MAX;
+    if (this.#isMidFrame) {
       const kept = last.length - (total - WRITE_BYTES_MAX);
       parts[count - 1] = last.subarray(0, kept);
       this.#waiting.unshift(last.subarray(kept));

@@ -38,7 +38,10 @@ export class PeerLink {
     return this.main.bufferedBytes + (this.#bulk?.bufferedBytes ?? this.#waitingBytes);
   }
 
-  /** Whether the given purpose identifies the bulk connection that this link is still missing. */
+  /**
+   * Whether a new bulk connection is the one that this link is still missing. In its handshake, it must give the same
+   * `session` (the id of the dialing process) and `number` (of the connection attempt) as the main connection.
+   */
   awaits({ session, number }: Purpose): boolean {
     return !this.#bulk && this.main.purpose?.session === session && this.main.purpose.number === number;
   }

@@ -77,6 +77,7 @@ class TcpNode implements TcpTransport {
   readonly #metrics = emptyMetrics();
   readonly #connectionDependencies: ConnectionDependencies;
   readonly #limitedLog: RateLimitedLog;
+  /** The links to the peers that are up. */
   readonly #live = new Map<NodeName, PeerLink>();
   readonly #inbound: Inbound;
   readonly #outbound: Outbound;
@@ -155,6 +156,7 @@ class TcpNode implements TcpTransport {
     this.#outbound.follow(nodes);
   }
 
+  /** A probe is a connection that only tests a route, so its traffic is not passed to the handler. */
   #handlerOf({ purpose }: PeerConnection): TransportHandler | undefined {
     return purpose?.kind === 'probe' ? undefined : this.#handler;
   }
@@ -233,6 +235,7 @@ class TcpNode implements TcpTransport {
     };
   }
 
+  /** The remote address of the connection that this node dialed to `node`, if it is older than a handshake takes. */
   #connectedAt(node: NodeName): string | undefined {
     const sinceMs = this.#outbound.dialers.get(node)?.provedAtMs ?? Number.POSITIVE_INFINITY;
     const isOld = this.#options.clock.monotonicMs() - sinceMs >= this.#limits.handshakeMs;
@@ -283,6 +286,7 @@ class TcpNode implements TcpTransport {
     );
   }
 
+  /** Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. */
   #closed(connection: PeerConnection, reason: string, blamed: Rejection | undefined): void {
     this.#inbound.onHandshakeEnded(connection);
     void connection.closed().then(() => this.#open.delete(connection));
@@ -294,10 +298,11 @@ class TcpNode implements TcpTransport {
       if (link?.bulk === connection) link.main.finishSoon(reason, blamed);
       return;
     }
-    // A passive dial that is closed for having the wrong direction is not an error. A timeout on a
-    // connection that this node dialed is not blamed on the peer either.
-    const isFine = blamed === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
-    const rejection = isFine || (dialer && blamed === 'timeout') ? undefined : blamed;
+    // The node with the larger name dials only to learn whether it would be accepted (a *passive* dial). The peer then
+    // ends the handshake with `wrong-direction`, which is not an error. A timeout on a connection that this node dialed
+    // is not blamed on the peer either.
+    const isExpectedClose = blamed === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
+    const rejection = isExpectedClose || (dialer && blamed === 'timeout') ? undefined : blamed;
     if (rejection) this.#metrics.rejected[rejection]++;
     else if (blamed === 'wrong-direction' && !dialer) this.#metrics.rejected[blamed]++;
     const wasUp = peer !== undefined && link?.main === connection;
@@ -315,7 +320,7 @@ class TcpNode implements TcpTransport {
         { event: 'peer.connection_rejected', rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
         `a peer connection was rejected: ${reason}`,
       );
-    } else if (dialer && !isFine && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
+    } else if (dialer && !isExpectedClose && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
       dialer.loggedReasons.add(reason);
       this.#options.log.info(
         { event: 'peer.unreachable', peer: dialer.node, remote },

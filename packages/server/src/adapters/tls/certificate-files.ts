@@ -32,8 +32,8 @@ export class CertificateFiles {
   readonly #options: CertificateFilesOptions;
   readonly #listeners: (() => void)[] = [];
   #current: Certificates;
-  #used: FileContents;
-  #seen: FileContents | undefined;
+  #contentsInUse: FileContents;
+  #contentsAtLastPoll: FileContents | undefined;
   /** Why the files currently on disk are not in use. */
   #problem: string | undefined;
   #cancelTimer: CancelTimer = () => {};
@@ -41,8 +41,8 @@ export class CertificateFiles {
   /** @throws Error with a message that names the file and the problem */
   constructor(options: CertificateFilesOptions) {
     this.#options = options;
-    this.#used = read(options.paths);
-    this.#current = this.#check(this.#used);
+    this.#contentsInUse = read(options.paths);
+    this.#current = this.#check(this.#contentsInUse);
   }
 
   get current(): Certificates {
@@ -78,7 +78,7 @@ export class CertificateFiles {
   /** Applies changed files without waiting for a second poll, because the operator has signaled that they are complete. */
   reload(): void {
     try {
-      this.#seen = read(this.#options.paths);
+      this.#contentsAtLastPoll = read(this.#options.paths);
       this.#poll();
     } catch (error) {
       this.#reject((error as Error).message);
@@ -88,15 +88,15 @@ export class CertificateFiles {
   #poll(): void {
     const found = read(this.#options.paths);
     // The files are written one at a time, so they are used only once they are unchanged between two polls.
-    const isSettled = this.#seen !== undefined && areSame(found, this.#seen);
-    this.#seen = found;
-    if (areSame(found, this.#used)) this.#problem = undefined;
+    const isSettled = this.#contentsAtLastPoll !== undefined && areSame(found, this.#contentsAtLastPoll);
+    this.#contentsAtLastPoll = found;
+    if (areSame(found, this.#contentsInUse)) this.#problem = undefined;
     else if (isSettled) this.#use(found);
   }
 
   #use(found: FileContents): void {
     this.#current = this.#check(found);
-    this.#used = found;
+    this.#contentsInUse = found;
     this.#problem = undefined;
     for (const listener of this.#listeners) listener();
     const expiresAt = Math.min(...this.#current.expiries.map(({ expiresAtMs }) => expiresAtMs));

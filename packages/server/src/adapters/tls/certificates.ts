@@ -60,6 +60,7 @@ export function checkCertificates(contents: FileContents, isForPeers: boolean, n
   checkDates('certificate', own, nowMs);
   // Files often contain unneeded certificates, such as an old root. Those are allowed to be expired.
   const valid = chain.filter((certificate) => isValid(certificate, nowMs));
+  // The issuing intermediate certificate must be valid too, unless a valid one or the CA file can take its place.
   const issuer = others.find((other) => isIssuer(other, own));
   if (issuer && ![...valid, ...roots].some((other) => other !== own && isIssuer(other, own)))
     checkDates('certificate', issuer, nowMs);

@@ -45,6 +45,7 @@ export function peerTls(mode: PeerTls['mode'], port: TlsPort, files: Certificate
         // Gateways route to the node by this name (SNI). It cannot be an IP address (RFC 6066, 3).
         servername: isIP(host) === 0 ? host : '',
         secureContext: files.current.context,
+        // `checkServerIdentity` returns an error on a mismatch, so this fails only if neither name matches.
         checkServerIdentity: (_host, certificate) =>
           checkServerIdentity(node, certificate) && checkServerIdentity(host, certificate),
       });
@@ -68,5 +69,5 @@ function reportHandshake(socket: TLSSocket, events: ConnectEvents): void {
     events.onSecure();
   });
   socket.on('error', (error: NodeJS.ErrnoException) => fail(error.code ?? error.message));
-  socket.on('end', () => fail('the node closed it. Is its --peer-tls off?'));
+  socket.on('end', () => fail('the peer closed the connection. Is its --peer-tls off?'));
 }

@@ -23,7 +23,7 @@ export class WanLink {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #deliver: (message: Message) => boolean;
-  #held: (DelayedMessage | undefined)[] = [];
+  #queue: (DelayedMessage | undefined)[] = [];
   #head = 0;
   #bytes = 0;
   #cancelTimer: CancelTimer | undefined;
@@ -41,11 +41,11 @@ export class WanLink {
 
   /** @returns `false` if `bytesMax` bytes are already in flight. */
   send(message: Message, delayMs: number): boolean {
-    const last = this.#held.at(-1);
+    const last = this.#queue.at(-1);
     if (this.#bytes >= this.#bytesMax) return false;
     const bytes = messageBytesAtMost(message);
     const atMs = Math.max(this.#clock.monotonicMs() + delayMs, last?.atMs ?? 0);
-    this.#held.push({ message, bytes, atMs });
+    this.#queue.push({ message, bytes, atMs });
     this.#bytes += bytes;
     if (!this.#cancelTimer) this.#wait(delayMs);
     return true;
@@ -55,7 +55,7 @@ export class WanLink {
   clear(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    this.#held = [];
+    this.#queue = [];
     this.#head = 0;
     this.#bytes = 0;
   }
@@ -68,26 +68,26 @@ export class WanLink {
   #release(): void {
     this.#cancelTimer = undefined;
     const nowMs = this.#clock.monotonicMs();
-    let first = this.#held[this.#head];
+    let first = this.#queue[this.#head];
     while (first && first.atMs <= nowMs) {
       if (!this.#deliver(first.message)) {
         this.#wait(RETRY_MS);
         return;
       }
-      // Delivery may have cut the link.
-      if (this.#held[this.#head] !== first) return;
-      this.#held[this.#head++] = undefined;
+      // `deliver` may have brought the link down, which clears the queue.
+      if (this.#queue[this.#head] !== first) return;
+      this.#queue[this.#head++] = undefined;
       this.#bytes -= first.bytes;
-      first = this.#held[this.#head];
+      first = this.#queue[this.#head];
     }
     if (first) this.#wait(Math.max(first.atMs - nowMs, STEP_MS_MIN));
     this.#compact();
   }
 
   #compact(): void {
-    const isDrained = this.#head === this.#held.length;
-    if (!isDrained && (this.#head < HEAD_MAX || this.#head * 2 < this.#held.length)) return;
-    this.#held = this.#held.slice(this.#head);
+    const isDrained = this.#head === this.#queue.length;
+    if (!isDrained && (this.#head < HEAD_MAX || this.#head * 2 < this.#queue.length)) return;
+    this.#queue = this.#queue.slice(this.#head);
     this.#head = 0;
   }
 }

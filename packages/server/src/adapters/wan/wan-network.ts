@@ -206,6 +206,7 @@ export class WanNetwork {
     return names.length === 2 && !this.#unknownOf(...names) ? (names as unknown as Pair) : undefined;
   }
 
+  /** Returns an error message if one of the names is not a region of the cluster. */
   #unknownOf(...names: readonly unknown[]): string | undefined {
     const at = names.findIndex((name) => !(this.#regions as readonly unknown[]).includes(name));
     if (at < 0) return undefined;
@@ -213,10 +214,12 @@ export class WanNetwork {
   }
 }
 
+/** The map key of a link, which is the same for both directions. */
 function bothWays(pair: Pair): string {
   return [...pair].sort().join('|');
 }
 
+/** The map key of one direction of a link. */
 function oneWay(pair: Pair): string {
   return pair.join('>');
 }

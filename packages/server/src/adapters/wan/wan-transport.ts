@@ -160,6 +160,7 @@ export class WanTransport implements Transport {
     if (typeof everywhere !== 'boolean') return 'The field "everywhere" must be true or false.';
     const problem = this.#change(everywhere ? links : change);
     if (problem !== undefined || !everywhere) return problem;
+    // The change travels as an extra field of a pong, on the real transport, so that no simulated failure can block it.
     const pong: Pong = [PONG, 0];
     const message = withExtras(pong, [[EXTRA.links, JSON.stringify(links)]]);
     for (const node of this.#connected.keys()) this.#inner.send(node, message);
@@ -265,8 +266,8 @@ export class WanTransport implements Transport {
   }
 
   /**
-   * Returns whether the message can leave the queue. A message that is rejected although nothing is
-   * buffered would be rejected forever, so it is dropped.
+   * Passes a delayed message to the real transport. Returns false if it must be retried because that transport's buffer
+   * is full. A message that is rejected although nothing is buffered would be rejected forever, so it is dropped.
    */
   #deliver(node: NodeName, message: Message, lane: Lane): boolean {
     return this.#inner.send(node, message, lane) || !this.#inner.isUp(node) || this.#inner.bufferedBytes(node) === 0;

@@ -6,8 +6,8 @@ import { InvalidArgumentError } from 'commander';
 export function parseGrant(text: string): Grant {
   const [, verbs = '', namespace = '', prefix = ''] = /^([^:]+):([^:]+)(?::(.*))?$/.exec(text) ?? [];
   if (namespace === '') throw new InvalidArgumentError('Expected VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX.');
-  const named = verbs.split(',').map((verb) => verb.trim());
-  return { verbs: named, namespace, ...(prefix === '' ? {} : { prefix }) };
+  const verbList = verbs.split(',').map((verb) => verb.trim());
+  return { verbs: verbList, namespace, ...(prefix === '' ? {} : { prefix }) };
 }
 
 /** Formats a grant in the syntax that `parseGrant` accepts. */

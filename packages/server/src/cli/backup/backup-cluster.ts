@@ -40,16 +40,18 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
     async condition() {
       const regions = await client.regions();
+      // Lists the unreachable nodes, or just their region if all its nodes are unreachable.
       const away = regions.flatMap(({ name, nodes }) => {
-        const lacking = nodes.filter(({ reachable }) => !reachable);
-        return lacking.length === nodes.length ? name : lacking.map((node) => node.name);
+        const unreachable = nodes.filter(({ reachable }) => !reachable);
+        return unreachable.length === nodes.length ? name : unreachable.map((node) => node.name);
       });
-      const earlier = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isLegacyRelease(version)));
-      return { away, earlierNodes: earlier.map(({ name }) => name) };
+      const legacyNodes = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isLegacyRelease(version)));
+      return { away, earlierNodes: legacyNodes.map(({ name }) => name) };
     },
     async canReadAtHome() {
       const { version, isFinished } = await client.upgradeStatus();
-      // This feature was added in 0.8.0. On a later release, an unfinished upgrade may be that release's own, so it is ignored.
+      // The namespace setting `localReads: home` needs a finished upgrade to 0.8.0. On a later release, `isFinished`
+      // may refer to the upgrade to that later release, so it is ignored.
       return version.startsWith('0.8.') ? isFinished : !/^0\.[0-7]\./.test(version);
     },
     async store() {
@@ -75,7 +77,9 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     roleNames: async () =>
       (await client.health()).access === 'open' ? undefined : (await client.roles()).map(({ name }) => name),
     addAccess: (access) => client.restoreAccess(access),
+    // Requesting the backup status makes each store check whether a second machine writes to its backup.
     checkWriters: async () => void (await client.backups().catch(() => undefined)),
+    /** After a restore, resumes the backups in the cluster file, taking their targets over from the former cluster. */
     async continueBackups() {
       const problems: string[] = [];
       const recordProblem = (error: unknown): undefined => void problems.push(errorLine(error));

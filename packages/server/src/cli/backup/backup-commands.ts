@@ -27,13 +27,13 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     );
   const command = (name: string, summary: string, description: string): Command =>
     group.command(name).summary(summary).description(description).argument('<TARGET>', TARGET);
-  const reading = (one: Command): Command =>
+  const withReadOptions = (one: Command): Command =>
     addSettings(one, ['cluster']).option(
       '--key-file <FILE>',
       'a private key file for an encrypted backup; can be repeated',
       repeated,
     );
-  const atTime = (one: Command): Command =>
+  const withRestorePointOptions = (one: Command): Command =>
     one
       .option(
         '--at <TIME>',
@@ -65,11 +65,13 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .action(async (target: string, flags) => (await import('./backup.ts')).create(target, flags, dependencies));
 
-  reading(command('list', 'show the available restore points', 'Shows the range of restore points for each store.'))
+  withReadOptions(
+    command('list', 'show the available restore points', 'Shows the range of restore points for each store.'),
+  )
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).list(target, flags, dependencies));
 
-  reading(
+  withReadOptions(
     command(
       'verify',
       'check the integrity of a backup',
@@ -79,7 +81,9 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).verify(target, flags, dependencies));
 
-  reading(command('prune', 'remove expired backup data', 'Removes backup data older than the retention period.'))
+  withReadOptions(
+    command('prune', 'remove expired backup data', 'Removes backup data older than the retention period.'),
+  )
     .option('--keep <TIME>', 'the retention period', '35d')
     .option('--yes', 'skip the confirmation prompt')
     .option('--json', 'print data as JSON')
@@ -109,8 +113,8 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .option('--json', 'print data as JSON')
     .action(async (file: string, flags) => (await import('./backup.ts')).makeKey(file, flags, dependencies));
 
-  atTime(
-    reading(
+  withRestorePointOptions(
+    withReadOptions(
       addClientOptions(
         command(
           'restore',
@@ -148,7 +152,9 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .action(async (target: string, flags) => (await import('./restore.ts')).restoreBackup(target, flags, dependencies));
 
-  atTime(reading(command('get', 'print one key of a backup', 'Prints the value of a key at a restore point.')))
+  withRestorePointOptions(
+    withReadOptions(command('get', 'print one key of a backup', 'Prints the value of a key at a restore point.')),
+  )
     .argument('<KEY>')
     .option('--namespace <NAME>', 'the namespace of the key', 'default')
     .option('--json', 'print all siblings as JSON')
@@ -156,8 +162,8 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       (await import('./backup-get.ts')).get(target, key, flags, dependencies),
     );
 
-  atTime(
-    reading(
+  withRestorePointOptions(
+    withReadOptions(
       addClientOptions(
         command(
           'drill',

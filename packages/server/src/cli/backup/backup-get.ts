@@ -13,10 +13,10 @@ import { inScratchDirectory } from './scratch-directory.ts';
 
 type GetFlags = ReadingFlags & { readonly namespace: string };
 
-export function get(given: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
+export function get(target: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
   return inScratchDirectory(dependencies.signals, async (directory) => {
     const { namespace } = flags;
-    const source = await openSource(given, directory, flags, dependencies);
+    const source = await openSource(target, directory, flags, dependencies);
     const { rows: merged, from } = await readOrAdvise(source, warningObserver(flags, dependencies), (one, observer) =>
       readKey(one, namespace, wantedKey, observer),
     );
@@ -42,11 +42,12 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
     } finally {
       await merged.close();
     }
-  }).catch(explainBackupErrors(given, flags));
+  }).catch(explainBackupErrors(target, flags));
 }
 
 /**
- * The caller must close the rows.
+ * Reads one key from the backup, and checks that its namespace can be restored safely. Returns the rows, which the
+ * caller must close, and the namespace as the backup has it (`from`).
  * @throws RestoreRejected
  */
 async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {

@@ -9,12 +9,18 @@ import { printNotice } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
 import { asFailure, secondText } from './backup-target.ts';
 
-/* Formats the warnings and errors that the backup and restore code reports as messages for the command line. */
+/*
+ * Formats the warnings and errors that the backup and restore code reports as messages for the command line.
+ * Each store is backed up separately, and a store's backup is called its *copy*. A *cut* is a consistent snapshot
+ * across stores, in which no transaction is partial. `doubts` are the risks that restored keys are missing, stale or
+ * resurrected. `ways` are other options with which the restore can be run. A *second writer* is another machine, such
+ * as a clone, that has written to the backup as the same store.
+ */
 
-const REPLACED = 'That drops the current keys, which can be restored like a dropped namespace.';
+const REPLACE_EFFECT = 'That drops the current keys, which can be restored like a dropped namespace.';
 const MOMENTS = {
-  earlier: 'that earlier moment, without the writes since',
-  later: 'that later moment',
+  earlier: 'that earlier restore point, which lacks the later writes',
+  later: 'that later restore point',
   latest: 'the latest moment',
 };
 const WITHOUT_DISKS = {
@@ -53,7 +59,7 @@ export function warningText(warning: Warning): string {
     case 'cut-behind':
       return `The namespace ${warning.namespace} is restored as it was at ${new Date(warning.atMs).toISOString()}, so that no transaction is partial. There is no later consistent snapshot of its stores, so later writes are omitted.`;
     case 'store-broken':
-      return `A part of the store ${warning.store} is missing or corrupt, and the rest of it is used. Writes that no other store had yet may be missing. --without-store ${warning.store} leaves it out.`;
+      return `Part of the backup of the store ${warning.store} is missing or corrupt, so only its intact parts are used. Writes that no other store had yet may be missing. To ignore this store's backup entirely, add --without-store ${warning.store}.`;
     case 'store-incomplete':
       return `The store ${warning.store} has lost rows at some point. Keys missing from its copy do not count as deleted, and are restored from the other stores.`;
     case 'rows-lost':
@@ -63,7 +69,7 @@ export function warningText(warning: Warning): string {
     case 'store-undone':
       return `The store ${warning.store} was last copied before most disks were rolled back to snapshots, so it is left out. An earlier --at gives what the cluster had before that.`;
     case 'disks-lost':
-      return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
+      return `The cluster lost writes with ${warning.stores.join(', ')}. Those writes are restored from the last backup of each lost disk, unless the key was written since. To ignore a disk, pass its id to --without-store.`;
     case 'disk-locked':
       return `The last copy of the replaced disk ${warning.store} needs another --key-file. Any writes that only this disk had are left out.`;
     case 'writers-denied':
@@ -89,7 +95,7 @@ export function warningText(warning: Warning): string {
     case 'in-doubt':
       return risksText(warning.namespace, warning.doubts);
     case 'dated-ahead':
-      return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
+      return `The backup of the store ${warning.store} has an object dated ${secondText(warning.atMs)}, which is in the future. The clock of that store's node, or of this machine, was wrong. Such an object does not count as the latest restore point.`;
     case 'no-match':
       return `Nothing matches: the backup of ${warning.namespace} has no key that begins with ${JSON.stringify(warning.prefix)}. Check --prefix and --namespace. For deleted keys, choose an earlier time with --at.`;
     case 'one-of-several':
@@ -107,7 +113,7 @@ export function warningText(warning: Warning): string {
     case 'earlier-nodes':
       return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of an unreachable region may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
-      return `The data is restored, but a backup of the cluster file has not resumed: ${warning.problem}`;
+      return `The data is restored, but a backup that is configured in the cluster file has not resumed: ${warning.problem}`;
   }
 }
 
@@ -124,7 +130,7 @@ function leftOutText(risk: RestoreRisk): string {
   if (risk.reason === 'written-since-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and clients continued without them.`;
   if (risk.reason === 'no-cut-before-loss')
-    return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has them in no snapshot of transactions.`;
+    return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has no consistent snapshot that includes them.`;
   if (risk.cutAtMs === undefined) return riskText(risk);
   return `To avoid partial transactions, it is restored as it was at ${new Date(risk.cutAtMs).toISOString()}, before the loss of ${stores}.${risk.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
@@ -315,7 +321,7 @@ function rejectionFailure(
       const advice =
         written.length === 0
           ? 'To finish an interrupted restore, give the same --at as then, if it had one, and add --resume.'
-          : `The keys in ${written.join(', ')} come from clients, not from a restore. If this is the right cluster, stop what writes there, and add ${mayResume ? '--resume --replace' : '--replace'}. ${REPLACED}`;
+          : `The keys in ${written.join(', ')} come from clients, not from a restore. If this is the right cluster, stop what writes there, and add ${mayResume ? '--resume --replace' : '--replace'}. ${REPLACE_EFFECT}`;
       return new CommandFailure(
         EXIT.conflict,
         `The cluster is not empty: it has keys in ${namespaces.join(', ')}. Nothing was changed. ${advice}`,
@@ -328,7 +334,7 @@ function rejectionFailure(
           : '';
       return new CommandFailure(
         EXIT.conflict,
-        `The keys in ${rejection.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
+        `The keys in ${rejection.namespaces.join(', ')} were not restored from this restore point, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACE_EFFECT}${others}`,
       );
     }
     case 'moment-needed':
@@ -339,7 +345,7 @@ function rejectionFailure(
     case 'needs-upgrade':
       return new CommandFailure(
         EXIT.failed,
-        `The namespace ${rejection.namespace} has the local reads "home", which need release 0.8.0. Nothing was changed. Upgrade all nodes, run "meridian upgrade finish", and restore again.`,
+        `The namespace ${rejection.namespace} has its local reads set to "home", which needs release 0.8.0. Nothing was changed. Upgrade all nodes, run "meridian upgrade finish", and restore again.`,
         { code: 'UPGRADE_NOT_READY' },
       );
     case 'no-room':

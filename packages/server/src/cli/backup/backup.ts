@@ -37,9 +37,9 @@ export async function create(given: string, flags: CreateFlags, dependencies: De
   const completeAtMs = Math.min(...endsMs);
   const restoreAt = new Date(Math.max(...endsMs)).toISOString();
   const what = `${plural(stores.length, 'store')} to ${target} as of ${secondText(completeAtMs)}`;
-  const more = `${plural(records, 'record')} had changed, ${bytesText(bytes)}, in ${durationText(performance.now() - startedMs)}`;
+  const statistics = `${plural(records, 'record')} had changed, ${bytesText(bytes)}, in ${durationText(performance.now() - startedMs)}`;
   await printOutcome(
-    `Backed up ${what}. ${more}. Use --at ${restoreAt} to restore this backup.`,
+    `Backed up ${what}. ${statistics}. Use --at ${restoreAt} to restore this backup.`,
     { target, completeAtMs, restoreAt, records, bytes, missing, stores },
     flags,
     dependencies,
@@ -75,11 +75,12 @@ async function backUp(
       `Not included, because they cannot be reached: ${missing.join(', ')}. Any data that only they hold is missing.`,
       flags,
     );
-  const uncut = stores.find(({ problem }) => problem !== null);
-  if (uncut)
+  // A store that did not fail, but reports a problem, could not take part in the consistent snapshot.
+  const storeWithoutCut = stores.find(({ problem }) => problem !== null);
+  if (storeWithoutCut)
     await printNotice(
       dependencies.stderr,
-      `The store ${uncut.store} reports that ${uncut.problem}. A namespace with transactions may be restored as of an earlier backup, or with a partial transaction. Run this again when all stores can be reached.`,
+      `The store ${storeWithoutCut.store} reports that ${storeWithoutCut.problem}. A namespace with transactions may be restored as of an earlier backup, or with a partial transaction. Run this again when all stores can be reached.`,
       flags,
     );
   return { stores, missing };

@@ -31,7 +31,9 @@ export function comparisonReport(
     ...namespaces.flatMap(linesOf),
   ];
   if (sum('perhapsDeleted') > 0)
-    lines.push('The nodes no longer know what they have deleted since. To be sure, compare soon after a backup.');
+    lines.push(
+      'The nodes no longer have a record of the keys deleted since this backup. For a definite result, compare soon after a backup.',
+    );
   if (notCompared.length > 0)
     lines.push(
       `Not compared, because they were dropped or replaced since, or this target does not get them: ${notCompared.join(', ')}.`,
@@ -41,15 +43,17 @@ export function comparisonReport(
       `This is the backup of cluster ${clusterNumber}. It does not show whether all of cluster ${clusterNumber - 1} was restored.`,
     );
   // Every cluster has the namespace `default`, so a namespace that is empty, or has only keys written after the backup, proves nothing.
-  const hasKeys = sum('equal') > 0;
-  const hasCompared = hasKeys || (namespaces.length > 0 && notCompared.length === 0);
+  const hasEqualKeys = sum('equal') > 0;
+  const hasCompared = hasEqualKeys || (namespaces.length > 0 && notCompared.length === 0);
   const differing = namespaces.filter(
     ({ counts }) => counts.missing + counts.extra + counts.different + counts.undecided > 0,
   );
-  const lacking = differing.map(({ namespace }) => namespace).filter((name) => recovered.includes(name));
+  const namespacesWithLostWrites = differing
+    .map(({ namespace }) => namespace)
+    .filter((name) => recovered.includes(name));
   const problem =
-    lacking.length > 0
-      ? `The backup differs from the cluster, and has writes to ${lacking.join(', ')} that the cluster lost with its disks. Keep the backup, bring them back with "meridian backup restore", and compare again.`
+    namespacesWithLostWrites.length > 0
+      ? `The backup differs from the cluster, and has writes to ${namespacesWithLostWrites.join(', ')} that the cluster lost with its disks. Keep the backup, bring them back with "meridian backup restore", and compare again.`
       : problemOf(sum('missing') + sum('extra') + sum('different'), sum('undecided'), hasCompared);
   return { lines, failure: problem === undefined ? undefined : new CommandFailure(EXIT.failed, problem) };
 }
@@ -63,7 +67,7 @@ function linesOf({ namespace, counts, examples }: ComparedNamespace): readonly s
 
 function problemOf(wrong: number, undecided: number, hasCompared: boolean): string | undefined {
   if (wrong > 0)
-    return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep it, back up to an empty location, and compare that.`;
+    return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep this backup, create another in an empty location, and compare the new one.`;
   if (undecided > 0)
     return `It is not known whether the backup is correct for ${plural(undecided, 'key')}. A node does not respond at its own address, or stores were replaced or moved since. If the cluster was rebuilt, restore it first. Otherwise run "meridian backup create" when all nodes are up, and compare again.`;
   return hasCompared

@@ -67,6 +67,7 @@ async function drillAt(
   const source = await openSource(given, directory, flags, dependencies);
   const isLatest = source.atMs === undefined && source.clusterNumber === undefined && !source.withoutStores?.length;
   const copies = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
+  // The running stores' reports on their latest backups. They reveal whether the target has lost its newest objects.
   const reports = copies.filter(({ target }) => target === targetText(given, dependencies));
   const cluster = restoreClusterOf(access, dependencies);
   const printing = printingObserver(flags, dependencies);
@@ -75,13 +76,13 @@ async function drillAt(
     ...printing,
     async warn(warning) {
       if (warning.kind === 'one-of-several') clusterNumber = warning.number;
-      // No client uses the drill's cluster.
+      // The warning about restoring keys that may be locks is omitted, because no client uses the drill's cluster.
       if (warning.kind !== 'locks') await printing.warn(warning);
     },
   };
   const plan = await planOrAdvise(source, { kind: 'all' }, { cluster, observer });
   try {
-    // The placement on the drill's single node is irrelevant to a real restore.
+    // The printed plan shows the backup's placement, because that of the drill's single node is irrelevant to the user.
     const namespaces = plan.namespaces.map((one) => ({
       ...one,
       placement: one.from.definition.placement,
@@ -100,12 +101,16 @@ async function drillAt(
     const tookMs = Math.round(readMs + performance.now() - restoringMs);
     const found = await compareReads(plan, readingClusterOf(access, dependencies), observer);
     if (!found.isEqual)
-      throw new CommandFailure(EXIT.failed, `The key ${found.key} of ${found.namespace} was not restored as it was.`);
+      throw new CommandFailure(
+        EXIT.failed,
+        `The key ${found.key} of ${found.namespace} was not restored correctly: it differs from the backup when read back from the drill's cluster.`,
+      );
     const { keys } = found;
-    const lacks = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
+    const missingKeysNote = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
       ? ''
       : ' But it may lack keys, as the plan says.';
-    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. ${compared ? 'All values are as in the backup.' : 'All values are equal.'}${lacks}`;
+    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. ${compared ? 'All values are as in the backup.' : 'All values are equal.'}${missingKeysNote}`;
+    // The namespaces for which the backup has writes that the cluster lost with its disks.
     const recovered = plan.namespaces.flatMap(({ from: { id, name } }) =>
       plan.rows.sourceOf(id).recovered.has(id) ? name : [],
     );
@@ -117,11 +122,11 @@ async function drillAt(
       dependencies,
     );
     if (failure) throw failure;
-    const shortened = storesWithLostEnd(reports, plan.rows.point);
-    if (shortened.length > 0)
+    const truncatedStores = storesWithLostEnd(reports, plan.rows.point);
+    if (truncatedStores.length > 0)
       throw new CommandFailure(
         EXIT.failed,
-        `The backup lacks the newest copy of ${shortened.join(', ')}. Find out what removes objects from the target, and run "meridian backup create" to copy those writes again.`,
+        `The backup lacks the newest copy of ${truncatedStores.join(', ')}. Find out what removes objects from the target, and run "meridian backup create" to copy those writes again.`,
       );
   } finally {
     await plan.rows.close();

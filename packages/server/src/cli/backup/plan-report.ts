@@ -13,13 +13,16 @@ import { secondText } from './backup-target.ts';
 
 const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
   restored: 'skipped, because it has all keys of this restore point already. Its settings stay as they are.',
-  'never-held': 'left out, because this target never got it. Restore it from a target in its region.',
+  'never-held': 'left out, because it was never backed up to this target. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
 
 const NOT_COUNTED = { slow: 'that takes too long', unreadable: 'they cannot be read' };
 
-/** `liveKeys` is absent if the plan was made without a cluster. */
+/**
+ * `liveKeys` counts, per namespace, how the restore would change the keys that the cluster has now. It is absent if the
+ * plan was made without a cluster.
+ */
 export interface CountedPlan extends RestorePlan {
   readonly liveKeys?: ReadonlyMap<string, KeyChanges> | undefined;
 }
@@ -42,7 +45,7 @@ function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKey
   if (!withAccess) return;
   yield `  ${accessText(access.roles.length, access.tokens.length)}`;
   if (access.tokens.length > 0)
-    yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any that was revoked after that time will work again.`;
+    yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any token that was revoked after the restore point will work again.`;
   if (access.roles.length > 0) yield '    Roles that exist keep their permissions.';
 }
 

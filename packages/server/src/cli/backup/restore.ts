@@ -21,8 +21,8 @@ import { inScratchDirectory } from './scratch-directory.ts';
 import { UnfinishedRestore } from './unfinished-restore.ts';
 
 /**
- * Time limits for counting the live keys. The first bounds the delay to a real restore. The second
- * applies with `--plan`, whose purpose is the counts.
+ * Time limits for counting how the restore would change the cluster's current ("live") keys. The first is short,
+ * because counting delays a real restore. The second applies with `--plan`, where the user wants the counts.
  */
 const [COUNT_MS_MAX, PLAN_COUNT_MS_MAX] = [5_000, 30_000];
 
@@ -48,11 +48,11 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const source = await openSource(given, directory, flags, dependencies);
     const cluster = restoreClusterOf(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
-    const asked = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
+    const clusterIfReachable = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
     const { placement, access: withAccess } = flags;
-    const plan = await planOrAdvise(source, wanted, { cluster: asked, observer, placement, withAccess });
+    const plan = await planOrAdvise(source, wanted, { cluster: clusterIfReachable, observer, placement, withAccess });
     try {
-      await showPlan(await withLiveKeyCounts(plan, asked, flags), flags, dependencies);
+      await showPlan(await withLiveKeyCounts(plan, clusterIfReachable, flags), flags, dependencies);
       await showAssumedRestorePoint(plan, flags, dependencies);
       if (flags.plan) return;
       let [postponed, beganMs] = [0, 0];
@@ -95,7 +95,10 @@ async function withLiveKeyCounts(
   return { ...plan, liveKeys: await countKeyChanges(plan, { cluster, nowMs: Date.now(), signal }) };
 }
 
-/** If the keys are identical at two restore points, they do not reveal which point the interrupted restore used. */
+/**
+ * With `--resume` but no absolute `--at`, tells the user which restore point is assumed. The keys that are already
+ * restored cannot confirm it, because they may be identical at two restore points.
+ */
 async function showAssumedRestorePoint(
   plan: RestorePlan,
   flags: RestoreFlags,
@@ -106,10 +109,11 @@ async function showAssumedRestorePoint(
   await printNotice(stderr, note, flags);
 }
 
+/** A key is *postponed* if its backup includes changes, such as increments, that the cluster may still receive. */
 function postponedFailure(keys: number): CommandFailure {
   return new CommandFailure(
     EXIT.failed,
-    `The restore left out ${plural(keys, 'key')}. The backup has changes of them from a store that cannot be reached, and these would count twice when it is back. Run the command again once it is back or retired, or look at the keys with --as.`,
+    `The restore left out ${plural(keys, 'key')}. Their backup includes changes, such as increments, from a store that cannot be reached, which would count twice when that store is back. Run the command again once the store is back or retired, or use --as to inspect the keys in a new namespace.`,
   );
 }
 
@@ -125,10 +129,10 @@ async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: D
     await printNotice(stderr, skippedText(skipped), flags, { note: skippedText(skipped), skipped });
   const missing = missingAccess(plan);
   if (!missing) return;
-  const ofKeys = (['all', 'resume', 'replace', 'placement'] as const).flatMap((flag) =>
+  const keyFlags = (['all', 'resume', 'replace', 'placement'] as const).flatMap((flag) =>
     flags[flag] ? `--${flag}` : [],
   );
-  const note = `Still missing: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${ofKeys.join(' ')}.`;
+  const note = `Still missing: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${keyFlags.join(' ')}.`;
   await printNotice(stderr, note, flags, { note, missingAccess: missing });
 }
 

@@ -1,4 +1,6 @@
-// Encodes and decodes the frames of the handshake between nodes: hello, proof and rejection.
+// Encodes and decodes the frames of the handshake between nodes: hello, proof and rejection. Each side sends a hello,
+// then a *proof*: an HMAC over both hellos, which shows that it knows the cluster's secret. The *dialer* is the side
+// that opened the connection, and the *listener* is the side that accepted it.
 
 import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import type { SpokenVersions } from '../../../ports/transport.ts';
@@ -43,7 +45,10 @@ const PURPOSES = ['main', 'bulk', 'relay', 'probe'] as const;
 
 /** What a connection is for. The dialer sends this with its proof. */
 export interface Purpose {
-  /** `relay` asks the listener to forward all further bytes to the node `other`. A `probe` carries only echoes. */
+  /**
+   * Two nodes have a `main` connection for urgent messages, and a `bulk` connection for bulk data. `relay` asks the
+   * listener to forward all further bytes to the node `other`. A `probe` tests a route, and carries only echo messages.
+   */
   readonly kind: (typeof PURPOSES)[number];
   /**
    * A random id of the dialer's process. The listener uses it to distinguish a new connection of its
@@ -101,6 +106,7 @@ export function checkName(name: string): void {
 
 /** The first protocol version with this hello format. */
 const FIRST_KNOWN_HELLO = 9;
+/** The length of the nonce in a hello of protocol version 9, which has no newest version appended. */
 const NONCE_CHARS_OF_9 = 43;
 /** Separates the nonce from the newest version. No nonce contains it. */
 const NEWEST_SEPARATOR = '~';
@@ -136,22 +142,22 @@ export function encodeRejection(version: number, reason: RejectionReason): Uint8
 }
 
 /** @returns `undefined` if the bytes are not a frame of the handshake. */
-export function decodeHandshakeFrame(bytes: Uint8Array, own: SpokenVersions): HandshakeFrame | undefined {
+export function decodeHandshakeFrame(bytes: Uint8Array, ownVersions: SpokenVersions): HandshakeFrame | undefined {
   try {
     const reader = new ByteReader(bytes);
     if (reader.shortText() !== MAGIC) return undefined;
-    const frame = decodeBody(reader, own);
+    const frame = decodeBody(reader, ownVersions);
     return frame && (frame.kind === 'foreign-hello' || reader.isAtEnd) ? frame : undefined;
   } catch {
     return undefined;
   }
 }
 
-function decodeBody(reader: ByteReader, own: SpokenVersions): HandshakeFrame | undefined {
+function decodeBody(reader: ByteReader, ownVersions: SpokenVersions): HandshakeFrame | undefined {
   switch (reader.uint8()) {
     case HELLO: {
       const oldest = reader.varint();
-      if (oldest > own.newest || oldest < FIRST_KNOWN_HELLO) return { kind: 'foreign-hello', version: oldest };
+      if (oldest > ownVersions.newest || oldest < FIRST_KNOWN_HELLO) return { kind: 'foreign-hello', version: oldest };
       const cluster = reader.shortText();
       const from = reader.shortText();
       const to = reader.shortText();
@@ -159,7 +165,7 @@ function decodeBody(reader: ByteReader, own: SpokenVersions): HandshakeFrame | u
       const [, nonce, separator, newest] = NONCE_FIELD.exec(nonceField) ?? [];
       if (nonce === undefined && nonceField.length !== NONCE_CHARS_OF_9) return undefined;
       const versions = { oldest, newest: nonce === undefined ? oldest : Number(newest) };
-      if (versions.newest < own.oldest) return { kind: 'foreign-hello', version: versions.newest };
+      if (versions.newest < ownVersions.oldest) return { kind: 'foreign-hello', version: versions.newest };
       const offersTls = separator === TLS_SEPARATOR;
       return { kind: 'hello', versions, cluster, from, to, nonce: nonce ?? nonceField, offersTls };
     }

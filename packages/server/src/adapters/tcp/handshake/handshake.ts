@@ -1,4 +1,6 @@
 // The handshake in which two nodes authenticate each other with the cluster's secret, and agree on a protocol version.
+// The *dialer* is the node that opened the connection, and the *listener* is the node that accepted it. In the failure
+// texts, "it" is the other node.
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
@@ -33,7 +35,7 @@ export interface HandshakeSelf {
   /** `used` if this connection has TLS. Otherwise the TLS mode from the node's settings. */
   readonly tls: 'used' | 'off' | 'accept' | 'require';
   isKnown(node: string): boolean;
-  /** The address at which this node has been connected to `node` for longer than a handshake takes. */
+  /** The remote address of this node's connection to `node`, if that connection is older than a handshake takes. */
   connectedAt?(node: string): string | undefined;
 }
 
@@ -65,7 +67,10 @@ export interface DialerHandshake extends Handshake {
 /** Why a dialer connects. */
 export interface DialPurpose {
   readonly purpose: Purpose;
-  /** Checked just before the proof is sent, after which the listener would drop its current connection. */
+  /**
+   * Whether the connection is still wanted. Checked just before the dialer sends its proof, because on receiving the
+   * proof, the listener drops its existing connection to this node.
+   */
   readonly mayProve?: (() => boolean) | undefined;
 }
 
@@ -146,7 +151,7 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
   };
 }
 
-/** Finds the key that the dialer has used. The dialer may not have this node's first key yet. */
+/** Finds the key that the dialer has used. During a secret rotation, it may be one of `otherKeys`. */
 function keyOf(
   proof: Uint8Array,
   { key, otherKeys = [] }: HandshakeSelf,
@@ -173,7 +178,8 @@ function admit(
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
     return { kind: 'proved', peer, version: newestOfBoth(self, hello), purpose, reply: proof() };
-  // This is a passive dial (`Dialer.isPassive`), which no node makes while it is connected.
+  // The peer has the larger name, so it dials only to learn whether it would be accepted (`Dialer.isPassive`). No node
+  // does that while it is connected. So if a connection under its name exists, two nodes have that name.
   const former = self.connectedAt?.(peer);
   if (former !== undefined) return secondNode(self, peer, former);
   return rejectionWithReply(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);

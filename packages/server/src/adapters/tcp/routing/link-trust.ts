@@ -1,6 +1,10 @@
+// When the direct link to a peer fails, traffic moves to a *relay*: a third node that forwards it. This file decides
+// when the direct link is trusted again. An outage is *blamed* on the link if a relay worked meanwhile, which shows
+// that the peer itself was up. A *probe* is a connection that tests a route. Time is counted in ticks, two per second.
+
 /**
- * How many ticks the direct link must work before traffic returns to it: `min` after a single outage,
- * up to `max`. There are two ticks per second.
+ * How many ticks the direct link must work before traffic returns to it: `min` after a single outage. With repeated
+ * outages, the wait is multiplied by `factor`, up to `max`.
  */
 export const STABLE_TICKS = { min: 4, factor: 4, max: 240 };
 /** After a link has worked for this many ticks, its outage history is cleared. */
@@ -59,6 +63,7 @@ export class LinkTrust {
     return this.isAvoided || this.#goodTicks < this.#patternTicks;
   }
 
+  /** Twice the longest time for which the link has worked between two outages, up to the maximum wait. */
   get #patternTicks(): number {
     return Math.min(2 * this.#longestGoodTicks, STABLE_TICKS.max);
   }
@@ -78,7 +83,7 @@ export class LinkTrust {
     if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blame();
   }
 
-  /** Records that a relay outperformed the link. The wait grows only once per period in which the link was trusted. */
+  /** Records that a relay outperformed the link. The wait is multiplied only if the link had recovered since. */
   blame(): void {
     const { min, factor, max } = STABLE_TICKS;
     const isRepeated = this.#outages >= PATTERN_OUTAGES || (this.#outages > 1 && this.#blamedOutage < this.#outages);

@@ -11,7 +11,7 @@ interface RelayPolicyDependencies {
   readonly live: ReadonlyMap<NodeName, PeerLink>;
   readonly relayRegions: readonly string[] | undefined;
   readonly regionOf: (node: NodeName) => RegionName;
-  /** Lower is better. */
+  /** Rates how well a node has been delivering messages. Lower is better. */
   readonly gradeOf: (node: NodeName) => number;
   /** Whether this node can relay another connection. */
   readonly hasRoom: () => boolean;
@@ -26,8 +26,8 @@ export class RelayPolicy {
   }
 
   /**
-   * The nodes that may relay a connection to `node`. Nodes in a third region come first, because the
-   * others probably share the failed link.
+   * The nodes that may relay a connection to `node`, best grade first. Among equal grades, nodes in a third region
+   * come first, because nodes in the regions of the two ends probably share the failed link.
    */
   relaysTo(node: NodeName): readonly NodeName[] {
     const ends = [this.#dependencies.regionOf(this.#dependencies.node), this.#dependencies.regionOf(node)] as const;
@@ -38,11 +38,15 @@ export class RelayPolicy {
       .sort((one, other) => gradeOf(one) - gradeOf(other) || isAtEnd(one) - isAtEnd(other));
   }
 
+  /** Whether this node agrees to relay a connection between two other nodes. */
   mayRelayBetween(from: NodeName, to: NodeName): boolean {
     return this.#dependencies.hasRoom() && this.#isDirect(to) && this.mayRelay(this.#dependencies.node, from, to);
   }
 
-  /** Both ends and the relay run this check, so the strictest of their cluster files applies. */
+  /**
+   * Whether the region of `relay` may carry traffic between the nodes `one` and `other`. Both ends and the relay run
+   * this check, so the strictest of their cluster files applies.
+   */
   mayRelay(relay: NodeName, one: NodeName, other = this.#dependencies.node): boolean {
     return mayRelay(
       this.#dependencies.regionOf(relay),

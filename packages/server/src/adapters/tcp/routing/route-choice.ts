@@ -3,6 +3,10 @@ import type { PeerLink } from '../peer-link.ts';
 import { LinkTrust, STABLE_TICKS } from './link-trust.ts';
 import type { RouteProbe } from './route-probe.ts';
 
+// A *route* to a peer is either the direct link, or a *relay*: a third node that forwards the bytes. A *probe* tests a
+// route on a connection of its own, by sending *echoes*, which the peer returns. A route *delivers* if they come back
+// in time. The direct link is *avoided* after it has failed repeatedly. Time is counted in ticks, two per second.
+
 /** After this many ticks without a response, the route is probed. */
 const STUCK_TICKS = 2;
 /** Probing continues for this many ticks after its last trigger. Two connection failures within that time also trigger it. */
@@ -34,12 +38,13 @@ export class RouteChoice {
   #ticks = 0;
   #link: PeerLink | undefined;
   #via: Via;
-  #echoes: number | undefined;
+  #lastBulkEchoes: number | undefined;
   #bulkStuckTicks = 0;
-  #probeUntil = 0;
-  #brokeAt = Number.NEGATIVE_INFINITY;
+  #probeUntilTick = 0;
+  #disconnectedAtTick = Number.NEGATIVE_INFINITY;
   #relaysTried = 0;
-  #lead = 0;
+  /** For how many ticks the probed relay has delivered while the current route has not. */
+  #relayLeadTicks = 0;
   /**
    * Failure counts of the current route's probe: the total, and those since its last delivery that
    * occurred while data was still arriving from the peer.
@@ -55,31 +60,35 @@ export class RouteChoice {
     return this.#failures.whileReceiving > 1;
   }
 
-  /** Returns the route on which a new connection should replace the current one, if any. */
+  /**
+   * Returns the route on which a new connection should replace the current one, if any. `mainStuckTicks` is how long
+   * the peer has not responded on the main connection.
+   */
   tick(link: PeerLink | undefined, mainStuckTicks: number): { readonly via: Via } | undefined {
     this.#ticks += 1;
     if (link !== this.#link) this.#onChange(link);
     if (link) this.#watch(link, mainStuckTicks);
     const isSuspect = !this.#via && this.#trust.isSuspect && this.#dependencies.relays().length > 0;
-    const shouldProbe = isSuspect || this.#ticks < this.#probeUntil;
+    const shouldProbe = isSuspect || this.#ticks < this.#probeUntilTick;
     const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
     const relay = relays[this.#relaysTried % relays.length];
+    // Probe the direct link, the current route and one other relay. While relayed, always probe the direct link.
     this.#runProbes(shouldProbe ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
-    const present = this.#probes.get(this.#via);
-    const delivers = !present || isStable(present);
+    const currentProbe = this.#probes.get(this.#via);
+    const delivers = !currentProbe || isStable(currentProbe);
     if (delivers) this.#failures.whileReceiving = 0;
-    else if (link && mainStuckTicks < STUCK_TICKS && present.failures > this.#failures.all)
+    else if (link && mainStuckTicks < STUCK_TICKS && currentProbe.failures > this.#failures.all)
       this.#failures.whileReceiving++;
-    this.#failures.all = present?.failures ?? 0;
-    const relayed = relay && this.#probes.get(relay);
-    this.#judgeDirect(mainStuckTicks, relayed);
-    if (link?.via && this.#mayReturn(present)) return { via: undefined };
-    if (this.#isAhead(relayed, present)) {
+    this.#failures.all = currentProbe?.failures ?? 0;
+    const relayProbe = relay && this.#probes.get(relay);
+    this.#judgeDirect(mainStuckTicks, relayProbe);
+    if (link?.via && this.#mayReturn(currentProbe)) return { via: undefined };
+    if (this.#isRelayAhead(relayProbe, currentProbe)) {
       if (!this.#via) this.#trust.blame();
       return { via: relay };
     }
-    // Any handshake can move traffic back to an avoided link, for example after the relay restarts.
-    if (!this.#via && this.#trust.isAvoided && isStable(relayed) && !relayed?.failures) return { via: relay };
+    // A reconnect, for example after the relay restarts, can put traffic back on an avoided link. Leave it again.
+    if (!this.#via && this.#trust.isAvoided && isStable(relayProbe) && !relayProbe?.failures) return { via: relay };
     return delivers && this.#bulkStuckTicks >= REPLACE_TICKS ? { via: this.#via } : undefined;
   }
 
@@ -87,19 +96,23 @@ export class RouteChoice {
     this.#runProbes([]);
   }
 
-  #judgeDirect(mainStuckTicks: number, relayed: RouteProbe | undefined): void {
+  /** Tells `#trust` whether the direct link, and a relay, worked during this tick. */
+  #judgeDirect(mainStuckTicks: number, relayProbe: RouteProbe | undefined): void {
     const direct = this.#probes.get(undefined);
     const isFlowing = this.#link !== undefined && Math.max(mainStuckTicks, this.#bulkStuckTicks) < STUCK_TICKS;
     if (this.#via) {
       // While traffic moves back to the direct link, there is briefly no connection. That is not an outage.
-      if (this.#link || this.#ticks - this.#brokeAt > STUCK_TICKS)
+      if (this.#link || this.#ticks - this.#disconnectedAtTick > STUCK_TICKS)
         this.#trust.tick(Boolean(direct?.goodTicks), isFlowing);
-    } else this.#trust.tick(isFlowing && !direct?.isFailing, Boolean(relayed?.goodTicks) && !relayed?.isWaiting);
+    } else this.#trust.tick(isFlowing && !direct?.isFailing, Boolean(relayProbe?.goodTicks) && !relayProbe?.isWaiting);
   }
 
-  /** An avoided link is still better than a failing relay. A relay probe that has only just started has no result yet. */
-  #mayReturn(present: RouteProbe | undefined): boolean {
-    return isStable(this.#probes.get(undefined)) && (!this.#trust.isAvoided || present?.isFailing === true);
+  /**
+   * Whether relayed traffic may return to the direct link. The link's probe must be stable. An avoided link is used
+   * only if the current relay is failing. A relay whose probe has no result yet does not count as failing.
+   */
+  #mayReturn(currentProbe: RouteProbe | undefined): boolean {
+    return isStable(this.#probes.get(undefined)) && (!this.#trust.isAvoided || currentProbe?.isFailing === true);
   }
 
   #onChange(link: PeerLink | undefined): void {
@@ -107,12 +120,12 @@ export class RouteChoice {
     this.#link = link;
     this.#bulkStuckTicks = 0;
     if (former) {
-      if (this.#ticks - this.#brokeAt < PROBING_TICKS) this.#probeUntil = this.#ticks + PROBING_TICKS;
-      this.#brokeAt = this.#ticks;
+      if (this.#ticks - this.#disconnectedAtTick < PROBING_TICKS) this.#probeUntilTick = this.#ticks + PROBING_TICKS;
+      this.#disconnectedAtTick = this.#ticks;
     }
     if (!link || link.via === this.#via) return;
     this.#via = link.via;
-    this.#probeUntil = 0;
+    this.#probeUntilTick = 0;
   }
 
   /**
@@ -120,10 +133,11 @@ export class RouteChoice {
    * through a queue of any length, as long as the queue moves.
    */
   #watch({ bulk }: PeerLink, mainStuckTicks: number): void {
-    this.#bulkStuckTicks = bulk && bulk.echoes === this.#echoes ? this.#bulkStuckTicks + 1 : 0;
-    this.#echoes = bulk?.echoes;
+    this.#bulkStuckTicks = bulk && bulk.echoes === this.#lastBulkEchoes ? this.#bulkStuckTicks + 1 : 0;
+    this.#lastBulkEchoes = bulk?.echoes;
     bulk?.askForEcho();
-    if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS) this.#probeUntil = this.#ticks + PROBING_TICKS;
+    if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS)
+      this.#probeUntilTick = this.#ticks + PROBING_TICKS;
   }
 
   #runProbes(routes: readonly Via[]): void {
@@ -137,11 +151,12 @@ export class RouteChoice {
     }
   }
 
-  #isAhead(relayed: RouteProbe | undefined, present: RouteProbe | undefined): boolean {
-    if (relayed?.failures) this.#relaysTried += 1;
-    if (!relayed?.goodTicks) this.#lead = 0;
-    else if (present?.goodTicks === 0 || (present?.isWaiting && !relayed.isWaiting)) this.#lead += 1;
-    return this.#lead >= LEAD_TICKS;
+  #isRelayAhead(relayProbe: RouteProbe | undefined, currentProbe: RouteProbe | undefined): boolean {
+    if (relayProbe?.failures) this.#relaysTried += 1;
+    if (!relayProbe?.goodTicks) this.#relayLeadTicks = 0;
+    else if (currentProbe?.goodTicks === 0 || (currentProbe?.isWaiting && !relayProbe.isWaiting))
+      this.#relayLeadTicks += 1;
+    return this.#relayLeadTicks >= LEAD_TICKS;
   }
 }
 

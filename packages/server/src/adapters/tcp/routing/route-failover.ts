@@ -7,7 +7,10 @@ import type { PeerLink } from '../peer-link.ts';
 import { RouteChoice } from './route-choice.ts';
 import { RouteProbe } from './route-probe.ts';
 
-/** The number of ticks per `redialMs`. Time is counted in ticks, so that a process that was paused does not blame its peers. */
+/**
+ * The number of ticks per `redialMs`, the silence after which a peer is redialed. A tick is half a second by default.
+ * Time is counted in ticks, so that a process that was paused does not blame its peers.
+ */
 const TICKS = 4;
 /** A relay is tried after this many ticks of silence. By then a new direct connection would have been established. */
 const RELAY_AFTER_TICKS = 7;
@@ -40,7 +43,9 @@ interface Route {
 interface FailoverState {
   /** How many ticks the peer has been silent or down. */
   ticks: number;
+  /** When the main connection last received data, as of the previous tick. */
   heard: number | undefined;
+  /** How many pongs the main connection had received at the previous tick. */
   pongs: number | undefined;
   /** The number of ticks since the peer's last pong in which it sent other data. */
   unansweredTicks: number;
@@ -106,7 +111,7 @@ export class RouteFailover {
     for (const route of [state.direct, state.relayed]) route.pause -= 1;
     this.#choose(dialer, link, state);
     if (dialer.isMoving) return;
-    // A rejection would be the same on every route.
+    // If the peer rejects this node's handshake, another route would not help.
     if (dialer.rejection !== undefined) return;
     const isUnchanged = (): boolean => {
       const main = this.#dependencies.linkTo(dialer.node)?.main;
@@ -123,6 +128,7 @@ export class RouteFailover {
     this.#try(dialer, state.relayed, via, pause, () => isUnchanged() || !this.#dependencies.linkTo(dialer.node));
   }
 
+  /** Moves the connection if `RouteChoice` has found a better route. */
   #choose(dialer: Dialer, link: PeerLink | undefined, state: FailoverState): void {
     if (link)
       state.choice ??= new RouteChoice({

@@ -5,14 +5,17 @@ import type { PeerConnection } from '../peer-connection.ts';
  * The echo payload: larger than the largest packet, but smaller than what TCP sends before its first
  * acknowledgement. It is incompressible.
  */
-const LARGE = randomBytes(10 * 1024);
+const ECHO_PAYLOAD = randomBytes(10 * 1024);
 /**
  * An echo is late if it is still missing at the second tick. At the third tick the probe reconnects,
  * because TCP's retransmission interval keeps growing.
  */
 const ECHO_TICKS = { late: 2, lost: 3 };
 
-/** Tests one route to a peer on a dedicated connection, by sending a large payload in both directions once per tick. */
+/**
+ * Tests one route to a peer (direct, or through a relaying node) on a dedicated connection. Once per tick, which is
+ * half a second, it sends an *echo*: a large payload that the peer sends back.
+ */
 export class RouteProbe {
   readonly #connect: (onEnd: (connection?: PeerConnection) => void) => void;
   #connection: PeerConnection | undefined;
@@ -73,7 +76,7 @@ export class RouteProbe {
   #requestEcho(connection: PeerConnection): void {
     this.#expectedEchoes = connection.echoes + 1;
     this.#waitedTicks = 0;
-    connection.askForEcho(LARGE);
+    connection.askForEcho(ECHO_PAYLOAD);
   }
 
   #fail(): void {
