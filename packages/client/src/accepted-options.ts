@@ -74,11 +74,12 @@ export const HINTS: Advice = [
   [/^metadata$/, 'It is not stored: put it into the value.'],
 ];
 
+/** The accepted options of a call that modifies nothing. */
 function reading(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: false, refused: [...rejected, KEY_SPACE, SCHEMA] };
 }
 
-/** The accepted options of a write call. `refused` is matched before the options that all write calls reject. */
+/** The accepted options of a write call. `rejected` is matched before the options that all write calls reject. */
 export function writing(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: true, refused: [...rejected, ...REJECTED_BY_WRITES] };
 }
@@ -87,7 +88,7 @@ const request = { namespace: true, consistency: true, timeoutMs: true, signal: t
 const ttlFields = { ttlSeconds: true, ttl: true } as const;
 const conditions = { context: true, ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
 const write = { ...request, ...ttlFields, ...conditions, expiresAt: true, overlap: true } as const;
-const form = { contentType: true, encoding: true } as const;
+const mediaFields = { contentType: true, encoding: true } as const;
 const read = namesOf<Options.ReadOptions>({ ...request, maxStalenessMs: true });
 
 export const CLIENT = reading(
@@ -136,13 +137,13 @@ export const LIST = reading([...RANGE, ...read, 'maxItems', 'batchSize', 'count'
 /** Rejects every unknown option: if a misspelled bound were ignored, the caller would operate on unintended keys. */
 export const LIST_RANGE = reading(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
 
-const following = { namespace: true, signal: true, onError: true } as const;
+const watchFields = { namespace: true, signal: true, onError: true } as const;
 const UNKNOWN_SCOPE: Advice[number] = [
   /^(?:keys|start|end|rangeend|withprefix|recurse|recursive)$/,
   'It takes one `prefix` or one `key`.',
 ];
 export const WATCH = reading(
-  ['prefix', 'key', ...namesOf<WatchOptions>({ ...following, cursor: true, values: true, progressMs: true })],
+  ['prefix', 'key', ...namesOf<WatchOptions>({ ...watchFields, cursor: true, values: true, progressMs: true })],
   [
     /^(?:since|from|after|index|(?:start)?rev(?:ision)?|resume(?:after|token|from)?|lasteventid)$/,
     'Use `cursor`, with the cursor of an event.',
@@ -150,7 +151,7 @@ export const WATCH = reading(
   UNKNOWN_SCOPE,
   FILTER,
 );
-export const MIRROR = reading(['prefix', 'key', ...namesOf<MirrorOptions>(following)], UNKNOWN_SCOPE, FILTER);
+export const MIRROR = reading(['prefix', 'key', ...namesOf<MirrorOptions>(watchFields)], UNKNOWN_SCOPE, FILTER);
 export const LOCK = writing(
   namesOf<LockOptions>({ namespace: true, ttlSeconds: true, waitMs: true, signal: true }),
   [/^(?:wait|retr|acquire)|timeout(?:ms)?$/, 'Use `waitMs` to limit the wait for the lock.'],
@@ -162,10 +163,10 @@ export const RESTORE = writing(LEDGER.names);
 export const WRITE = writing(namesOf<Options.WriteOptions>(write));
 export const DELETE = writing(namesOf<Options.DeleteOptions>({ ...write, valueContext: true }));
 export const CREATE = writing(
-  namesOf<Options.CreateValueOptions & Options.WriteOptions>({ ...write, ...form, schema: true }),
+  namesOf<Options.CreateValueOptions & Options.WriteOptions>({ ...write, ...mediaFields, schema: true }),
 );
 export const PUT = writing(
-  namesOf<Options.PutOptions>({ ...write, ...form, valueContext: true, siblings: true, schema: true }),
+  namesOf<Options.PutOptions>({ ...write, ...mediaFields, valueContext: true, siblings: true, schema: true }),
 );
 export const UPDATE = writing(
   namesOf<
@@ -173,7 +174,7 @@ export const UPDATE = writing(
   >({
     ...request,
     ...ttlFields,
-    ...form,
+    ...mediaFields,
     ifMatch: true,
     ifNoneMatch: true,
     idempotencyKey: true,
@@ -221,15 +222,15 @@ export const BATCH = writing(
   ],
 );
 
-const transacting = { namespace: true, timeoutMs: true, signal: true, idempotencyKey: true } as const;
+const transactionFields = { namespace: true, timeoutMs: true, signal: true, idempotencyKey: true } as const;
 export const TRANSACT = writing(
-  namesOf<Transactions.TransactOptions>({ ...transacting, forUpdate: true }),
+  namesOf<Transactions.TransactOptions>({ ...transactionFields, forUpdate: true }),
   [TTL, 'Pass `ttlSeconds` in each operation.'],
   [CONDITION, 'Pass `ifMatch` or `ifNoneMatch` in an operation.'],
 );
 const READ_INSTEAD: Advice[number] = [CONDITION, 'Read the key with `tx.get`: the commit checks all that was read.'];
 export const TRANSACTION = writing(
-  namesOf<Transactions.TransactionOptions>({ ...transacting, readOnly: true, retryForMs: true }),
+  namesOf<Transactions.TransactionOptions>({ ...transactionFields, readOnly: true, retryForMs: true }),
   [TTL, 'Pass `ttlSeconds` to each write.'],
   [/^(?:max)?(?:attempts|retries)$/, 'Use `retryForMs`. With 0, the function runs only once.'],
   READ_INSTEAD,
@@ -245,7 +246,7 @@ function buffering(names: readonly OptionName[]): Accepted {
   );
 }
 export const TRANSACTION_PUT = buffering(
-  namesOf<Transactions.TransactionPutOptions>({ ...ttlFields, ...form, expiresAt: true }),
+  namesOf<Transactions.TransactionPutOptions>({ ...ttlFields, ...mediaFields, expiresAt: true }),
 );
 export const TRANSACTION_DELETE = buffering([]);
 export const TRANSACTION_INCREMENT = buffering(

@@ -1,3 +1,7 @@
+// Sends one request to a list of nodes, with retries, failover and hedging. Each send is an *attempt*. A *lookup* is an
+// attempt that only asks a node for the result of an earlier one. A write is *in doubt* while an attempt without a
+// definite result may have been applied.
+
 import {
   BODY_BYTES_PER_MS,
   type HttpAnswer,
@@ -19,6 +23,7 @@ import {
 import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
 
+/** The timing and retry settings of one request. */
 export interface Pace {
   /** The total time allowed for the request, excluding network time. */
   readonly timeoutMs: number;
@@ -32,6 +37,7 @@ export interface Pace {
 
 type Receiver = Pick<HttpConnection, 'endpoint' | 'attempt'>;
 
+/** A response, and the node that sent it. */
 export interface Served<Node extends Receiver = HttpConnection> {
   readonly answer: HttpAnswer;
   readonly node: Node;
@@ -50,11 +56,11 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #firstSlot: Slot | undefined;
   readonly #attempts: TrackedAttempt[] = [];
   /** Aborts the remaining attempts once the call ends. Not needed for a call that never has two attempts in flight. */
-  readonly #stop: AbortController | undefined;
+  readonly #abortController: AbortController | undefined;
   #isOver = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** Resolves with `undefined` if no attempt has a final response. */
-  #resolve: (made: TrackedAttempt | undefined) => void = () => {};
+  #resolve: (attempt: TrackedAttempt | undefined) => void = () => {};
 
   constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
     const kind = kindOf(request);
@@ -71,7 +77,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       retriesUnsent: retryUnsent === true,
       settlesDoubts: request.onDoubt !== undefined,
     };
-    this.#stop = sendsDuplicates(this.#call) ? new AbortController() : undefined;
+    this.#abortController = sendsDuplicates(this.#call) ? new AbortController() : undefined;
   }
 
   /** @throws the same errors as `HttpConnection.attempt`; if no node responded, a single error that names all nodes */
@@ -80,12 +86,12 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     signal?.throwIfAborted();
     const abort = (): void => this.#end(undefined);
     signal?.addEventListener('abort', abort);
-    const made = await new Promise<TrackedAttempt | undefined>((resolve) => {
+    const attempt = await new Promise<TrackedAttempt | undefined>((resolve) => {
       this.#resolve = resolve;
       this.#advance();
     });
     signal?.removeEventListener('abort', abort);
-    if (made) return this.#served(made);
+    if (attempt) return this.#served(attempt);
     signal?.throwIfAborted();
     // Created here, so that the error's stack shows the caller.
     return this.#failure();
@@ -108,60 +114,62 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #progressAt = (node: number): KeyProgress | undefined =>
     this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
 
+  /** Records that the node completed a write to this key, which shows the key's other writes that it is not stuck. */
   #onKeyServed({ node }: TrackedAttempt, sentAtMs: number): void {
     const latestMs = Math.max(sentAtMs, this.#progressAt(node)?.sentAtMs ?? sentAtMs);
     const progress = { servedAtMs: performance.now(), sentAtMs: latestMs };
     this.#request.keyProgress?.set((this.#nodes[node] as Node).endpoint, progress);
   }
 
-  #send(made: TrackedAttempt, nowMs: number): void {
-    const { isRetry, isLookup } = made;
-    const isFirst = this.#attempts.push(made) === 1;
+  #send(attempt: TrackedAttempt, nowMs: number): void {
+    const { isRetry, isLookup } = attempt;
+    const isFirst = this.#attempts.push(attempt) === 1;
     const slot = isFirst ? this.#firstSlot : undefined;
     const timeoutMs = isFirst ? this.#call.timeoutMs : this.#call.deadlineMs - nowMs;
-    const node = this.#nodes[made.node] as Node;
+    const node = this.#nodes[attempt.node] as Node;
     const request = { ...this.#request, timeoutMs, isRetry, isLookup };
     let sentAtMs = nowMs;
     const waitFrom = (sinceMs: number | undefined): void => {
-      made.waitsSinceMs = sinceMs;
+      attempt.waitsSinceMs = sinceMs;
       sentAtMs = sinceMs ?? sentAtMs;
       this.#advance();
     };
-    if (this.#stop) {
-      request.signal = this.#stop.signal;
+    if (this.#abortController) {
+      request.signal = this.#abortController.signal;
       request.onSent = () => waitFrom(performance.now());
       request.onHead = () => waitFrom(undefined);
     }
     node.attempt(request, slot).then(
       (answer) => {
-        // Another node responded first, or the caller aborted.
+        // Discards the response if another node responded first, or the caller aborted.
         if (this.#isOver) answer.stream?.cancel().catch(() => undefined);
-        if (answer.headers.has('meridian-ticket')) this.#onKeyServed(made, sentAtMs);
-        made.answer = answer;
-        this.#onEnded(made, endingOfResponse(answer, made));
+        // This header marks a response from a strong namespace, where the writes to a key queue behind each other.
+        if (answer.headers.has('meridian-ticket')) this.#onKeyServed(attempt, sentAtMs);
+        attempt.answer = answer;
+        this.#onEnded(attempt, endingOfResponse(answer, attempt));
       },
       (error: unknown) => {
-        made.error = error;
-        made.ending = endingOfError(error, this.#call.kind);
+        attempt.error = error;
+        attempt.ending = endingOfError(error, this.#call.kind);
         // A framework interrupted the call, so trying another node would not help.
         if (isFrameworkSignal(error)) this.#end(undefined);
-        else this.#onEnded(made, made.ending);
+        else this.#onEnded(attempt, attempt.ending);
       },
     );
   }
 
-  #onEnded(made: TrackedAttempt, ending: Ending): void {
-    made.ending = ending;
-    made.endedAtMs = performance.now();
+  #onEnded(attempt: TrackedAttempt, ending: Ending): void {
+    attempt.ending = ending;
+    attempt.endedAtMs = performance.now();
     this.#advance();
   }
 
-  #end(made: TrackedAttempt | undefined): void {
+  #end(attempt: TrackedAttempt | undefined): void {
     this.#isOver = true;
     clearTimeout(this.#timer);
     // Aborts only if needed: an abort creates an exception, which costs as much as the rest of a call.
-    if (this.#attempts.some(({ ending }) => ending === undefined)) this.#stop?.abort();
-    this.#resolve(made);
+    if (this.#attempts.some(({ ending }) => ending === undefined)) this.#abortController?.abort();
+    this.#resolve(attempt);
   }
 
   #served({ answer, node }: TrackedAttempt): Served<Node> {
@@ -171,8 +179,8 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   /** Picks the failure that matters most to the caller: an unknown outcome first, then a response. */
   #failure(): Served<Node> {
     const sent = this.#attempts.filter(({ isLookup }) => !isLookup);
-    const doubts = this.#call.kind === 'read' ? [] : sent.filter(({ ending }) => leavesDoubt(ending));
-    const relevant = doubts.length > 0 ? doubts : sent;
+    const attemptsInDoubt = this.#call.kind === 'read' ? [] : sent.filter(({ ending }) => leavesDoubt(ending));
+    const relevant = attemptsInDoubt.length > 0 ? attemptsInDoubt : sent;
     const denial = this.#denial();
     const lastResponded = relevant.findLast(({ answer }) => answer);
     if (lastResponded) {
@@ -187,8 +195,8 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   }
 
   /**
-   * Describes a retry that was denied access. A denial does not resolve the outcome, but nothing else
-   * can until the caller fixes its credentials.
+   * Describes a retry that was denied access (401 or 403). The outcome of the earlier attempt then stays unknown, and
+   * the caller must fix its credentials before it can find out.
    */
   #denial(): string | undefined {
     const isDenied = ({ answer, isLookup }: TrackedAttempt): boolean =>

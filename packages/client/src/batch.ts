@@ -11,6 +11,7 @@ import { withText } from './values.ts';
 export const BATCH_WAIT_MS = 30_000;
 
 interface IndexedOperation extends Pick<BatchOperation, 'op' | 'key'> {
+  /** The operation's index in the batch. */
   readonly at: number;
 }
 
@@ -24,7 +25,8 @@ export async function sendBatch(
   operations: readonly Json[],
   options: RequestOptions,
 ): Promise<readonly BatchResult[]> {
-  const beginsUntilMs = performance.now() + BATCH_WAIT_MS;
+  const retryDeadlineMs = performance.now() + BATCH_WAIT_MS;
+  // The endpoints that have not been tried yet, to which a retry is restricted.
   let among: readonly string[] | undefined;
   const onServed = (untried: readonly string[]): void => {
     among = untried;
@@ -33,8 +35,8 @@ export async function sendBatch(
   const rejectsSession = (response: HttpAnswer): boolean => {
     if (response.status !== 200 || response.headers.has('meridian-session')) return false;
     const results = requests.listIn<BatchResult>(requests.json(response), 'results');
-    const isUndone = results.every(({ status }) => Number(status) >= 400 && Number(status) < 500);
-    return isUndone && results.some(({ code }) => code === 'INVALID_SESSION');
+    const areAllRejected = results.every(({ status }) => Number(status) >= 400 && Number(status) < 500);
+    return areAllRejected && results.some(({ code }) => code === 'INVALID_SESSION');
   };
   const send = async (texts: readonly Json[], waitMs: number): Promise<BatchResult[]> => {
     const body = jsonObject({ operations: jsonArray(texts) });
@@ -45,24 +47,24 @@ export async function sendBatch(
     return requests.listIn<BatchResult>(requests.json(response), 'results').map(withText);
   };
   const results = await send(operations, BATCH_WAIT_MS);
-  while (among?.length && performance.now() < beginsUntilMs) {
-    const left = repeatable(operations, results);
-    if (left.length === 0) break;
+  while (among?.length && performance.now() < retryDeadlineMs) {
+    const toRetry = operationsToRetry(operations, results);
+    if (toRetry.length === 0) break;
     try {
       const next = await send(
-        left.map(({ at }) => operations[at] as Json),
-        beginsUntilMs - performance.now(),
+        toRetry.map(({ at }) => operations[at] as Json),
+        retryDeadlineMs - performance.now(),
       );
-      if (next.length !== left.length) throw foreign(requests.connection.endpoint);
-      for (const [index, { at }] of left.entries()) results[at] = next[index] as BatchResult;
+      if (next.length !== toRetry.length) throw foreign(requests.connection.endpoint);
+      for (const [index, { at }] of toRetry.entries()) results[at] = next[index] as BatchResult;
     } catch (error) {
       options.signal?.throwIfAborted();
-      // This call swallows the error, so the next call must report it.
+      // The session has ended. This call returns results instead of throwing, so a later call must report that.
       if (error instanceof MeridianRequestError && error.code === 'INVALID_SESSION')
         requests.session.isEndUntold = true;
       const isUnreadable = error instanceof MeridianRequestError && error.status < 300;
       if (isUnreadable || mayBeApplied(error))
-        for (const { at, op, key } of left) if (op !== 'get') results[at] = inDoubt(key);
+        for (const { at, op, key } of toRetry) if (op !== 'get') results[at] = unknownOutcomeResult(key);
       break;
     }
   }
@@ -73,21 +75,24 @@ export async function sendBatch(
  * The operations that are safe to retry. Operations on a key run in order, so an operation is retried
  * only together with all later operations on its key.
  */
-function repeatable(operations: readonly string[], results: readonly BatchResult[]): readonly IndexedOperation[] {
+function operationsToRetry(
+  operations: readonly string[],
+  results: readonly BatchResult[],
+): readonly IndexedOperation[] {
   const outcomes = results.map(({ status, code = '' }) => (Number(status) < 500 ? 'decided' : outcomeOfCode(code)));
   if (results.length !== operations.length || outcomes.every((outcome) => outcome === 'decided')) return [];
   const settledKeys = new Set<string>();
-  const left: IndexedOperation[] = [];
+  const toRetry: IndexedOperation[] = [];
   for (let at = operations.length - 1; at >= 0; at--) {
     const { op, key } = JSON.parse(operations[at] as string) as BatchOperation;
     const isHarmless = outcomes[at] === 'not-applied' || (outcomes[at] === 'unknown' && op === 'get');
-    if (isHarmless && !settledKeys.has(key)) left.push({ at, op, key });
+    if (isHarmless && !settledKeys.has(key)) toRetry.push({ at, op, key });
     else settledKeys.add(key);
   }
-  return left.reverse();
+  return toRetry.reverse();
 }
 
-function inDoubt(key: string): BatchResult {
+function unknownOutcomeResult(key: string): BatchResult {
   const detail = 'The operation was forwarded to another node, whose response was lost. It may have been applied.';
   return { status: 504, code: 'OUTCOME_UNKNOWN', detail, key };
 }

@@ -23,6 +23,7 @@ export function storedFields(value: unknown, digits: Digits | undefined): Fields
 /** The request fields that describe a merge. */
 export interface FieldChanges {
   readonly merge: object;
+  /** The string that marks a removed field in `merge`, so that `null` can be an ordinary value. */
   readonly removeWith?: string;
 }
 
@@ -30,6 +31,7 @@ export interface FieldChanges {
  * The merge that turns `before` into `after`. Unless a field becomes `null`, this is a plain merge patch, which 0.6.0 nodes also accept.
  */
 export function changesBetween(before: Fields, after: Fields): FieldChanges {
+  // Removals are first marked with a random string, to tell them from fields that are set to `null`.
   const removeWith = randomHex(12);
   const merge = difference(before, after, removeWith);
   if (setsNull(merge)) return { merge, removeWith };
@@ -53,7 +55,7 @@ function setsNull(patch: unknown): boolean {
 
 /**
  * Whether a merge would replace data that only this sibling has. A merge changes all siblings, but the
- * `update` callback saw only the winner.
+ * `update` callback saw only the winner: the sibling that a read returns as the key's value.
  */
 export function overwritesSibling(patch: unknown, winner: unknown, sibling: unknown): boolean {
   if (sibling === undefined || isSame(winner, sibling)) return false;

@@ -11,16 +11,19 @@ import { namespacePath, type Path, path, segment } from './paths.ts';
 import type { Requests } from './requests.ts';
 import type * as Api from './types.ts';
 
-/** Comparing stores can take a long time. Some platforms abort a request after five minutes without a response. */
+/**
+ * The extra wait for `sync`, which can be slow. Some platforms abort a request after five minutes without a response.
+ */
 const SYNC_WAIT_MS = 280_000;
-/** Allows the webhook ten seconds for each of the two messages. */
+/** Allows the alert webhook ten seconds for each of its two messages: the test alert and its resolution. */
 const TEST_ALERT_WAIT_MS = 20_000;
 
 /** The client's administrative API: namespaces, access control, layout and health. */
 export class ClusterClient {
   readonly #requests: Requests;
 
-  // Guards the methods that take no options. The fields of settings and layouts are validated by the nodes.
+  // Wraps the methods that take no options, so that options passed anyway cause a warning or an error. Each number is
+  // the method's argument count. The fields of settings and layouts are validated by the nodes.
   static {
     expectNoOptions(ClusterClient.prototype, NO_OPTIONS, {
       namespaces: 0,
@@ -134,8 +137,8 @@ export class ClusterClient {
     options?: { readonly replace?: boolean },
   ): Promise<Api.NamespaceInfo> {
     const { replace } = optionsOf('restoreNamespace', options, writing(['replace']));
-    const wanted = bodyOf({ id: id === undefined ? undefined : taken('id', id, TEXT), replace: replace || undefined });
-    const restored = await this.#requests.ask('POST', path`${namespacePath(name)}/restore`, wanted);
+    const body = bodyOf({ id: id === undefined ? undefined : taken('id', id, TEXT), replace: replace || undefined });
+    const restored = await this.#requests.ask('POST', path`${namespacePath(name)}/restore`, body);
     return this.#requests.withField<Api.NamespaceInfo>(restored, 'mode');
   }
 
@@ -189,7 +192,7 @@ export class ClusterClient {
     );
   }
 
-  /** Starts a step of `meridian erase` on this node. */
+  /** Starts a step of `meridian erase`, the command that purges deleted data from disk, on this node. */
   async beginErasure(step: 'remove' | 'erase'): Promise<Api.ErasureStatus> {
     const response = await this.#requests.ask(
       'POST',
@@ -531,7 +534,10 @@ export class ClusterClient {
     );
   }
 
-  /** Compares the store with one region or all, and repairs differences in both directions. */
+  /**
+   * Anti-entropy: compares this node's store with those of one region or all, and repairs differences in both
+   * directions.
+   */
   async sync(what: { region?: string; namespace?: string } = {}): Promise<Api.SyncAnswer> {
     const response = await this.#requests.ask('POST', path`/replicate/sync`, wholeBody('what', what), {
       waitMs: SYNC_WAIT_MS,

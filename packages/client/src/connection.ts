@@ -1,4 +1,7 @@
 // HTTP requests to a single node: timeouts, the in-flight limit, and fallback to the request format of older nodes.
+// The *new format* sends PUT and DELETE as POST, and moves unusual keys into the query, so that proxies neither retry
+// nor alter a request. Nodes before 0.8.0 accept only the *older format*, which has the plain method and path.
+// A *slot* is a permit for one in-flight request. A `Claim` here is a request for a slot, not a replication watermark.
 
 import { RESULT_OF } from '../../core/src/base/write-id.ts';
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
@@ -50,7 +53,9 @@ export interface HttpRequest extends Target {
    * rejection.
    */
   readonly onDoubt?: (() => void) | undefined;
-  /** Returns the `Accept` header, which carries the write's id. */
+  /**
+   * Set on a write that has an id, by which nodes detect duplicates. Returns the `Accept` header that carries the id.
+   */
   readonly identify?: (isRetry: boolean) => string;
   /** A prefetched `Authorization` header. The first send consumes it, so that later sends fetch a fresh token. */
   readonly unusedTokens?: string[];
@@ -58,7 +63,7 @@ export interface HttpRequest extends Target {
   readonly isRetry?: boolean;
   /** Set on a request that only looks up the result of the write that it repeats. No node can apply it. */
   readonly isLookup?: boolean;
-  /** Each endpoint's progress on the key, shared by the key's concurrent writes. */
+  /** When each endpoint last completed a write to this key. Shared by the key's concurrent writes, to time retries. */
   readonly keyProgress?: Map<string, KeyProgress>;
   /** With several endpoints, restricts the request to these. */
   readonly among?: readonly string[] | undefined;
@@ -73,11 +78,11 @@ export interface HttpAnswer {
   /** Header names must be given in lower case. */
   readonly headers: Pick<Headers, 'get' | 'has'>;
   readonly bytes: Uint8Array;
-  /** The body, if it has been parsed already and has no rounded numbers. */
+  /** The body, if it has been parsed already. Unset if parsing rounded an integer beyond 2^53: use `bytes` then. */
   readonly json?: unknown;
   /** See `isStream`. The receiver must read the stream to its end, or cancel it. */
   readonly stream?: ReadableStream<Uint8Array>;
-  /** The liveness of the node that sends `stream`. */
+  /** Notifies the reader of `stream` if the node that sends it stops responding. */
   readonly liveness?: Liveness;
   /** Why a later attempt was denied access, if that left the outcome unknown. */
   readonly denial?: string;
@@ -91,7 +96,7 @@ export const TRAVEL_MS = 2_000;
 export const BODY_BYTES_PER_MS = 125;
 
 /** Responses of at least this size extend the deadline. For smaller ones it is not worthwhile. */
-const LONG_FROM_BYTES = 8_192;
+const LARGE_RESPONSE_BYTES_MIN = 8_192;
 
 /**
  * After a node rejects the new request format, its endpoint is sent the older format for this long. The node may be upgraded at any time.
@@ -124,7 +129,8 @@ export class HttpConnection implements Sender {
   readonly liveness = new Liveness();
   readonly #timeoutMs: number;
   readonly #transport: Transport;
-  #olderUntilMs = Number.NEGATIVE_INFINITY;
+  /** Until this time, requests use the older format. */
+  #olderFormatUntilMs = Number.NEGATIVE_INFINITY;
 
   /**
    * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
@@ -142,10 +148,10 @@ export class HttpConnection implements Sender {
   }
 
   /** Like `attempt`, but a read whose connection breaks is retried once, within the remaining time. */
-  async send(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
+  async send(request: HttpRequest, acquiredSlot?: Slot): Promise<HttpAnswer> {
     const deadlineMs = performance.now() + (request.timeoutMs ?? this.#timeoutMs);
     try {
-      return await this.attempt(request, taken);
+      return await this.attempt(request, acquiredSlot);
     } catch (error) {
       if (request.method !== 'GET' || endingOfError(error, 'read') !== 'broken') throw error;
       return this.attempt({ ...request, timeoutMs: deadlineMs - performance.now() });
@@ -154,15 +160,15 @@ export class HttpConnection implements Sender {
 
   /**
    * Sends a request once, and returns the response, whatever its status.
-   * @param taken a slot of this connection, if the caller has already acquired one
+   * @param acquiredSlot a slot of this connection, if the caller has already acquired one
    * @throws MeridianUnreachableError if no response arrived; MeridianRequestError for a redirect, which
    * nodes never send; the reason of `signal` if it aborted.
    */
-  async attempt(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
+  async attempt(request: HttpRequest, acquiredSlot?: Slot): Promise<HttpAnswer> {
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
     const startedMs = performance.now();
     const claim = claimOf(request, startedMs, timeoutMs);
-    const immediateSlot = taken ?? (claim && this.slots.takeNow(claim));
+    const immediateSlot = acquiredSlot ?? (claim && this.slots.takeNow(claim));
     const slot = immediateSlot ?? (claim && (await this.slots.wait(claim)));
     try {
       request.signal?.throwIfAborted();
@@ -185,17 +191,17 @@ export class HttpConnection implements Sender {
     slot: Slot | undefined,
   ): Promise<HttpAnswer> {
     const send = (form: Target, leftMs = endMs - performance.now()) => this.#exchange(request, form, leftMs, slot);
-    const form = performance.now() < this.#olderUntilMs ? olderForm(request) : proxySafeForm(request);
+    const form = performance.now() < this.#olderFormatUntilMs ? olderForm(request) : proxySafeForm(request);
     let response = await send(form, firstTimeoutMs);
     if (form.isNew && refusesNewForm(response)) {
       // A gateway may reject only the lookup path, so a rejected lookup does not switch the format.
-      if (!request.isLookup) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
+      if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORM_MS;
       response = await send(olderForm(request));
     } else if (form.isNew && isForbiddenByGateway(response)) {
       response = await send(olderForm(request));
-      // Switches only if the older format succeeded. The gateway may forbid this request in any format, and
-      // that must not expose other writes to a proxy's retries.
-      if (response.status >= 200 && response.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
+      // Switches only if the older format succeeded. The gateway may forbid this request in any format, and a needless
+      // switch would send later writes as PUT or DELETE, which proxies retry.
+      if (response.status >= 200 && response.status < 300) this.#olderFormatUntilMs = performance.now() + OLDER_FORM_MS;
     }
     if (isRedirect(response))
       throw foreign(this.endpoint, response.status, `it redirects to ${this.#redirectTargetOf(response)}`);
@@ -208,7 +214,7 @@ export class HttpConnection implements Sender {
     // Round up, because nodes accept whole milliseconds only.
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const startedMs = performance.now();
-    let waitedMs = timeoutMs + overtimeOf(request);
+    let allowedMs = timeoutMs + overtimeOf(request);
     let isLate = false;
     const giveUp = (): void => {
       isLate = true;
@@ -217,16 +223,16 @@ export class HttpConnection implements Sender {
     const onHead = (bytes: number): void => {
       this.liveness.onHeard();
       request.onHead?.();
-      if (bytes < LONG_FROM_BYTES || isStream) return;
+      if (bytes < LARGE_RESPONSE_BYTES_MIN || isStream) return;
       slot?.prolong(bytes / BODY_BYTES_PER_MS);
-      waitedMs += bytes / BODY_BYTES_PER_MS;
+      allowedMs += bytes / BODY_BYTES_PER_MS;
       clearTimeout(timer);
-      timer = setTimeout(giveUp, timerDelayMs(waitedMs - (performance.now() - startedMs)));
+      timer = setTimeout(giveUp, timerDelayMs(allowedMs - (performance.now() - startedMs)));
     };
     const target = (request.isLookup ? RESULT_OF : '') + form.path + queryText(form.query);
     const headers = headersOf(request, timeoutMs);
     const exchange = this.#transport.send({ method: form.method, target, headers, body, isStream, onHead });
-    let timer = setTimeout(giveUp, timerDelayMs(waitedMs));
+    let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
     const abort = (): void => exchange.abort();
     signal?.addEventListener('abort', abort);
     try {
@@ -239,7 +245,7 @@ export class HttpConnection implements Sender {
       const { cause, reason, wasSent } = error.failure;
       if (!isLate) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
       const late = { isTimeout: true, wasSent: true, cause: error.thrown };
-      throw new MeridianUnreachableError(this.endpoint, `no response within ${Math.round(waitedMs)} ms`, late);
+      throw new MeridianUnreachableError(this.endpoint, `no response within ${Math.round(allowedMs)} ms`, late);
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener('abort', abort);
@@ -276,7 +282,7 @@ function urlOf(endpoint: string): URL {
   const url = new URL(withScheme);
   if (url.protocol !== 'http:' && url.protocol !== 'https:')
     throw new TypeError(`${text} is not an http or https URL. Name a node like http://127.0.0.1:8001.`);
-  // With this path, every key would get `kv/` before its name.
+  // The client appends `/kv/<key>` itself, so with this path every key would get the prefix `kv/`.
   if (/^\/(namespaces\/[^/]+\/)?kv\/*$/.test(url.pathname))
     throw new TypeError(`${text} is the address of keys, not of a node. Leave out the path: ${url.origin}`);
   return url;

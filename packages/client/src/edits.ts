@@ -10,7 +10,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** Matches a numeric `value` in a response. It never matches inside a JSON string, where quotes are escaped. */
 const COUNTER = /[{,]"value":(-?\d[\d.eE+-]*)[,}]/;
-const WHOLE = /^-?\d+$/;
+const INTEGER = /^-?\d+$/;
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 
 /** The numeric options of `increment`. `ttl`, `min` and `max` are omitted, because they are plausible names for counter fields. */
@@ -63,6 +63,6 @@ export function sumsOf(steps: Fields, value: unknown, parse: Parse): Fields {
 }
 
 function exactSum(text: string, parse: Parse): unknown {
-  if (!WHOLE.test(text)) return parse(text);
+  if (!INTEGER.test(text)) return parse(text);
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
 }

@@ -1,4 +1,6 @@
 // Chooses the node for each request: prefers the fastest node, routes key requests to a replica, and fails over.
+// A *comparison* is a race of readiness probes that picks the preferred node. A *holder* is a node whose store has a
+// replica of the request's key. A *slot* is a permit for one in-flight request to a node.
 
 import { Attempts, type Pace } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
@@ -24,10 +26,13 @@ const [SHARED_MS, POLL_INTERVAL_MS] = [50, 2];
  * failovers. A lower limit would cost bursts an extra round trip.
  */
 const IN_FLIGHT_MAX = { ofOneNode: 512, ofSeveral: 300 };
-/** Bun's `fetch` queues requests beyond 256 per process. An unresponsive node must not use them all up, or block watches. */
+/**
+ * Bun's `fetch` allows 256 requests per process, and queues the rest. This total is divided among the nodes, so that
+ * requests to an unresponsive node can block neither the other nodes nor watches.
+ */
 const IN_FLIGHT_MAX_IN_BUN = 208;
 
-function defaultBound(nodeCount: number): number {
+function defaultInFlightLimit(nodeCount: number): number {
   if (nodeCount < 2) return IN_FLIGHT_MAX.ofOneNode;
   const isBun = globalThis.process?.versions?.bun !== undefined;
   return isBun ? Math.floor(IN_FLIGHT_MAX_IN_BUN / Math.min(nodeCount, 3)) : IN_FLIGHT_MAX.ofSeveral;
@@ -38,7 +43,7 @@ export function senderTo(
   endpoints: readonly string[],
   timeoutMs: number,
   network: Network | typeof fetch,
-  maxInFlight = defaultBound(new Set(endpoints).size),
+  maxInFlight = defaultInFlightLimit(new Set(endpoints).size),
   retryUnsent = false,
 ): Sender {
   const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, network, maxInFlight));
@@ -64,8 +69,8 @@ function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number, retryUnsen
 /** Spreads clients over nodes that are equally near. */
 function shuffled<Item>(items: readonly Item[]): readonly Item[] {
   if (items.length < 2) return items;
-  const drawn = items.map((item) => ({ item, lot: lot() }));
-  return drawn.sort((one, other) => one.lot - other.lot).map(({ item }) => item);
+  const ranked = items.map((item) => ({ item, lot: lot() }));
+  return ranked.sort((one, other) => one.lot - other.lot).map(({ item }) => item);
 }
 
 /**
@@ -120,6 +125,7 @@ export class Endpoints implements Sender {
       const nodes = ordered.filter(({ endpoint }) => request.among?.includes(endpoint) ?? true);
       const slots = nodes[0]?.slots;
       const slot = claim && slots && (slots.takeNow(claim) ?? (await slots.waitOrMove(claim)));
+      // The wait for a slot was cancelled because another node is now a better choice, so the node is chosen again.
       if (claim && slots && !slot) continue;
       const pace = {
         timeoutMs: timeoutMs - (performance.now() - startedMs),
@@ -139,7 +145,7 @@ export class Endpoints implements Sender {
       this.#holders.forget(holder);
       holder.slots.dismiss();
     };
-    const slow = setTimeout(forget, SLOW_MS + (request.holdMs ?? 0));
+    const slowTimer = setTimeout(forget, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
       if (node !== holder || response.status >= 500) forget();
@@ -150,22 +156,22 @@ export class Endpoints implements Sender {
       if (!request.signal?.aborted) forget();
       throw error;
     } finally {
-      clearTimeout(slow);
+      clearTimeout(slowTimer);
     }
   }
 
   async #sendToPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
-    const askedMs = performance.now();
-    const signs = nodes[0]?.liveness.signs ?? 0;
-    // Marks the node as slow early, so that if it has stopped, only the requests already sent by then wait for it.
-    const slow = setTimeout(() => this.#onSlow(nodes[0], signs), SLOW_MS + (request.holdMs ?? 0));
+    const sentAtMs = performance.now();
+    const responseCount = nodes[0]?.liveness.signs ?? 0;
+    // Marks the node as slow well before the timeout. If it has stopped, later requests then go to another node.
+    const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || response.status >= 500) this.#compareSoon();
-      else if (performance.now() - askedMs <= NEAR_MS) this.#nextComparisonAtMs = askedMs + COMPARE_EVERY_MS;
-      if (node !== nodes[0]) nodes[0]?.liveness.onOverdue(signs);
+      else if (performance.now() - sentAtMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
+      if (node !== nodes[0]) nodes[0]?.liveness.onOverdue(responseCount);
       if (node !== preferred && response.status < 500) this.#prefer(node);
       this.#holders.onAnswer(this.#nodes, request, response);
       return response;
@@ -173,11 +179,14 @@ export class Endpoints implements Sender {
       if (!request.signal?.aborted) this.#compareSoon();
       throw error;
     } finally {
-      clearTimeout(slow);
+      clearTimeout(slowTimer);
     }
   }
 
-  /** @throws the reason of `signal` if it aborts */
+  /**
+   * Waits for a comparison that has just started, or else runs one.
+   * @throws the reason of `signal` if it aborts
+   */
   async #untilCompared(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
     const endMs = performance.now() + withinMs;
     const comparedAtMs = this.#comparedAtMs;
@@ -214,11 +223,11 @@ export class Endpoints implements Sender {
   }
 
   /**
-   * Handles an overdue response. Starts a comparison itself if watches or queued requests are waiting: they
-   * are past the point where they would start one, and no new request may arrive.
+   * Handles an overdue response. Normally the next request starts a comparison. But watches and queued requests start
+   * none, and there may be no next request, so this starts one itself if any of them are waiting.
    */
-  #onSlow(node: HttpConnection | undefined, signs: number): void {
-    node?.liveness.onOverdue(signs);
+  #onSlow(node: HttpConnection | undefined, responseCount: number): void {
+    node?.liveness.onOverdue(responseCount);
     this.#compareSoon();
     const isRecent = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
     const isAwaited = this.#nodes[0]?.slots.hasWaiters || node?.liveness.isWatched;
@@ -234,8 +243,8 @@ export class Endpoints implements Sender {
     const at = this.#nodes.indexOf(node);
     if (at <= 0) return;
     this.#nodes[0]?.slots.dismiss();
-    const passed = this.#nodes.slice(0, at);
-    this.#nodes = [...this.#nodes.slice(at), ...passed];
-    for (const { liveness } of passed) liveness.onOtherNodeHeard();
+    const demoted = this.#nodes.slice(0, at);
+    this.#nodes = [...this.#nodes.slice(at), ...demoted];
+    for (const { liveness } of demoted) liveness.onOtherNodeHeard();
   }
 }

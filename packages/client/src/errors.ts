@@ -5,7 +5,7 @@ import { TextDecoder } from './platform.ts';
 
 export type { ErrorCode, Figures, RetryAdvice } from '../../core/src/base/errors.ts';
 
-/** Any string. Editors suggest the codes of this release. */
+/** Accepts any string, but is written so that editors still suggest the error codes of this release. */
 type KnownCode = ErrorCode | (string & Record<never, never>);
 
 /** What is known about a write whose outcome is unknown. */
@@ -131,12 +131,15 @@ const CAUSES_AT_PROXIES: Readonly<Record<number, string>> = {
   504: 'timed out waiting for the response',
 };
 
-function unexplained(status: number): string {
+function detailForBareStatus(status: number): string {
   const cause = CAUSES_AT_PROXIES[status];
   return `The server responded with status ${status}.${cause ? ` Probably a proxy in front of the nodes ${cause}.` : ''}`;
 }
 
-/** Parses a problem document into an error. For other responses, such as a proxy's error page, only the status is known. */
+/**
+ * Parses a problem document into an error. For other responses, such as a proxy's error page, only the status is known.
+ * `doubt` is set if a write may have been applied. `denial` is a sentence about a retry that was denied access.
+ */
 export function problemOf({
   status,
   bytes,
@@ -151,7 +154,7 @@ export function problemOf({
   const problem = parseObject(new TextDecoder().decode(bytes));
   const code = typeof problem.code === 'string' ? problem.code : `HTTP_${status}`;
   const text = problem.detail ?? problem.title;
-  const detail = (typeof text === 'string' ? text : unexplained(status)) + (denial ? ` ${denial}` : '');
+  const detail = (typeof text === 'string' ? text : detailForBareStatus(status)) + (denial ? ` ${denial}` : '');
   const figures = Object.fromEntries(Object.entries(problem).filter(([name]) => !STANDARD_MEMBERS.has(name)));
   const requestId = typeof problem.requestId === 'string' ? problem.requestId : undefined;
   return new MeridianRequestError(status, code, detail, figures as Figures, doubt, requestId);

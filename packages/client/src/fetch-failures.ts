@@ -1,3 +1,6 @@
+// Interprets the errors of `fetch` in each runtime: finds a readable reason, and whether the request may have been
+// sent.
+
 import { isConnectError } from './internal/connect-errors.ts';
 
 /** Why `fetch` received no response. Platforms report this in different ways, and browsers not at all. */
@@ -17,6 +20,7 @@ interface SystemError {
 const BLOCKED_PORT = 'bad port';
 /** The error code used by Bun before 1.5. */
 const BUN_REFUSED = 'ConnectionRefused';
+/** The errors that occur while connecting, before any part of a request is sent. */
 const NEVER_SENT = new Set([
   BLOCKED_PORT,
   BUN_REFUSED,
@@ -68,8 +72,8 @@ export function failureOf(error: unknown, hasConnected?: boolean): FetchFailure 
   const message = isError(cause) ? cause.message : String(cause);
   const [, connectReason] = message.split(DENO_CONNECT);
   const name = typeof code === 'string' ? code : message;
-  const isHidden = cause === error && code === undefined && 'location' in globalThis;
-  // An open connection can fail with `EHOSTUNREACH` too.
+  const isHiddenByBrowser = cause === error && code === undefined && 'location' in globalThis;
+  // The system call overrides the code, because an open connection can fail with `EHOSTUNREACH` too.
   const wasConnected = syscall === 'read' || syscall === 'write';
   const wasConnecting = syscall === 'connect' || connectReason !== undefined;
   const wasSent =
@@ -78,7 +82,7 @@ export function failureOf(error: unknown, hasConnected?: boolean): FetchFailure 
     return { cause, reason: wasSent ? 'its response is not valid TLS' : 'the server speaks http, not https', wasSent };
   return {
     cause,
-    reason: REASONS[name] ?? connectReason ?? `${message || String(code)}${isHidden ? BROWSER_HINT : ''}`,
+    reason: REASONS[name] ?? connectReason ?? `${message || String(code)}${isHiddenByBrowser ? BROWSER_HINT : ''}`,
     wasSent,
   };
 }

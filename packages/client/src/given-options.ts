@@ -45,7 +45,7 @@ const READ_RESULT_FIELDS: ReadonlySet<string> = new Set([
 ]);
 
 /** Options for which `false` is a meaningful setting, not the same as unset. */
-const CREATING = /^(?:create|upsert|createif(?:missing|notexists|absent))$/;
+const CREATE_OPTION_NAMES = /^(?:create|upsert|createif(?:missing|notexists|absent))$/;
 
 /** Caps the warnings, so that a program that passes its data as options does not flood the log or the memory. */
 const WARNINGS_MAX = 100;
@@ -71,22 +71,24 @@ export function optionsOf<Options extends object>(
   const names: readonly string[] = accepted.names;
   const isKnown = Object.keys(given).every((name) => names.includes(name));
   const options = plainOptions(
-    isKnown ? given : withOthersChecked(method, given, names, accepted.refused),
+    isKnown ? given : withUnknownOptionsChecked(method, given, names, accepted.refused),
     accepted.names,
   );
-  // Copies the internal options that only the client itself and the CLI pass, such as `TURN`.
-  for (const own of Object.getOwnPropertySymbols(given)) options[own] = Reflect.get(given, own);
+  // Copies the internal options that only the client itself and the CLI pass. Their keys are symbols.
+  for (const symbol of Object.getOwnPropertySymbols(given)) options[symbol] = Reflect.get(given, symbol);
   return options as Options;
 }
 
-function withOthersChecked(method: string, given: Given, names: readonly string[], rejected: Advice): Given {
+/** Handles the options that the call does not accept: translates TTL options, and rejects or warns about the rest. */
+function withUnknownOptionsChecked(method: string, given: Given, names: readonly string[], rejected: Advice): Given {
   const options = withOwnTtl(given, names);
   const isReadResult = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
-    if (value === false && CREATING.test(normalizedName(name)) && !names.includes(name)) warnOfCreating(method, name);
+    if (value === false && CREATE_OPTION_NAMES.test(normalizedName(name)) && !names.includes(name))
+      warnOfCreating(method, name);
     if (names.includes(name) || isUnset(name, value) || (isReadResult && READ_RESULT_FIELDS.has(name))) continue;
-    const meant = names.find((known) => normalizedName(known) === normalizedName(name));
-    const instead = meant === undefined ? adviceFor(name, rejected) : `Use \`${meant}\`.`;
+    const intendedName = names.find((known) => normalizedName(known) === normalizedName(name));
+    const instead = intendedName === undefined ? adviceFor(name, rejected) : `Use \`${intendedName}\`.`;
     if (instead !== undefined) throw refusal(name, `\`${method}\` has no option \`${name}\`. ${instead}`);
     warnOnce(name, `\`${method}\` ignores the option \`${name}\`. ${adviceFor(name, HINTS) ?? ''}`.trimEnd());
   }
@@ -110,7 +112,7 @@ export function withOwnTtl<Options extends object>(given: Options, names: readon
     if (!(ms > 0 && ms <= TIME_MS_MAX))
       throw refusal(
         name,
-        `The option \`${name}\` must be a number above 0. Or use \`ttlSeconds\`, where \`null\` is for ever.`,
+        `The option \`${name}\` must be a number above 0. Or use \`ttlSeconds\`, where \`null\` means no expiry.`,
       );
     options = { ...others, [option]: option === 'ttlSeconds' ? Math.ceil(ms / 1_000) : new Date(ms).toISOString() };
   }

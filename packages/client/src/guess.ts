@@ -5,8 +5,8 @@ import type { AnswerHead } from './types.ts';
 
 /**
  * The option that makes a read *optimistic*: it returns the value at the nearest replica of a strong
- * key, which may be stale. Sent as the header `Meridian-Guess`. Only an applied write confirms an
- * optimistic read. Any other outcome of the call requires another read.
+ * key, which may be stale. Sent as the header `Meridian-Guess`. The caller then writes on the condition that the key
+ * still has that value. If the write is applied, the read was current. After any other outcome, it must read again.
  */
 export const GUESS: unique symbol = Symbol('guess');
 

@@ -8,8 +8,8 @@ import { TextDecoder } from './platform.ts';
 /** The endpoints are queried about a namespace at most once per this interval. */
 const REFRESH_INTERVAL_MS = 2_000;
 /**
- * A node that has not responded for this long may have stopped. Its keys are sent to the preferred
- * node, which would have detected that by then.
+ * A node that has not responded for this long may have stopped. Requests for its keys then go to the client's preferred
+ * node instead, which by then has detected any such failure, and forwards them to a working replica.
  */
 const TRUSTED_MS = 2_000;
 const QUERY_TIMEOUT_MS = 2_000;
@@ -18,13 +18,16 @@ const KEY_PATH = /^(?:\/namespaces\/([^/]+))?\/kv\/([^/]+)$/;
 
 /** The response of `GET /namespaces/{ns}/partitions`. */
 interface Partitions {
+  /** The namespace's id, which is hashed together with each key. */
   readonly id: string;
   readonly partitionBy: PartitionBy;
   readonly region: string;
+  /** One character per partition: `1` if the node's store holds that partition. */
   readonly held: string;
 }
 
 interface NamespaceRouting {
+  /** When the nodes were last queried for their partitions. */
   readonly askedAtMs: number;
   readonly ofNodes: Map<HttpConnection, Partitions>;
 }
@@ -40,16 +43,16 @@ export class Holders {
 
   /** Moves a node that holds the request's key to the front, if there is one in the first node's region. */
   inOrder(nodes: readonly HttpConnection[], request: HttpRequest): readonly HttpConnection[] {
-    const about = this.#namespaces.size > 0 ? keyOf(request) : undefined;
-    const known = about && this.#namespaces.get(about.namespace)?.ofNodes;
-    const first = known?.get(nodes[0] as HttpConnection);
+    const target = this.#namespaces.size > 0 ? keyOf(request) : undefined;
+    const partitionsByNode = target && this.#namespaces.get(target.namespace)?.ofNodes;
+    const first = partitionsByNode?.get(nodes[0] as HttpConnection);
     const partition =
-      about && first && partitionOf(first.id, hashedPartOf(decodeURIComponent(about.key), first.partitionBy));
+      target && first && partitionOf(first.id, hashedPartOf(decodeURIComponent(target.key), first.partitionBy));
     if (!first || partition === undefined) return nodes;
     const trustedFromMs = performance.now() - TRUSTED_MS;
     const holder = nodes.find((node) => {
-      const its = known?.get(node);
-      if (its?.region !== first.region || its.held[partition] !== '1') return false;
+      const nodePartitions = partitionsByNode?.get(node);
+      if (nodePartitions?.region !== first.region || nodePartitions.held[partition] !== '1') return false;
       return node === nodes[0] || (this.#respondedAtMs.get(node) ?? 0) > trustedFromMs;
     });
     return holder && holder !== nodes[0] ? [holder, ...nodes.filter((node) => node !== holder)] : nodes;
@@ -69,7 +72,7 @@ export class Holders {
     const ofNodes = before?.ofNodes ?? new Map<HttpConnection, Partitions>();
     this.#namespaces.set(namespace, { askedAtMs, ofNodes });
     const headers = { authorization: request.headers?.authorization };
-    const asked = {
+    const partitionsRequest = {
       method: 'GET',
       path: `/namespaces/${namespace}/partitions`,
       headers,
@@ -78,7 +81,7 @@ export class Holders {
     } as const;
     for (const node of nodes)
       node
-        .send(asked)
+        .send(partitionsRequest)
         .then(partitionsIn)
         .then(
           (partitions) => {
@@ -111,6 +114,6 @@ function keyOf({
 function partitionsIn({ bytes }: HttpAnswer): Partitions {
   const { id, partitionBy = 'key', region, held } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Partitions>;
   if (typeof id !== 'string' || typeof region !== 'string' || typeof held !== 'string')
-    throw new TypeError('These are no partitions.');
+    throw new TypeError('The response is not a list of partitions.');
   return { id, partitionBy, region, held };
 }

@@ -87,10 +87,13 @@ export function argumentTexts(members: object): JsonMembers {
 interface SerializeState {
   /** The name of the argument being serialized. */
   readonly name: string;
+  /** The original digits of the integers that were rounded when the key was read. */
   readonly digits: Digits | undefined;
+  /** Whether the value is stored, and later read back. */
   readonly isStored: boolean;
+  /** Whether this is an argument such as settings, in which a function or symbol is an error instead of a warning. */
   readonly isArgument: boolean;
-  /** Whether the whole value was checked, and `JSON.stringify` serializes it exactly. */
+  /** Stays true as long as plain `JSON.stringify` serializes the value exactly, and nothing is left to check. */
   isPlain: boolean;
 }
 
@@ -119,7 +122,9 @@ function checkNumber(value: number, path: string, state: SerializeState): void {
   state.isPlain = false;
 }
 
-/** Checks a deeply nested value in one step, because a walk through an object that contains itself twice would never end. */
+/**
+ * Checks a deeply nested value with `JSON.stringify`, which detects cycles. `check` could recurse practically forever.
+ */
 function checkDeep(value: object, path: string, state: SerializeState): void {
   state.isPlain = false;
   try {
@@ -131,12 +136,12 @@ function checkDeep(value: object, path: string, state: SerializeState): void {
 }
 
 function checkObject(value: object, path: string, depth: number, state: SerializeState): void {
-  const lost = describeDroppedContent(value);
-  if (lost !== undefined) reject(state, path, lost);
-  const hasOwnForm = typeof (value as { toJSON?: unknown }).toJSON === 'function';
-  const change = state.isArgument && hasOwnForm ? undefined : describeAlteration(value);
+  const droppedContent = describeDroppedContent(value);
+  if (droppedContent !== undefined) reject(state, path, droppedContent);
+  const hasToJson = typeof (value as { toJSON?: unknown }).toJSON === 'function';
+  const change = state.isArgument && hasToJson ? undefined : describeAlteration(value);
   if (change !== undefined) warn(state, path, change);
-  if (hasOwnForm) {
+  if (hasToJson) {
     state.isPlain &&= value instanceof Date;
     return;
   }
@@ -186,20 +191,20 @@ function describeAlteration(value: object): string | undefined {
   return 'an object with getters or hidden content, of which only the public fields are stored. Give its class a `toJSON` method.';
 }
 
-function placeOf({ name }: SerializeState, path: string): string {
+function describeLocation({ name }: SerializeState, path: string): string {
   if (name !== 'value') return path === '' ? `\`${name}\`` : `"${path}" in \`${name}\``;
   return path === '' ? 'The value' : `"${path}" in the value`;
 }
 
 function warn(state: SerializeState, path: string, what: string): void {
-  warnOnce(what, `${placeOf(state, path)} is ${what}`);
+  warnOnce(what, `${describeLocation(state, path)} is ${what}`);
 }
 
 const BIGINT = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
 const ROUNDED = 'Read with the option `parse: parseExact` to tell them apart.';
 
 function reject(state: SerializeState, path: string, what: string, advice = 'JSON cannot hold that.'): never {
-  throw invalid(state.name, `${placeOf(state, path)} is ${what}. ${advice}`);
+  throw invalid(state.name, `${describeLocation(state, path)} is ${what}. ${advice}`);
 }
 
 /** Creates an error with the code that a node would return for such a body. */

@@ -3,6 +3,7 @@
 import { MeridianRequestError } from './errors.ts';
 import { exactTextOf } from './exact-json.ts';
 
+/** What a validator returns for an invalid value. */
 const WRONG: unique symbol = Symbol('wrong');
 
 export interface Kind<Value> {
@@ -103,7 +104,7 @@ export const HEADER: Kind<string> = {
 const YES = /^(?:true|1|yes|on)$/i;
 const NO = /^(?:false|0|no|off|)$/i;
 
-/** Does not use truthiness, because `purge: 'false'` must not purge. */
+/** A boolean, also given as a word or a number. Does not use truthiness, because `purge: 'false'` must not purge. */
 export const FLAG: Kind<boolean> = {
   what: 'true or false.',
   take: (given) => {
@@ -146,7 +147,7 @@ export const ENDPOINTS: Kind<readonly string[]> = {
   },
 };
 
-/** The first sibling's context is sent, so it must be a valid header value. */
+/** The `siblings` option of a write. The first sibling's context is sent, so it must be a valid header value. */
 export const SIBLINGS = fitting<unknown>('the `siblings` of an entry that was read.', (given) => {
   if (!Array.isArray(given) || !given.every(isRecord)) return false;
   const context: unknown = given[0]?.valueContext ?? '';

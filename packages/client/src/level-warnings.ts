@@ -16,8 +16,9 @@ const RACES = {
 };
 
 /**
- * Call after a write was applied in an eventual namespace. In other databases, a strong consistency level would prevent the
- * write's race. Programs written for earlier releases make such calls, so they cannot be rejected.
+ * Warns if a write that was applied in an eventual namespace used the level `strong`. The caller probably expects that
+ * level to prevent the race in `RACES`, as it would in other databases. Such calls cannot be rejected, because programs
+ * written for earlier releases make them.
  */
 export function warnOfStrongLevel(write: keyof typeof RACES, options: RequestOptions, defaults: Defaults): void {
   if ((options.consistency ?? defaults.consistency) !== 'strong') return;

@@ -1,4 +1,6 @@
 // Distributed locks on a key in a strong namespace: acquisition, TTL renewal, loss detection and release.
+// Waiters join a queue that nodes keep for the key. The option `TURN` identifies a waiter's place (its reservation).
+// `fence` is the fencing token: the key's version at acquisition, which is higher for each later holder.
 
 import { TRAVEL_MS, timerDelayMs } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
@@ -116,12 +118,13 @@ function needsStrongNamespace(error: unknown): MeridianRequestError | undefined 
 
 /**
  * A lock: a key with a TTL, whose value identifies the holder. The TTL is counted from when a request was
- * sent, which is before any node started counting. No request has an idempotency key, because a key
- * retains only a thousand of them. An unknown outcome is resolved by a read.
+ * sent, which is before any node started counting. No request has an idempotency key, because nodes retain only a
+ * thousand of those per stored key. After a write with an unknown outcome, a read shows who holds the lock.
  */
 class Lock {
   readonly #key: LockedKey;
   readonly #ttlSeconds: number;
+  /** The TTL minus the safety margin: how long the holder may rely on the lock after each renewal. */
   readonly #safeMs: number;
   /** The timeout per request, short enough to leave time to try another node if one hangs. */
   readonly #requestMs: number;
@@ -157,35 +160,36 @@ class Lock {
 
   /** Acquires the lock, and returns the fencing token. Once a node has responded, it keeps retrying through outages. */
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
-    const waited = stopwatch();
-    let failing: (() => number) | undefined;
+    const waitedMs = stopwatch();
+    let failingForMs: (() => number) | undefined;
     for (let hasResponded = false; ; ) {
       try {
         signal?.throwIfAborted();
         const fence = await this.#tryAcquire(signal);
         if (fence !== undefined) return fence;
-        [hasResponded, failing] = [true, undefined];
-        if (waited() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
+        [hasResponded, failingForMs] = [true, undefined];
+        if (waitedMs() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
         this.#reservation = { [TURN]: this.#holder };
-        await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waited()), {
+        await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waitedMs()), {
           ...this.#optionsOfRequest(signal),
           ...this.#reservation,
         });
       } catch (error) {
         hasResponded ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
-        if (!isTransient(error) || !hasResponded || waited() >= waitMs) throw error;
-        failing ??= stopwatch();
-        if (failing() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
+        if (!isTransient(error) || !hasResponded || waitedMs() >= waitMs) throw error;
+        failingForMs ??= stopwatch();
+        if (failingForMs() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
         await pause(RETRY_MS * (1 + Math.random()), signal);
       }
     }
   }
 
+  /** Makes one attempt to create the key. Returns the fencing token, or `undefined` if the lock was not acquired. */
   async #tryAcquire(signal: AbortSignal | undefined): Promise<number | undefined> {
     const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
-      // Not abortable: an abort would not stop the node, and only its response shows when there is a lock to remove.
+      // Not abortable: the node could still create the lock after an abort, and the cleanup must wait for that.
       const conditions = {
         ifNoneMatch: '*',
         ttlSeconds: this.#ttlSeconds,
@@ -200,6 +204,7 @@ class Lock {
     } catch (error) {
       if (mayBeApplied(error)) [this.#age, this.#sinceDoubt] = [this.#age ?? age, stopwatch()];
       if (!isConditionFailure(error)) throw error;
+      // The key exists. An earlier attempt whose response was lost may have created it for this holder.
       head = wasInDoubt ? await this.#ownHead(this.#optionsOfRequest(signal)) : undefined;
     }
     if (!head) return undefined;
@@ -216,6 +221,7 @@ class Lock {
     return head.version;
   }
 
+  /** Reads the key, and returns its ETag and version if its value names this holder. */
   async #ownHead(options: RequestOptions): Promise<Written['head'] | undefined> {
     const entry = await this.#key.read(options);
     return (entry?.value as { readonly holder?: unknown } | null | undefined)?.holder === this.#holder
@@ -308,7 +314,8 @@ class Lock {
     if (this.#reservation && !this.#renewing)
       void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#reservation }).catch(() => undefined);
     if (this.#age === undefined) return;
-    // Retries with a read first: the ETag may be stale, or another node may respond.
+    // If the delete fails, reads the key and tries once more: the ETag may have been stale, or another node may
+    // respond.
     const failure = (await this.#remove(this.#etag)) && (await this.#remove());
     void this.#keepRemoving(failure);
   }
@@ -319,21 +326,21 @@ class Lock {
    */
   async #keepRemoving(first: Failure | undefined): Promise<void> {
     const [since, lateMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
-    const mayAppear = (): boolean => (this.#sinceDoubt?.() ?? lateMs) < lateMs;
+    const mayStillBeCreated = (): boolean => (this.#sinceDoubt?.() ?? lateMs) < lateMs;
     let failure = first;
-    for (let isInDoubt = mayAppear(); failure ? isTransient(failure.error) && since() < lateMs : isInDoubt; ) {
+    for (let isInDoubt = mayStillBeCreated(); failure ? isTransient(failure.error) && since() < lateMs : isInDoubt; ) {
       await pause(SLOW_RETRY_MS, undefined);
-      isInDoubt = mayAppear();
+      isInDoubt = mayStillBeCreated();
       failure = await this.#remove();
     }
     if (failure) this.#warn(`could not be released, and may stay for ${this.#ttlSeconds} s`, failure.error);
   }
 
   /** Deletes the key if it belongs to this holder. Without a known ETag, it reads the key first. */
-  async #remove(known?: string): Promise<Failure | undefined> {
+  async #remove(knownEtag?: string): Promise<Failure | undefined> {
     const options = this.#optionsOfRequest(undefined);
     try {
-      const etag = known ?? (await this.#ownHead(options))?.etag;
+      const etag = knownEtag ?? (await this.#ownHead(options))?.etag;
       if (etag !== undefined) await this.#key.delete({ ...options, ifMatch: etag });
       return undefined;
     } catch (error) {

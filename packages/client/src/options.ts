@@ -41,11 +41,14 @@ export interface ClientOptions {
   readonly retryUnsent?: boolean | undefined;
   /**
    * `true` (the default) sends the session token from earlier responses with each request. A string sets
-   * the initial token. `false` sends none. If the cluster rejects the token, a new session starts, and
-   * one call at the level `session` fails to report that.
+   * the initial token. `false` sends none. If the cluster rejects the token, a new session starts. To tell the
+   * application so, one call at the level `session` fails with INVALID_SESSION.
    */
   readonly session?: boolean | string | undefined;
-  /** Requests a receipt with every response to a key operation. A function is called with each receipt, even if the key was not found. */
+  /**
+   * Requests a receipt with every response to a key operation: a report of which node and replicas served it, and how
+   * long that took. A function is called with each receipt, even if the key was not found.
+   */
   readonly receipt?: boolean | ((receipt: Receipt) => void) | undefined;
   /**
    * Parses JSON responses. By default, integers beyond 2^53 are rounded, but regain their exact digits
@@ -116,16 +119,19 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
    */
   readonly context?: string | undefined;
   /**
-   * With `refuse`, the write fails with CONDITION_FAILED if the key was put or deleted in the same region since the
-   * read that returned `context`. `refuse-region` also counts merges in that region, and `refuse-all` any write that
-   * has reached the node. By default an eventual namespace keeps both values.
+   * What happens if the key was written since the read that returned `context`.
+   * - `keep` (default): an eventual namespace keeps both values.
+   * - `refuse`: the write fails with CONDITION_FAILED if the key was put or deleted in the same region.
+   * - `refuse-region`: it also fails if fields of the value were changed with `merge` in that region.
+   * - `refuse-all`: it fails after any write, from any region, that has reached the node.
    */
   readonly overlap?: 'keep' | 'refuse' | 'refuse-region' | 'refuse-all' | undefined;
 }
 
 /**
- * Includes the fields, other than the value, of an entry that `get` returned. Pass an entry as the options of a write to replace
- * its `value`, and to keep its media type and expiry. If the entry has `siblings`, the other values are kept.
+ * An entry that `get` returned can be passed as these options, as in `put(key, newValue, entry)`. The write then
+ * replaces the entry's `value`, and keeps its media type and expiry. If the entry has `siblings`, the other values are
+ * kept.
  */
 export interface PutOptions extends WriteOptions, WithSchema {
   /** The media type of a value that is text, or base64 with `encoding`. Without it, the value is JSON. */
@@ -133,6 +139,7 @@ export interface PutOptions extends WriteOptions, WithSchema {
   readonly encoding?: 'base64' | undefined;
   /** The `valueContext` of one of the `siblings`: the write replaces only that value. */
   readonly valueContext?: string | undefined;
+  /** The `siblings` of an entry that was read: the write replaces only the first. */
   readonly siblings?: readonly { readonly valueContext?: string | undefined }[] | undefined;
 }
 
@@ -184,8 +191,8 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
   /** The media type of a new value that is text. Without it, the new value is JSON. An existing value keeps its type. */
   readonly contentType?: string | undefined;
   /**
-   * Combines concurrent values (siblings), passed with the winner first, into one. With this option, the
-   * value is always written whole. Without it, your function receives only the winner.
+   * Combines concurrent values (siblings) into one. The first is the winner, which `get` returns as `value`. With this
+   * option, the value is always written whole. Without it, your function receives only the winner.
    */
   readonly merge?: ((values: readonly Value[]) => Value | Promise<Value>) | undefined;
 }

@@ -6,8 +6,8 @@ const BLANKS_AND_COLON = /\s*:/y;
 
 /**
  * Detects the bug. In some versions of V8, such as that of Node 26.10, `JSON.parse` compares the source text of a field name with
- * the names of earlier objects before it decodes the escapes. After `{"a":1,"\\":1}` it parses `{"a":1,"
- * ":1}` as the same object.
+ * the names of earlier objects before it decodes the escapes. After parsing `{"a":1,"\\":1}`, it parses
+ * `{"a":1,"\n":1}` as the same object.
  */
 function misreadsNames(): boolean {
   const [first, second] = ['\\\\', '\\n'].map((name) => Object.keys(JSON.parse(`{"probe":1,"${name}":1}`)));
@@ -30,25 +30,25 @@ export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
   // The marker is random, so no existing name can contain it.
   const mark = `${Math.random()}:`;
   const names = new Map<string, string>();
-  let [plain, copied] = ['', 0];
+  let [plain, copiedUpTo] = ['', 0];
   for (let start = text.indexOf('"'); start >= 0; ) {
     const end = endOfString(text, start + 1);
     const source = text.slice(start, end);
     BLANKS_AND_COLON.lastIndex = end;
     if (BLANKS_AND_COLON.test(text) && source.includes('\\')) {
-      const standIn = `${mark}${names.size}`;
-      names.set(standIn, JSON.parse(source));
-      [plain, copied] = [`${plain}${text.slice(copied, start)}"${standIn}"`, end];
+      const placeholder = `${mark}${names.size}`;
+      names.set(placeholder, JSON.parse(source));
+      [plain, copiedUpTo] = [`${plain}${text.slice(copiedUpTo, start)}"${placeholder}"`, end];
     }
     start = text.indexOf('"', end);
   }
   if (names.size === 0) return parsed;
-  return JSON.parse(plain + text.slice(copied), (name, value: unknown) => {
+  return JSON.parse(plain + text.slice(copiedUpTo), (name, value: unknown) => {
     const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-    const named = isObject
+    const restored = isObject
       ? Object.fromEntries(Object.entries(value).map(([key, field]) => [names.get(key) ?? key, field]))
       : value;
-    return reviver ? reviver(name, named) : named;
+    return reviver ? reviver(name, restored) : restored;
   });
 }
 

@@ -18,15 +18,16 @@ export function path(fixed: TemplateStringsArray, ...parts: readonly Path[]): Pa
 }
 
 /** `fetch` would remove these from a path, and the request would go to another route. */
-const NO_SEGMENTS = ['', '.', '..'];
+const INVALID_SEGMENTS = ['', '.', '..'];
 
 /** @throws MeridianRequestError INVALID_PARAMETER */
 export function segment(name: string, given: unknown): Path {
   const text = taken(name, given, TEXT);
-  if (NO_SEGMENTS.includes(text)) throw refusal(name, `\`${name}\` cannot be "${text}".`);
+  if (INVALID_SEGMENTS.includes(text)) throw refusal(name, `\`${name}\` cannot be "${text}".`);
   return encodeURIComponent(text) as Path;
 }
 
+/** Caches the last result of `keysPath`. */
 let lastKeys: { readonly namespace: string; readonly path: Path } | undefined;
 
 /** The path of a namespace's keys, with its trailing slash. */
@@ -49,7 +50,7 @@ function basePath(namespace: string): Path {
 
 /** @throws MeridianRequestError INVALID_NAMESPACE */
 export function namespacePath(namespace: string): Path {
-  if (typeof namespace !== 'string' || NO_SEGMENTS.includes(namespace) || !namespace.isWellFormed()) {
+  if (typeof namespace !== 'string' || INVALID_SEGMENTS.includes(namespace) || !namespace.isWellFormed()) {
     const what = typeof namespace === 'string' ? JSON.stringify(namespace) : `A value of type ${tagOf(namespace)}`;
     throw new MeridianRequestError(400, 'INVALID_NAMESPACE', `${what} cannot be the name of a namespace.`);
   }

@@ -19,7 +19,8 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let response = await sender.send(request);
-      // A rate limit admits a batch only as a whole, so the calls of an automatic batch are retried individually instead.
+      // An automatic batch, which has `routedLike` set, is resent only if the node was overloaded. A rate limit admits
+      // a batch only as a whole, so in that case the batcher retries its calls individually instead.
       while (response.status === 429 && (request.routedLike === undefined || isOverload(response))) {
         const waitMs = pauseAfterRateLimitMs(waitOf(response), deadlineMs - performance.now(), Math.random());
         if (waitMs === undefined) break;

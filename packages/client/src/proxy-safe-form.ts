@@ -10,7 +10,7 @@ export interface Target {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>> | undefined;
 }
 
-/** `isNew`: nodes before 0.8.0 reject this format. */
+/** A request line as it is sent. `isNew`: it uses the proxy-safe format, which nodes before 0.8.0 reject. */
 type Form = Target & { readonly isNew: boolean };
 
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)([^/]*)$/;
@@ -23,8 +23,8 @@ const ALTERED_IN_PATHS = /(?:^|\/)\.{0,2}(?:\/|$)|[\\\p{Cc}]/u;
 /**
  * The request format that proxies neither retry nor alter. nginx retries a failed `PUT` or `DELETE` on the next node, and
  * the response to the duplicate would be wrong. Apache rejects `%2F` in a path. So such a write is sent as a `POST` with its
- * method in the query, and a key either has unescaped slashes or moves to the query too.
- * Older nodes must reject the new format with a recognizable response. So it avoids the paths at which
+ * method in the query. A key stays in the path with unescaped slashes, or moves to the query, and `-` takes its place.
+ * Older nodes must reject this format with a recognizable response. So it avoids the paths at which
  * they accept a `POST`: `/kv/` and `/kv/batch`.
  */
 export function proxySafeForm(request: Target): Form {

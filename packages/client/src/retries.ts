@@ -13,6 +13,7 @@ import { isFrameworkSignal } from './runtimes.ts';
  */
 export type Outcome = 'decided' | 'not-applied' | 'unknown';
 
+/** The effect of sending a request twice: `none` for a read, `same` if it is applied once, `again` if twice. */
 export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): RepeatedEffect {
   if (repeated) return repeated;
   if (method === 'GET') return 'none';
@@ -21,7 +22,10 @@ export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): Re
   return headers?.['idempotency-key'] === undefined ? 'again' : 'same';
 }
 
-/** Whether this is a write with an id and a ticket. Any node can resolve its outcome. */
+/**
+ * Whether this write has an id and a ticket (a timestamp and epoch issued by a strong namespace). Any node can then
+ * detect a duplicate of the write, and return its original result.
+ */
 export function isRetryable({ identify, repeated }: HttpRequest): boolean {
   return identify !== undefined && repeated === 'same';
 }

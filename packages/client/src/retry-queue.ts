@@ -12,10 +12,10 @@ export class RetryQueue {
     const queue = this.#queues.get(name) ?? new Set();
     const [previous, waitMs] = [[...queue].at(-1), WAIT_PER_CALL_MS_MAX * queue.size];
     let leave = (): void => undefined;
-    const own = new Promise<void>((resolve) => {
+    const finished = new Promise<void>((resolve) => {
       leave = resolve;
     });
-    this.#queues.set(name, queue.add(own));
+    this.#queues.set(name, queue.add(finished));
     try {
       if (previous) {
         await untilSettled(previous, waitMs, signal);
@@ -23,7 +23,7 @@ export class RetryQueue {
       }
       return await work();
     } finally {
-      queue.delete(own);
+      queue.delete(finished);
       if (queue.size === 0 && this.#queues.get(name) === queue) this.#queues.delete(name);
       leave();
     }

@@ -20,7 +20,10 @@ export function uncachedRequests(): () => Uncached {
 
 let nonces = 0;
 
-/** With `cacheComponents`, Next.js fails a page that uses randomness or `Date` before its first request. */
+/**
+ * A value that is unique per request. In Next.js it is built from a counter and the monotonic clock, because with
+ * `cacheComponents`, Next.js fails a page that uses randomness or `Date` before its first request.
+ */
 function nonce(): string {
   if (!isInNextJs()) return randomHex(8);
   nonces += 1;

@@ -17,7 +17,10 @@ export class Session {
   readonly #decoded = new Map<string, ReadonlyMap<string, number>>();
   #sentLengthMax = SENT_LENGTH_MAX;
   #ends = 0;
-  /** Whether the session has ended, and that has not yet been reported by failing a call at the level `session`. */
+  /**
+   * Whether the session has ended because the cluster rejected its tokens, and the application does not know yet. It is
+   * informed by an error from its next call at the level `session`.
+   */
   isEndUntold = false;
 
   /** @param text the `text` of another session */
@@ -46,15 +49,17 @@ export class Session {
    * @param added a short token that covers only what the response added, if the node sends one
    */
   add(token: string, sent: string | undefined, added?: string): void {
+    // If the request carried the whole session, the new token replaces all others.
     if (sent === this.text) {
       this.#tokens = [token];
       this.#decoded.clear();
       return;
     }
+    // Otherwise there are two equivalent sets of tokens, one with `token` and one with `added`. The shorter is kept.
     const covered = new Set(sent?.split(','));
-    const whole = this.#latest([token, ...this.#tokens.filter((one) => !covered.has(one))]);
-    const apart = added === undefined ? whole : this.#latest([...this.#tokens, added]);
-    this.#tokens = apart.join().length < whole.join().length ? apart : whole;
+    const withFullToken = this.#latest([token, ...this.#tokens.filter((one) => !covered.has(one))]);
+    const withAddedToken = added === undefined ? withFullToken : this.#latest([...this.#tokens, added]);
+    this.#tokens = withAddedToken.join().length < withFullToken.join().length ? withAddedToken : withFullToken;
     for (const known of this.#decoded.keys()) if (!this.#tokens.includes(known)) this.#decoded.delete(known);
   }
 
@@ -75,7 +80,10 @@ export class Session {
     this.isEndUntold = true;
   }
 
-  /** Call when a node or proxy rejects the headers as too large. Returns whether the next request can carry fewer tokens. */
+  /**
+   * Halves the length limit of `toSend`, after a node or proxy rejected the headers as too large. Returns `false` if
+   * the request had at most one token, so that none can be left out.
+   */
   sendLessThan(sent: string | undefined): boolean {
     if (!sent?.includes(',')) return false;
     this.#sentLengthMax = Math.floor(sent.length / 2);
@@ -84,21 +92,21 @@ export class Session {
 
   /** The fewest tokens that cover all others: for each store, the token with the latest write. */
   #latest(texts: readonly string[]): readonly string[] {
-    const most = new Map<string, { readonly text: string; readonly sequence: number }>();
+    const latestByStore = new Map<string, { readonly text: string; readonly sequence: number }>();
     for (const text of texts) {
-      const seen = this.#decoded.get(text) ?? seenBy(text);
+      const seen = this.#decoded.get(text) ?? sequencesCoveredBy(text);
       // Tokens from later releases may be unreadable.
       if (!seen) return texts.slice(0, 1);
       this.#decoded.set(text, seen);
       for (const [store, sequence] of seen)
-        if (sequence > (most.get(store)?.sequence ?? 0)) most.set(store, { text, sequence });
+        if (sequence > (latestByStore.get(store)?.sequence ?? 0)) latestByStore.set(store, { text, sequence });
     }
-    return [...new Set([...most.values()].map(({ text }) => text))];
+    return [...new Set([...latestByStore.values()].map(({ text }) => text))];
   }
 }
 
 /** The sequence number of the latest write that the token covers, per store id. */
-function seenBy(token: string): ReadonlyMap<string, number> | undefined {
+function sequencesCoveredBy(token: string): ReadonlyMap<string, number> | undefined {
   try {
     const reader = new ByteReader(payloadOf(token));
     const seen = new Map<string, number>();

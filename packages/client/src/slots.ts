@@ -33,6 +33,7 @@ export interface Slot {
   prolong(ms: number): void;
 }
 
+/** A request for a slot. Unrelated to the claims of replication. */
 export interface Claim {
   /** When the request's timeout started, on the `performance.now()` clock. */
   readonly startedMs: number;
@@ -45,6 +46,7 @@ export interface Claim {
 
 interface Waiter {
   readonly claim: Claim;
+  /** Whether the request could go to another node instead. */
   readonly mayMove: boolean;
   readonly resolve: (slot: Slot | undefined) => void;
   readonly reject: (error: unknown) => void;
@@ -121,9 +123,10 @@ export class Slots {
     signal?.throwIfAborted();
     let timer: ReturnType<typeof setTimeout> | undefined;
     let abort = (): void => undefined;
-    const polls = resumesInOtherRequests();
+    const polls = isCloudflareWorker();
     try {
       return await new Promise((resolve, reject) => {
+        // With polling, the granted slot is only stored here, and the waiter's own timer resolves the promise.
         let resume: (() => void) | undefined;
         const handOver = (slot: Slot | undefined): void => {
           resume = () => resolve(slot);
@@ -152,16 +155,17 @@ export class Slots {
     const { taken } = this.#queueOf(claim);
     const slot: Slot = {
       release: () => {
-        // Node's `fetch` frees a connection only in the next event loop turn. An earlier request would open another connection.
+        // Hands the slot on only in the next event loop iteration, when Node's `fetch` has freed the connection. A
+        // waiter that started earlier would open another connection.
         if (taken.has(slot) && this.hasWaiters) {
-          // Shortens the slot's expiry, because the timer below may be dropped too.
+          // Shortens the slot's expiry, because an edge runtime may drop the timer below.
           taken.set(slot, performance.now() + EXPIRY_CHECK_MS);
           setTimeout(() => this.#releaseAndAdmit(slot, claim), 0);
         } else taken.delete(slot);
       },
       prolong: (ms) => {
-        const lapsesAtMs = taken.get(slot);
-        if (lapsesAtMs !== undefined && ms > 0) taken.set(slot, lapsesAtMs + ms);
+        const expiresAtMs = taken.get(slot);
+        if (expiresAtMs !== undefined && ms > 0) taken.set(slot, expiresAtMs + ms);
       },
     };
     taken.set(slot, startedMs + timeoutMs + overtimeMs);
@@ -178,7 +182,7 @@ export class Slots {
     if (nowMs - this.#reclaimedAtMs < EXPIRY_CHECK_MS / 2) return;
     this.#reclaimedAtMs = nowMs;
     for (const { taken } of [this.#reads, this.#writes])
-      for (const [slot, lapsesAtMs] of taken) if (lapsesAtMs <= nowMs) taken.delete(slot);
+      for (const [slot, expiresAtMs] of taken) if (expiresAtMs <= nowMs) taken.delete(slot);
     this.#admit();
   }
 
@@ -219,7 +223,7 @@ export class Slots {
  * Before the compatibility date 2024-10-14, workerd resumes a promise in the request that settled it, and cancels
  * the request that was waiting. So there a waiter polls for its slot with its own timer.
  */
-function resumesInOtherRequests(): boolean {
+function isCloudflareWorker(): boolean {
   return (globalThis as { navigator?: { userAgent?: string } }).navigator?.userAgent === 'Cloudflare-Workers';
 }
 

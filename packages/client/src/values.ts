@@ -23,12 +23,12 @@ interface WithSiblings extends Partial<ValueSeen> {
 /** Converts base64 to text, because nodes of earlier releases send text as base64. */
 export function withText<Seen extends WithSiblings>(seen: Seen): Seen {
   const { siblings } = seen;
-  const shown = siblings ? { ...seen, siblings: siblings.map(withText) } : seen;
-  const { value, encoding, contentType } = shown;
-  if (encoding === undefined || contentType === undefined || typeof value !== 'string') return shown;
+  const converted = siblings ? { ...seen, siblings: siblings.map(withText) } : seen;
+  const { value, encoding, contentType } = converted;
+  if (encoding === undefined || contentType === undefined || typeof value !== 'string') return converted;
   const text = valueForm(contentType) === 'text' ? decoded(value) : undefined;
-  if (text === undefined) return shown;
-  const { encoding: _encoding, ...rest } = shown;
+  if (text === undefined) return converted;
+  const { encoding: _encoding, ...rest } = converted;
   return { ...rest, value: text } as Seen;
 }
 
@@ -48,7 +48,10 @@ interface WithContexts {
   readonly siblings?: readonly { readonly valueContext?: string | undefined }[] | undefined;
 }
 
-/** In a conflict, the context of the winner alone, or of the one sibling that is written back. Nodes before 0.3.0 do not send it. */
+/**
+ * The context with which a write replaces only one of a key's concurrent values: the first sibling (the winner), or the
+ * entry itself if it is a sibling. `undefined` if there is no conflict, or the node is older than 0.3.0.
+ */
 export function contextOfWinner(entry: WithContexts | undefined): string | undefined {
   return entry?.siblings?.[0]?.valueContext ?? entry?.valueContext;
 }

@@ -16,7 +16,7 @@ export interface Certificates {
   readonly agent: () => Agent;
 }
 
-const known = new BoundedMap<string, Certificates>(256);
+const certificatesCache = new BoundedMap<string, Certificates>(256);
 let lastId = 0;
 
 /** @throws TypeError on platforms without `node:tls`, and if a certificate or key cannot be used */
@@ -30,14 +30,15 @@ export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certifica
   const caCertificates = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
   if (caCertificates?.every((text) => String(text).includes(CERTIFICATE)) === false)
     throw new TypeError('`ca` must be the text of a certificate in the PEM format, not the path of a file.');
-  const own = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
-  const identity = JSON.stringify([caCertificates?.map(String), own?.map(String)]);
-  const certificates = known.get(identity) ?? created(contextOf(tls, caCertificates, clientCertificate));
-  known.set(identity, certificates);
+  const clientIdentity = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
+  const identity = JSON.stringify([caCertificates?.map(String), clientIdentity?.map(String)]);
+  const certificates =
+    certificatesCache.get(identity) ?? newCertificates(contextOf(tls, caCertificates, clientCertificate));
+  certificatesCache.set(identity, certificates);
   return certificates;
 }
 
-function created(secureContext: SecureContext): Certificates {
+function newCertificates(secureContext: SecureContext): Certificates {
   let agent: Agent | undefined;
   const options = { secureContext, keepAlive: true, timeout: IDLE_MS_MAX };
   const newAgent = (): Agent => new (process.getBuiltinModule('node:https').Agent)(options);
@@ -47,15 +48,18 @@ function created(secureContext: SecureContext): Certificates {
 function contextOf(
   { createSecureContext }: typeof import('node:tls'),
   caCertificates: readonly string[] | undefined,
-  own: ClientCertificate | undefined,
+  clientIdentity: ClientCertificate | undefined,
 ): SecureContext {
   try {
-    return createSecureContext({ ...(caCertificates && { ca: [...caCertificates] }), ...(own && checked(own)) });
+    return createSecureContext({
+      ...(caCertificates && { ca: [...caCertificates] }),
+      ...(clientIdentity && checked(clientIdentity)),
+    });
   } catch (error) {
     if (error instanceof TypeError) throw error;
-    const [option, problem] = own
+    const [option, problem] = clientIdentity
       ? ['clientCertificate', 'Its key may be of another certificate, or need a passphrase']
-      : ['ca', 'It may be damaged'];
+      : ['ca', 'It may be corrupt'];
     throw new TypeError(`\`${option}\` cannot be used. ${problem}. (${(error as Error).message})`, { cause: error });
   }
 }

@@ -30,14 +30,16 @@ export class Channel {
       endpoint === undefined ? endpoints : [endpoint, ...endpoints],
       this.timeoutMs,
       this.network,
-      checkedBound(maxInFlight),
+      checkedMaxInFlight(maxInFlight),
       rest.retryUnsent,
     );
-    const patient = withPatience(withToken(withDoubtsNamed(this.#endpoints), rest.token), this.timeoutMs);
-    this.sender = new WriteIds(patient, this.timeoutMs);
-    // Receipts and a custom `parse` need a separate response per call.
-    const isSingle = autoBatch === false || maxInFlight === 1 || Boolean(rest.receipt) || rest.parse !== undefined;
-    this.batcher = isSingle ? undefined : new Batcher(this.#endpoints.endpoint);
+    // From the outside in, a request passes through: write ids for duplicate detection, retries after a 429, the
+    // access token, the marking of writes with an unknown outcome, and the choice of a node.
+    const retryingSender = withPatience(withToken(withDoubtsNamed(this.#endpoints), rest.token), this.timeoutMs);
+    this.sender = new WriteIds(retryingSender, this.timeoutMs);
+    // Receipts (per-request diagnostics in a response header) and a custom `parse` need a separate response per call.
+    const isBatchingOff = autoBatch === false || maxInFlight === 1 || Boolean(rest.receipt) || rest.parse !== undefined;
+    this.batcher = isBatchingOff ? undefined : new Batcher(this.#endpoints.endpoint);
     this.#batchesAlways = autoBatch === true;
   }
 
@@ -49,13 +51,14 @@ export class Channel {
     return this.#batchesAlways || this.network.isDirect;
   }
 
+  /** The endpoint that receives the requests for this key. `undefined` if that is the preferred endpoint. */
   holderOf(keyPath: string): string | undefined {
     return this.#endpoints instanceof Endpoints ? this.#endpoints.holderOf(keyPath) : undefined;
   }
 }
 
 /** @throws TypeError */
-function checkedBound(maxInFlight: number | undefined): number | undefined {
+function checkedMaxInFlight(maxInFlight: number | undefined): number | undefined {
   if (maxInFlight === undefined || maxInFlight === Number.POSITIVE_INFINITY) return maxInFlight;
   if (Number.isInteger(maxInFlight) && maxInFlight >= 1) return maxInFlight;
   throw new TypeError('The option `maxInFlight` must be a whole number, 1 or more.');

@@ -1,4 +1,6 @@
-// Translates requests, responses and errors into the terms of the retry policy.
+// Translates requests, responses and errors into the terms of the retry policy: a request's `CallKind` says what makes
+// it safe to retry, and an attempt's `Ending` is its outcome. A *lookup* only asks a node for the result of an earlier
+// write. A *ticket* is a header by which a strong namespace shows that it detects duplicates of a write by its id.
 
 import { isErrorCode } from '../../../core/src/base/errors.ts';
 import type { HttpAnswer, HttpRequest } from '../connection.ts';
@@ -9,6 +11,7 @@ import type { Attempt, CallKind, Ending } from './retry-policy.ts';
 export function kindOf(request: HttpRequest): CallKind {
   const repeated = repeatedEffectOf(request);
   if (repeated === 'none') return 'read';
+  // A write with an id is `retryable` on any node if it also has a ticket, and otherwise merely `identified`.
   if (request.identify) return repeated === 'same' ? 'retryable' : 'identified';
   if (repeated === 'again') return 'plain';
   // A caller with `onDoubt` does its own retries.
@@ -18,12 +21,14 @@ export function kindOf(request: HttpRequest): CallKind {
 export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = response;
   if (isLookup) {
-    // A gateway may have removed the header, but a lookup succeeds only if the node has the result.
+    // `meridian-replayed` marks a stored result. A gateway may have removed that header, so any success from a node
+    // counts too: a lookup succeeds only if the node has the result.
     if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
   } else if (status < 400) return 'done';
   // A ticket in the response means that the result of this retry is stored with the key.
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
+  // The rejection of a first attempt is not stored, so it is not final while a duplicate may still be applied.
   if (status < 500 && hasTicket) return 'postponed';
   return endingOfStatus(status, status < 500 && status !== 408 ? undefined : problemOf(response).code);
 }

@@ -9,7 +9,7 @@ export class Lifetime {
   readonly #listeners = new Set<(reason: Error) => void>();
   #running = 0;
   /** The number of running calls that make several requests. After `close`, requests are still accepted until these calls end. */
-  #longCalls = 0;
+  #multiRequestCalls = 0;
   #isClosing = false;
   #onIdle: (() => void) | undefined;
   #closed: Promise<void> | undefined;
@@ -20,20 +20,20 @@ export class Lifetime {
   }
 
   /**
-   * Registers a request. Call `leave` when it ends.
+   * Registers a request, or with `isLongCall` a call that makes several requests. Call `leave` when it ends.
    * @throws MeridianUnreachableError if the client is closed
    */
   enter(isLongCall = false): void {
-    if (this.#isClosing && (isLongCall || this.#longCalls === 0)) throw this.#closedError();
+    if (this.#isClosing && (isLongCall || this.#multiRequestCalls === 0)) throw this.#closedError();
     this.#parent?.enter(isLongCall);
     this.#running += 1;
-    if (isLongCall) this.#longCalls += 1;
+    if (isLongCall) this.#multiRequestCalls += 1;
   }
 
   leave(isLongCall = false): void {
     this.#parent?.leave(isLongCall);
     this.#running -= 1;
-    if (isLongCall) this.#longCalls -= 1;
+    if (isLongCall) this.#multiRequestCalls -= 1;
     if (this.#running === 0) this.#onIdle?.();
   }
 

@@ -4,7 +4,7 @@
  */
 export class Liveness {
   readonly #listeners = new Set<() => void>();
-  #signs = 0;
+  #responseCount = 0;
   #isSuspected = false;
 
   get isWatched(): boolean {
@@ -13,26 +13,33 @@ export class Liveness {
 
   /** How many times the node has responded. */
   get signs(): number {
-    return this.#signs;
+    return this.#responseCount;
   }
 
+  /** Records a response from this node, which clears any suspicion. */
   onHeard(): void {
-    this.#signs += 1;
+    this.#responseCount += 1;
     this.#isSuspected = false;
   }
 
-  /** @param signs the value of `signs` when the overdue request was sent */
+  /**
+   * Suspects the node if it has not responded to anything since an overdue request was sent.
+   * @param signs the value of `signs` when that request was sent
+   */
   onOverdue(signs: number): void {
-    if (this.#signs === signs) this.#isSuspected = true;
+    if (this.#responseCount === signs) this.#isSuspected = true;
   }
 
+  /**
+   * Another node has responded, so the client's own network works. Notifies the listeners if this node is suspected.
+   */
   onOtherNodeHeard(): void {
     if (!this.#isSuspected) return;
     this.#isSuspected = false;
     for (const listener of this.#listeners) listener();
   }
 
-  /** Returns the function that removes the listener. */
+  /** Calls `listener` whenever the node is found unresponsive. Returns the function that removes the listener. */
   whenSilent(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

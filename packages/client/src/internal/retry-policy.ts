@@ -1,5 +1,7 @@
 // The retry policy: decides when a call is retried, on which node, and when it ends. Pure logic: callers pass the time, and
 // execute the steps. The table under "Errors and retries" in docs/guide/client.md states the same rules for users.
+// Each send of a call is an *attempt*. A write is *in doubt* while an attempt without a definite result may have been
+// applied. Nodes detect duplicates of a write by its id. With a *ticket* in the id, every replica can do so.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 
@@ -57,6 +59,7 @@ export interface Attempt {
 
 /** A node's progress in completing this client's other writes to the same key. */
 export interface KeyProgress {
+  /** When the node last completed such a write. */
   readonly servedAtMs: number;
   /** When the latest completed write was sent. */
   readonly sentAtMs: number;
@@ -74,15 +77,15 @@ export type Step =
 export const SLOW_MS = 1_000;
 /** The backoff range before a call tries all nodes again. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 1_000];
-/** A write that is first sent with less than this fraction of its timeout left could end with an unknown outcome. */
+/** An unsent call is not retried with less than this fraction of its timeout left: its outcome could stay unknown. */
 const LEFT_SHARE_MIN = 0.1;
 /** A key's queue counts as stalled if it has completed nothing for this fraction of the timeout. */
 const STALLED_SHARE = 1 / 9;
 /** Writes sent within this fraction of the timeout of each other may complete in any order. */
 const REORDERED_SHARE = 1 / 30;
-/** Allows a second lookup in case the first hits another stale connection. */
+/** Allows a second lookup of a lost result, in case the first lookup is sent on a dead connection too. */
 const LOOKUPS_MAX = 2;
-/** After a rate limit, a write with less time left than this could end with an unknown outcome. */
+/** A rate-limited call is not retried with less time left than this, because its outcome could stay unknown. */
 const LEFT_MS_MIN = 1_000;
 /** A write's result is kept with its key for at least this long after the write was sent. */
 const RESULT_KEPT_MS_MIN = 60_000;
@@ -123,6 +126,7 @@ export function nextStep(
   const rejected = attempts.findLastIndex(({ ending }) => ending === 'rejected' || ending === 'postponed');
   if (rejected >= 0 && (!isInDoubt || call.settlesDoubts)) return { action: 'return', at: rejected, isInDoubt };
 
+  // The step if nothing more can be sent: wait for the attempts in flight, or fail if there are none.
   const idle = attempts.some(({ ending }) => ending === undefined) ? WAIT : FAIL;
   if (nowMs >= call.deadlineMs || attempts.some(({ ending }) => ending === 'rejected')) return idle;
   if (isInDoubt && (call.kind === 'identified' || call.kind === 'plain')) return lookup(call, attempts, last) ?? idle;
@@ -136,6 +140,7 @@ export function nextStep(
   if (triesSameNode(call, attempts, last)) return send(last.node, last.round, dueMs);
   if (last.node + 1 < call.nodeCount && last.ending !== 'postponed') return send(last.node + 1, last.round, dueMs);
 
+  // This round is over. After a backoff, the next round starts at the first node, if one is still allowed.
   const againMs = dueMs + backoffMs(last.round + 1, PAUSE_MS_MIN, PAUSE_MS_MAX);
   return againMs < lastRoundMs(call, last, isInDoubt) ? send(0, last.round + 1, againMs) : idle;
 }
@@ -185,8 +190,10 @@ function triesSameNode({ kind, nodeCount }: Call, attempts: readonly Attempt[], 
 /** The latest time at which a call that has tried all nodes may start another round. */
 function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): number {
   if (call.kind === 'retryable' && isInDoubt) return call.deadlineMs;
-  const isAway = ending === 'unsent' || ending === 'declined' || ending === 'gateway';
-  return call.retriesUnsent && isAway ? call.deadlineMs - LEFT_SHARE_MIN * call.timeoutMs : Number.NEGATIVE_INFINITY;
+  const isUnavailable = ending === 'unsent' || ending === 'declined' || ending === 'gateway';
+  return call.retriesUnsent && isUnavailable
+    ? call.deadlineMs - LEFT_SHARE_MIN * call.timeoutMs
+    : Number.NEGATIVE_INFINITY;
 }
 
 /**
@@ -199,9 +206,11 @@ export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, chan
 }
 
 /**
- * What a write does after a node rejects its id. No attempt known to the client was applied, or the call's outcome
- * would be unknown. But the rejected request may have been a resend by the runtime, so at first only the id's ticket
- * is dropped. If the id is rejected again, a clone of this process is using it too.
+ * What a write does after a node rejects its id. This is reached only if none of the client's own attempts is in doubt.
+ * But the JavaScript runtime may have sent the request twice, and its first copy may have been applied. So the write
+ * first keeps its id, which lets a node detect that, and drops only the ticket. If the id is rejected again, a clone of
+ * this process is using it too, and the write needs a new id.
+ * @param ageMs the time since the write was first sent
  * @param rejections how many times the id was already rejected in this call
  */
 export function afterRejectedId(
@@ -215,21 +224,24 @@ export function afterRejectedId(
 }
 
 /**
- * What to do when an automatic batch ends without results. Its calls are retried individually if that is safe,
- * and so get their own errors. `pauses`: batching should pause, because the cause may be the batch itself, such
- * as a gateway rule or a rate limit, which admits a batch only as a whole.
+ * What to do when an automatic batch ends without results.
+ * - `goesAlone`: its calls are retried individually, because that is safe, and so get their own errors.
+ * - `pauses`: batching should pause, because the batch itself may be the cause. A gateway may forbid batches, and a
+ *   rate limit admits a batch only as a whole.
  */
 export function afterBatch(
   isRead: boolean,
   ending: Ending,
   leftMs: number,
 ): { readonly goesAlone: boolean; readonly pauses: boolean } {
-  const isAway = ending === 'unsent' || ending === 'declined';
+  const isUnavailable = ending === 'unsent' || ending === 'declined';
   const isUnapplied = ending === 'rejected' || ending === 'postponed';
-  return { goesAlone: !isAway && (isRead || isUnapplied) && leftMs > 0, pauses: !isAway };
+  return { goesAlone: !isUnavailable && (isRead || isUnapplied) && leftMs > 0, pauses: !isUnavailable };
 }
 
-/** What to do when one call in an automatic batch fails. */
+/**
+ * What to do when one call in an automatic batch fails: resend it `alone`, report it `in-doubt`, or `return` its error.
+ */
 export function afterBatchedCall(
   isRead: boolean,
   ending: Ending,

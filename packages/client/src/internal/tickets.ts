@@ -1,4 +1,6 @@
-// Caches write tickets: the epoch and time that a node issues per namespace, with which a write can be retried safely on any node.
+// Caches write tickets, which nodes send with the responses of strong namespaces. A ticket has the cluster's time, and
+// an epoch that changes when the namespace is replaced or loses data. A write that carries one can be retried safely on
+// any node, because the node can tell whether it would still remember the result of an earlier attempt.
 
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import { type Ticket, ticketIn } from '../../../core/src/base/write-id.ts';

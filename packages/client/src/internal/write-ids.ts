@@ -1,4 +1,7 @@
 // Assigns writes the ids by which nodes detect duplicates (docs/internals/retries.md).
+// Each concurrent write to a key uses its own *lane*, a number that is reused once the write ends. A strong key stores
+// the last result of each lane. A *ticket* is a timestamp and epoch from a strong namespace's responses. Only a write
+// whose id includes a ticket can be retried on any node.
 
 import { acceptHeaderOf, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
 import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
@@ -9,6 +12,7 @@ import { type Slot, Slots } from '../slots.ts';
 import { afterRejectedId, type KeyProgress } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
+/** The number of possible nonces. A nonce tells apart processes that were started from the same memory snapshot. */
 const NONCES = 2 ** 28;
 /** Refilled for each write. A pre-generated pool of random numbers would be captured in a memory snapshot. */
 const RANDOM = new Uint32Array(1);
@@ -22,9 +26,12 @@ const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 /** The state of a key that has writes in progress. */
 interface KeyWrites {
   calls: number;
+  /** How many lanes have been allocated, including the free ones. */
   lanes: number;
   readonly freeLanes: number[];
+  /** Enforces `LANES_MAX`. */
   readonly slots: Slots;
+  /** When each endpoint last completed a write to the key. */
   readonly progress: Map<string, KeyProgress>;
 }
 
@@ -116,11 +123,12 @@ export class WriteIds implements Sender {
     return this.#sender
       .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
       .then((response) => {
-        const isRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID;
+        const isIdRejected = response.status === 400 && problemOf(response).figures.parameter === WRITE_ID;
         // A success without a ticket came through a proxy or node that ignores write ids.
-        if (isRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
+        if (isIdRejected || (response.status < 300 && !response.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
-        if (!isRejected || !call.id) return response;
+        if (!isIdRejected || !call.id) return response;
+        // The node rejected the write's id. If it is safe, the write is resent without its ticket, or with a new id.
         const step = afterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
         if (step === 'give-up') return response;
         if (step === 'in-doubt')

@@ -53,10 +53,10 @@ export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): C
 function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
   const nodes = regions.flatMap((region) => region.nodes).map((node) => ({ ...node, problems: problemsOf(node) }));
   // Adds the queried node if it is not in the layout, and therefore in no region.
-  const own = nodes.some(({ name }) => name === health.node)
+  const queriedNode = nodes.some(({ name }) => name === health.node)
     ? []
     : [{ name: health.node, state: health.state, problems: health.problems ?? [] }];
-  return [...own, ...nodes]
+  return [...queriedNode, ...nodes]
     .sort((one, other) => groupOf(one.state) - groupOf(other.state))
     .flatMap(({ name, state, problems }) => nodeConcerns(name, state, problems));
 }
@@ -83,41 +83,47 @@ export function warningLines(regions: readonly RegionStatus[]): string[] {
 /** Detects network partitions between two regions, which can exist even while the queried node reaches both. */
 function networkPartitionConcerns(regions: readonly RegionStatus[]): Concern[] {
   const reachableRegions = regions.filter(({ reachable }) => reachable);
-  const misses = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
+  const cannotReach = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
     nodes.every(
       ({ reachable, unreachable }) => !reachable || other.nodes.every(({ store }) => unreachable?.includes(store)),
     );
   return reachableRegions.flatMap((one, at) =>
     reachableRegions
       .slice(at + 1)
-      .filter((other) => misses(one, other) && misses(other, one))
+      .filter((other) => cannotReach(one, other) && cannotReach(other, one))
       .map((other) => concern('failure', `${one.name} and ${other.name} cannot reach each other`)),
   );
 }
 
-/** An import may saturate a link for a while. The alert MeridianLinkFull uses the same delay. */
+/**
+ * A saturated link counts as a failure only after this long, because an import may saturate it for a while. The alert
+ * MeridianLinkFull uses the same delay.
+ */
 const FULL_LINK_SECONDS_MAX = 15 * 60;
 
-/** Both ends report a relayed link, but only the sender reports a saturated link. 0.4.0 nodes report neither. */
+/**
+ * Reports links that are saturated, or down and relayed through a third node. Both ends report a relayed link, but only
+ * the sender reports a saturated link. 0.4.0 nodes report neither.
+ */
 function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
   const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));
-  const detours = new Map<string, string>();
+  const relayByPair = new Map<string, string>();
   const fullSeconds = new Map<string, number>();
   for (const { name, troubledLinks } of regions.flatMap(({ nodes }) => nodes))
     for (const { to, via, fullForSeconds } of troubledLinks ?? []) {
-      if (via !== null) detours.set([name, to].sort().join(' and '), via);
+      if (via !== null) relayByPair.set([name, to].sort().join(' and '), via);
       const regionsDiffer = regionOf.get(name) !== regionOf.get(to);
-      const way = [name, to].map((node) => (regionsDiffer && regionOf.get(node)) || node).join(' to ');
-      if (fullForSeconds > 0) fullSeconds.set(way, Math.max(fullForSeconds, fullSeconds.get(way) ?? 0));
+      const direction = [name, to].map((node) => (regionsDiffer && regionOf.get(node)) || node).join(' to ');
+      if (fullForSeconds > 0) fullSeconds.set(direction, Math.max(fullForSeconds, fullSeconds.get(direction) ?? 0));
     }
   return [
-    ...[...detours].map(([pair, via]) =>
+    ...[...relayByPair].map(([pair, via]) =>
       concern('failure', `the link between ${pair} is down, and ${via} carries its traffic`),
     ),
-    ...[...fullSeconds].map(([way, seconds]) =>
+    ...[...fullSeconds].map(([direction, seconds]) =>
       concern(
         seconds >= FULL_LINK_SECONDS_MAX ? 'failure' : 'warning',
-        `the link from ${way} has been full for ${durationText(seconds * 1_000)}`,
+        `the link from ${direction} has been full for ${durationText(seconds * 1_000)}`,
       ),
     ),
   ];
@@ -139,7 +145,12 @@ function layoutConcerns(health: Health): Concern[] {
   return [
     ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
     ...(differingNodes.length > 0
-      ? [concern('failure', `the cluster file of ${differingNodes.join(', ')} has other stores than the agreed layout`)]
+      ? [
+          concern(
+            'failure',
+            `the cluster file of ${differingNodes.join(', ')} lists different stores than the agreed layout`,
+          ),
+        ]
       : []),
     ...(retired.length > 0 ? [concern('warning', `retired: ${retired.join(', ')}`)] : []),
   ];
@@ -148,6 +159,7 @@ function layoutConcerns(health: Health): Concern[] {
 /** Shorter waits for garbage collection are not reported: every deleted key waits for some seconds. */
 const REPORTED_WAIT_MS_MIN = 120_000;
 
+/** Reports deleted keys that cannot be garbage collected, because a store has not yet confirmed their deletion. */
 function removalConcerns({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   const { removal, node } = health;
   const isReachable = (store: string) =>
@@ -175,6 +187,7 @@ function quotaConcerns({ nearQuota }: Health): Concern[] {
   });
 }
 
+/** Reports unencrypted peer links, and tokens that expire soon. */
 function precautionConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: Health, nowMs: number): Concern[] {
   const links = `${node} may send data to other nodes unencrypted: start all with --peer-tls require`;
   return [

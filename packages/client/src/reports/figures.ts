@@ -63,7 +63,8 @@ const FIELDS_NAMED_MAX = 10;
 /** Lists fields by their paths, as in `the fields items.tea and "a b"`. A long list is truncated. */
 export function fieldsText(paths: readonly (readonly string[])[]): string {
   const nameText = (name: string): string => (/^[\p{L}\p{N}_-]+$/u.test(name) ? name : JSON.stringify(name));
-  const named = paths.slice(0, FIELDS_NAMED_MAX).map((path) => path.map(nameText).join('.'));
-  const last = paths.length > named.length ? `${countText(paths.length - named.length)} more` : named.pop();
-  return named.length === 0 ? `the field ${last}` : `the fields ${named.join(', ')} and ${last}`;
+  const shownPaths = paths.slice(0, FIELDS_NAMED_MAX).map((path) => path.map(nameText).join('.'));
+  const last =
+    paths.length > shownPaths.length ? `${countText(paths.length - shownPaths.length)} more` : shownPaths.pop();
+  return shownPaths.length === 0 ? `the field ${last}` : `the fields ${shownPaths.join(', ')} and ${last}`;
 }

@@ -4,6 +4,7 @@ import type { KeyInspection } from '../types.ts';
 import { durationText, plural } from './figures.ts';
 
 export type Replica = KeyInspection['replicas'][number];
+/** The key's state at one replica. */
 export type Copy = NonNullable<Replica['copy']>;
 
 export const PENDING_TEXT = 'a later write is pending';
@@ -43,6 +44,7 @@ export function ttlText(expiresAt: string | null, nowMs: number): string {
   return seconds < 60 ? `${seconds} s` : durationText(1_000 * seconds);
 }
 
+/** Summarizes whether the replicas agree, in one or more sentences. */
 export function verdictOf(replicas: readonly Replica[]): string {
   const count = (wanted: Replica['state']): number => replicas.filter(({ state }) => state === wanted).length;
   const sentence = (state: Replica['state']) =>

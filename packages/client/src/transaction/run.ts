@@ -40,7 +40,7 @@ export class Run {
       if (this.#pendingReads > 0 && !this.#isReadOnly)
         throw refusal(
           'tx',
-          'The function of this transaction has ended before one of its reads. It must `await` all that uses `tx`.',
+          'The function of this transaction has ended before one of its reads. It must `await` everything that uses `tx`.',
         );
       return { result };
     } catch (error) {
@@ -111,6 +111,7 @@ export class Run {
     );
   }
 
+  /** The key's last buffered write, from which a read is served. Throws if only the commit can compute its result. */
   #readableWriteOf(key: string): Write | undefined {
     const write = this.writes.findLast((one) => one.key === key);
     if (!write || write.op === 'put' || write.op === 'delete') return write;
@@ -136,7 +137,7 @@ export class Run {
 
   #checkOpen(): void {
     if (this.#hasEnded)
-      throw refusal('tx', 'The function of this transaction has ended. It must `await` all that uses `tx`.');
+      throw refusal('tx', 'The function of this transaction has ended. It must `await` everything that uses `tx`.');
   }
 }
 

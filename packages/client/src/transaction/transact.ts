@@ -25,11 +25,13 @@ export async function transact(
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
   given.signal?.throwIfAborted();
   const response = await requests.send(steps, options).catch((error: unknown) => {
-    // An abort reason cannot carry the idempotency key, and the caller has no other way to learn a key that was generated here.
-    const hidesKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
-    throw hidesKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
+    // An aborted write may have been applied, and a retry needs its idempotency key. If that key was generated here,
+    // the abort reason is wrapped in an error that carries the key.
+    const wouldLoseKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
+    throw wouldLoseKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
   });
-  // The error code of a proxy's response does not indicate that the request may have been forwarded.
+  // A proxy's error, such as 503, may suggest that nothing was applied, although the proxy may have forwarded the
+  // request. It is replaced with OUTCOME_UNKNOWN.
   if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
   return requests.applied(steps, response, options);

@@ -38,7 +38,10 @@ export interface TransactOptions extends Omit<RequestOptions, 'consistency'> {
    * that writes generates a new key.
    */
   readonly idempotencyKey?: string | undefined;
-  /** For a read-only transaction: prepares its keys for a subsequent write transaction with the same `idempotencyKey`. */
+  /**
+   * For a transaction that only reads: announces that a write transaction with the same `idempotencyKey` follows. If
+   * the keys are contended, the node may make other transactions on them wait for it, for up to a second.
+   */
   readonly forUpdate?: boolean | undefined;
 }
 

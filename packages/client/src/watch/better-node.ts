@@ -1,3 +1,6 @@
+// Moves a watch away from a node that a network partition has isolated. Nodes report their *reach*: the fraction of the
+// watched keys' replicas that they can contact. A better node is one with a higher reach.
+
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import type { Freshness } from './delays.ts';
@@ -31,6 +34,7 @@ export class BetterNode {
     return this.#found !== undefined;
   }
 
+  /** Starts a search if the node's latest report shows that the watch is missing writes, and the backoff has passed. */
   onFreshness(freshness: Freshness): void {
     const { reach = 1 } = freshness;
     if (reach !== this.#reach) [this.#reach, this.#failedSearches, this.#dueAtMs] = [reach, 0, 0];

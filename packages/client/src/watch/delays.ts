@@ -7,8 +7,11 @@ const JUMP_MS_MAX = 100;
 
 /** The node's freshness, as reported by `ready` and `progress` events. 0.4.0 nodes send only `stalenessMs`. */
 export interface Freshness {
+  /** How far the node may lag behind writes to the watched keys. `null` if unknown. */
   readonly stalenessMs: number | null;
+  /** The time from the connection's first event until this one was sent, by the node's clock. */
   readonly elapsedMs?: number;
+  /** The fraction of the replicas that the node can contact. */
   readonly reach?: number;
 }
 
@@ -20,6 +23,7 @@ export class Delays {
   /** An upper bound on when the last event was sent, by this machine's clock. */
   #sentAtMs = performance.now();
   #elapsedMs = 0;
+  /** The wall clock minus the monotonic clock. It grows while the machine sleeps, which stops the monotonic clock. */
   #wallAheadMs = Date.now() - performance.now();
   /**
    * Set after a wall clock jump. The clock may merely have been set forward, and all later events would
@@ -27,11 +31,13 @@ export class Delays {
    */
   mayHaveSlept = false;
 
+  /** Returns the event with its corrected `stalenessMs`, and the freshness that the node reported, if any. */
   corrected(event: SentEvent): readonly [SentEvent, Freshness | undefined] {
     if (event.type !== 'ready' && event.type !== 'progress') return [event, undefined];
     const { elapsedMs, ...reported } = JSON.parse(event.data) as Freshness;
     if (elapsedMs === undefined) return [event, reported];
     const nowMs = performance.now();
+    // The event was sent no later than now, and no later than the previous event plus the node's time between the two.
     this.#sentAtMs = Math.min(nowMs, this.#sentAtMs - this.#sleptMs(nowMs) + DRIFT * (elapsedMs - this.#elapsedMs));
     this.#elapsedMs = elapsedMs;
     const stalenessMs =

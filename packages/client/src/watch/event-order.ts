@@ -1,3 +1,7 @@
+// Keeps a watch's events in order across reconnections. A node sends `reset` when it cannot resume from the watch's
+// cursor. It then resends all current keys, followed by `ready`. It sends `moved` when the watch switches to other
+// stores, and `progress` periodically. `ready` and `progress` report how far the node may lag (`stalenessMs`).
+
 import { withText } from '../values.ts';
 import type { Freshness } from './delays.ts';
 import type { SentEvent } from './sent-events.ts';
@@ -7,7 +11,7 @@ import { includes, type Versioned } from './versions.ts';
 /** The number of deleted keys whose versions are remembered. */
 const DELETED_MAX = 100_000;
 /** After a reset, the longest wait for a node that may have omitted keys only because it lags. */
-const DOUBT_MS_MAX = 30_000;
+const READY_DELAY_MS_MAX = 30_000;
 
 interface LastEvent extends Versioned {
   /** A hash of the event. The same version can have different content once part of it has expired. */
@@ -51,6 +55,7 @@ export class EventOrder<Value = unknown> {
     return last !== undefined && includes(last, write);
   }
 
+  /** Processes one raw event, and returns the events to pass on to the consumer. */
   take(sent: SentEvent): readonly WatchEvent<Value>[] {
     const { type, data, id } = this.#withReadyHeld(sent);
     if (type === 'reset') this.#reset(JSON.parse(data).reason);
@@ -72,8 +77,9 @@ export class EventOrder<Value = unknown> {
   }
 
   /**
-   * A lagging node would make keys appear deleted. So its `ready` is withheld until it has sent those
-   * keys, or has all writes up to the time they were last seen.
+   * At the `ready` after a reset, keys that were not resent count as deleted. But a lagging node may simply lack them.
+   * So its `ready` is turned into `progress` until it has sent those keys, or has all writes up to when they were last
+   * seen.
    */
   #withReadyHeld(sent: SentEvent): SentEvent {
     const isDue = sent.type === 'ready' || (sent.type === 'progress' && this.#heldSinceMs !== undefined);
@@ -82,7 +88,7 @@ export class EventOrder<Value = unknown> {
     const freshAtMs = nowMs - (freshness.stalenessMs ?? Number.POSITIVE_INFINITY);
     const isInDoubt = [...this.#notYetResent.values()].some((seenAtMs) => seenAtMs > freshAtMs);
     this.#heldSinceMs ??= nowMs;
-    if (!isInDoubt || nowMs - this.#heldSinceMs >= DOUBT_MS_MAX) return { ...sent, type: 'ready' };
+    if (!isInDoubt || nowMs - this.#heldSinceMs >= READY_DELAY_MS_MAX) return { ...sent, type: 'ready' };
     return { ...sent, type: 'progress', data: JSON.stringify({ ...freshness, stalenessMs: null }) };
   }
 
@@ -107,9 +113,10 @@ export class EventOrder<Value = unknown> {
     const now = { context, version, digest, seenAtMs: this.#nowMs() };
     const [live, deleted] = [this.#live.get(key), this.#deleted.get(key)];
     const last = live ?? deleted;
-    // An expiry event has the same version as the expired value.
+    // Drops an event that is no newer than the key's last one. The exception is the same version of a live key with
+    // other content, because an expiry event has the same version as the expired value.
     if (last && includes(last, now) && (deleted || last.digest === digest || !includes(now, last))) return false;
-    const wasUnnamed = this.#notYetResent?.delete(key) ?? false;
+    const wasAwaitingResend = this.#notYetResent?.delete(key) ?? false;
     this.#deleted.delete(key);
     if (type === 'put') {
       this.#live.set(key, now);
@@ -119,7 +126,7 @@ export class EventOrder<Value = unknown> {
     this.#deleted.set(key, now);
     if (this.#deleted.size > 2 * DELETED_MAX) this.#deleted = new Map([...this.#deleted].slice(-DELETED_MAX));
     // The initial state includes recently deleted keys, which are irrelevant to a consumer that never had them.
-    return live !== undefined || wasUnnamed || (!deleted && (this.#isResumed || !this.#notYetResent));
+    return live !== undefined || wasAwaitingResend || (!deleted && (this.#isResumed || !this.#notYetResent));
   }
 }
 

@@ -33,6 +33,7 @@ interface BatchProperties {
   readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
 }
 
+/** A call that may join a batch. */
 export interface Candidate extends BatchProperties {
   readonly isRead: boolean;
   readonly keyPath: Path;
@@ -42,6 +43,7 @@ export interface Candidate extends BatchProperties {
 
 /** The call has had no effect and must be sent individually. Its caller sends it, so that traces have the caller's context. */
 interface SendIndividually {
+  /** What remains of the call's timeout. */
   readonly leftMs: number;
 }
 
@@ -49,10 +51,12 @@ export type CallOutcome = HttpAnswer | SendIndividually | { readonly error: unkn
 
 interface WaitingCall {
   readonly call: Candidate;
-  readonly resolve: (fate: CallOutcome) => void;
+  readonly resolve: (outcome: CallOutcome) => void;
 }
 
+/** Collects the calls of one event loop iteration, and sends compatible calls together. */
 export class Batcher {
+  /** Which namespaces accept automatic batches. */
   readonly offers = new BatchingSupport();
   readonly #fullBatches: Slots;
   #waiting: WaitingCall[] = [];
@@ -104,6 +108,7 @@ export class Batcher {
     for (const group of groups) this.#sendGroup(group);
   };
 
+  /** Sends compatible calls, in several batches if their text exceeds `BATCH_LENGTH_MAX`. */
   #sendGroup(group: readonly WaitingCall[]): void {
     let [from, length] = [0, 0];
     const texts = group.length > 1 ? group.map(({ call }) => call.operation()) : [];
@@ -121,22 +126,25 @@ export class Batcher {
     const { isRead, timeoutMs } = call;
     if (group.length === 1) return resolve({ leftMs: timeoutMs });
     const deadlineMs = performance.now() + timeoutMs;
-    const whole = await this.#sendWithinLimit(call, texts).catch((error: unknown) => ({ error }));
+    const batchOutcome = await this.#sendWithinLimit(call, texts).catch((error: unknown) => ({ error }));
     const leftMs = deadlineMs - performance.now();
-    const responses = 'status' in whole ? splitBatchResponse(whole, group.length) : undefined;
+    const responses = 'status' in batchOutcome ? splitBatchResponse(batchOutcome, group.length) : undefined;
     if (responses) {
       for (const [at, response] of responses.entries())
         (group[at] as WaitingCall).resolve(callOutcomeOf(response, isRead, leftMs));
       return;
     }
-    const ending = 'status' in whole ? endingOfResponse(whole) : endingOfError(whole.error, 'plain');
+    // The batch failed as a whole. The retry policy decides whether its calls are resent individually (`goesAlone`),
+    // and whether batching pauses in this namespace.
+    const ending =
+      'status' in batchOutcome ? endingOfResponse(batchOutcome) : endingOfError(batchOutcome.error, 'plain');
     const { goesAlone, pauses } = afterBatch(
       isRead,
-      'status' in whole && isOverload(whole) ? 'declined' : ending,
+      'status' in batchOutcome && isOverload(batchOutcome) ? 'declined' : ending,
       leftMs,
     );
-    if (pauses && !('status' in whole && rejectsACall(whole))) this.offers.pause(call.namespace);
-    for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(whole));
+    if (pauses && !('status' in batchOutcome && rejectsACall(batchOutcome))) this.offers.pause(call.namespace);
+    for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(batchOutcome));
   }
 
   async #sendWithinLimit(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
@@ -144,11 +152,11 @@ export class Batcher {
     if (texts.length < CALLS_MAX) return call.send(requestOf(call, texts), timeoutMs);
     const claim = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };
     const slot = this.#fullBatches.takeNow(claim) ?? (await this.#fullBatches.wait(claim));
-    const slow = setTimeout(() => slot.release(), SLOW_MS);
+    const slowTimer = setTimeout(() => slot.release(), SLOW_MS);
     try {
       return await call.send(requestOf(call, texts), claim.startedMs + timeoutMs - performance.now());
     } finally {
-      clearTimeout(slow);
+      clearTimeout(slowTimer);
       slot.release();
     }
   }
@@ -206,10 +214,13 @@ function callOutcomeOf(response: BatchedResponse, isRead: boolean, leftMs: numbe
   return step === 'in-doubt' ? Object.assign(response, { doubt: {} }) : response;
 }
 
-/** A successful response without results came from a non-Meridian server, and must not be mistaken for the success of each call. */
-function failureOf(whole: HttpAnswer | { readonly error: unknown }): CallOutcome {
-  if (!('status' in whole) || whole.status >= 300) return whole;
-  return { status: whole.status, headers: { get: () => null, has: () => false }, bytes: whole.bytes };
+/**
+ * The outcome of each call of a failed batch. A successful response without results came from a non-Meridian server.
+ * Its headers are removed, so that each call detects that, and does not mistake the response for its own success.
+ */
+function failureOf(batchOutcome: HttpAnswer | { readonly error: unknown }): CallOutcome {
+  if (!('status' in batchOutcome) || batchOutcome.status >= 300) return batchOutcome;
+  return { status: batchOutcome.status, headers: { get: () => null, has: () => false }, bytes: batchOutcome.bytes };
 }
 
 /** Copies an error, so that each call gets its own, with a stack trace that shows its caller. */

@@ -8,18 +8,20 @@ const PAUSE_MS = 10_000;
 /** This many calls are sent individually before a namespace's first response. Any more would wait for a connection anyway. */
 const FIRST_CALLS_MAX = 300;
 
+/** The calls that are made in a namespace before its first response shows whether it supports batching. */
 interface FirstBurst {
   calls: number;
   /** Resolves with how long the calls waited. */
   waiting?: Promise<number>;
+  /** Ends the wait. */
   end?: () => void;
 }
 
 /** Tracks the namespaces in which the nodes accept automatic batches. */
 export class BatchingSupport {
-  /** Per namespace, the `performance.now()` time from which calls are batched. */
+  /** Per namespace, the `performance.now()` time from which calls are batched. Infinite if it has no batching. */
   readonly #fromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
-  readonly #unknown = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);
+  readonly #firstBursts = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);
 
   has(namespace: string): boolean {
     const fromMs = this.#fromMs.get(namespace);
@@ -31,27 +33,30 @@ export class BatchingSupport {
   }
 
   /**
-   * Call for each call in a namespace whose batching support is not yet known. The remainder of a first
-   * burst waits briefly, so that it can be batched.
+   * Counts a call in a namespace whose batching support is not yet known. The first `FIRST_CALLS_MAX` calls proceed
+   * immediately. Later ones get a promise, and wait briefly for the first response, so that they can be batched.
    */
   waitFor(namespace: string): Promise<number> | undefined {
-    const unknown = this.#unknown.get(namespace) ?? { calls: 0 };
-    if (unknown.calls++ === 0) this.#unknown.set(namespace, unknown);
-    if (unknown.calls <= FIRST_CALLS_MAX) return undefined;
-    unknown.waiting ??= new Promise((resolve) => {
+    const burst = this.#firstBursts.get(namespace) ?? { calls: 0 };
+    if (burst.calls++ === 0) this.#firstBursts.set(namespace, burst);
+    if (burst.calls <= FIRST_CALLS_MAX) return undefined;
+    burst.waiting ??= new Promise((resolve) => {
       const startedMs = performance.now();
       const end = (): void => {
         clearTimeout(timer);
-        this.#unknown.delete(namespace);
+        this.#firstBursts.delete(namespace);
         resolve(performance.now() - startedMs);
       };
       const timer = setTimeout(end, SLOW_MS);
-      unknown.end = end;
+      burst.end = end;
     });
-    return unknown.waiting;
+    return burst.waiting;
   }
 
-  /** Call for each response to an unbatched call. */
+  /**
+   * Learns from the response to an unbatched call whether the namespace supports batching. `meridian-ticket` marks a
+   * strong namespace, which never does. `meridian-region` shows that the response came from a node, not a proxy.
+   */
   onResponse(namespace: string, { headers }: HttpAnswer): void {
     const fromMs = this.#fromMs.get(namespace);
     if (headers.has('meridian-batching')) {
@@ -60,10 +65,10 @@ export class BatchingSupport {
       this.#fromMs.set(namespace, Number.POSITIVE_INFINITY);
   }
 
-  /** Call when a call that was passed to `waitFor` ends, whatever its outcome. */
+  /** Releases the waiting calls. Use it when a call that `waitFor` has counted ends, whatever its outcome. */
   onEnded(namespace: string): void {
-    this.#unknown.get(namespace)?.end?.();
-    this.#unknown.delete(namespace);
+    this.#firstBursts.get(namespace)?.end?.();
+    this.#firstBursts.delete(namespace);
   }
 
   pause(namespace: string): void {

@@ -8,6 +8,7 @@ import { textOf } from '../utf8.ts';
 interface Result {
   readonly status: number;
   readonly etag?: string;
+  /** The region that served this operation. Defaults to the batch's region. */
   readonly servedIn?: string;
   readonly context?: string;
   readonly code?: string;
@@ -23,10 +24,10 @@ interface Batch {
  * Splits the response to an automatic batch into the responses that its calls would have received
  * individually. `undefined` if it is not a response to such a batch.
  */
-export function splitBatchResponse(whole: HttpAnswer, count: number): readonly BatchedResponse[] | undefined {
-  const region = whole.headers.get('meridian-region');
-  const text = textOf(whole);
-  const results = whole.status === 200 && region !== null ? resultsIn(text) : undefined;
+export function splitBatchResponse(batchResponse: HttpAnswer, count: number): readonly BatchedResponse[] | undefined {
+  const region = batchResponse.headers.get('meridian-region');
+  const text = textOf(batchResponse);
+  const results = batchResponse.status === 200 && region !== null ? resultsIn(text) : undefined;
   if (results?.length !== count) return undefined;
   let exact: readonly Result[] | undefined;
   const batch = { region, exact: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
@@ -43,6 +44,10 @@ function resultsIn(text: string): readonly Result[] | undefined {
   }
 }
 
+/**
+ * Presents one result of a batch as an HTTP response. It also serves as its own `headers` object. If parsing the batch
+ * rounded a large integer (`isRounded`), `json` is unset, so that the caller parses the exact `bytes`.
+ */
 export class BatchedResponse implements HttpAnswer {
   readonly status: number;
   readonly json: unknown;

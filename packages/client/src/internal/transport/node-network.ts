@@ -28,7 +28,7 @@ export interface FetchChoice {
   readonly certificates?: Certificates | undefined;
 }
 
-/** The shared pools. An evicted pool remains in use by its existing clients. */
+/** The shared pools, by certificates and origin. An evicted pool remains in use by its existing clients. */
 const pools = new BoundedMap<string, Pool>(1_000);
 
 /** Returns `undefined` outside Node.js. */
@@ -70,23 +70,24 @@ class NodeTransport implements Transport {
 
   constructor(endpoint: string, { fetch: send, isGlobal, isOption, certificates }: FetchChoice) {
     const { origin, protocol } = new URL(endpoint);
-    const own = protocol === 'https:' ? certificates : undefined;
-    const name = `${own?.id ?? ''} ${origin}`;
-    this.#pool = pools.get(name) ?? new Pool(own?.secureContext);
+    const tlsCertificates = protocol === 'https:' ? certificates : undefined;
+    const name = `${tlsCertificates?.id ?? ''} ${origin}`;
+    this.#pool = pools.get(name) ?? new Pool(tlsCertificates?.secureContext);
     pools.set(name, this.#pool);
     this.#pool.users += 1;
     this.#origin = origin;
     this.#prefix = endpoint.slice(origin.length);
-    this.#hasCertificates = own !== undefined;
+    this.#hasCertificates = tlsCertificates !== undefined;
     // A URL with credentials does not begin with its origin, and `fetch` rejects it.
     this.#mayBeDirect = !isOption && endpoint.startsWith(origin);
     this.#overFetch = new FetchTransport(
       endpoint,
-      isGlobal || (certificates && !own) ? this.#withPool(send) : send,
+      isGlobal || (certificates && !tlsCertificates) ? this.#withPool(send) : send,
       isGlobal,
     );
   }
 
+  /** Whether requests currently bypass `fetch`, and use undici's faster `dispatch`. */
   get isDirect(): boolean {
     if (!this.#mayBeDirect) return false;
     return (this.#hasCertificates || (isFetchUntouched() && isDispatcherUntouched())) && this.#pool.open();
@@ -98,6 +99,7 @@ class NodeTransport implements Transport {
       !request.isStream && this.isDirect
         ? dispatch(pool, this.#origin, this.#prefix, request)
         : this.#overFetch.send(request);
+    // If this request's connection breaks or hangs, `mark` tells the pool whether any other has responded since now.
     const [{ mark }, sentAtMs] = [pool, performance.now()];
     let isAborted = false;
     const onResponse = (response: HttpAnswer): HttpAnswer => {
@@ -118,11 +120,11 @@ class NodeTransport implements Transport {
   /**
    * Passes the pool to the global `fetch` as its dispatcher, so that the pool's HTTP version and idle timeout
    * apply. The option is not enumerable, so it cannot override the dispatcher of a wrapper that copies the
-   * options. Next.js is the exception: it copies them, and has no dispatcher.
+   * options. In Next.js it is enumerable, because that wrapper copies the options but sets no dispatcher of its own.
    */
   #withPool(send: typeof fetch): typeof fetch {
     const pool = this.#pool;
-    const offered: Dispatcher = {
+    const poolDispatcher: Dispatcher = {
       dispatch: (options, handler) => {
         pool.open();
         return (dispatcherForOtherVersion(handler) ?? pool).dispatch(options, handler);
@@ -132,7 +134,7 @@ class NodeTransport implements Transport {
       if (!isDispatcherUntouched()) return send(input, init);
       const set = (value: unknown) =>
         Object.defineProperty(init, 'dispatcher', { value, enumerable: true, writable: true });
-      const option = { get: () => offered, set, configurable: true, enumerable: isInNextJs() };
+      const option = { get: () => poolDispatcher, set, configurable: true, enumerable: isInNextJs() };
       return send(input, Object.defineProperty(init, 'dispatcher', option));
     };
   }

@@ -20,10 +20,10 @@ export class Pool implements Dispatcher {
   readonly #secureContext: object | undefined;
   #agent: Agent | undefined;
   #mark = 0;
-  /** Wall-clock time, which also advances while the process is suspended. */
+  /** When the pool was last used, by the wall clock, which also advances while the process is suspended. */
   #usedAtMs = 0;
   /** Requests that are held briefly after an idle period. */
-  #held: (() => void)[] | undefined;
+  #delayedSends: (() => void)[] | undefined;
 
   constructor(secureContext: object | undefined) {
     this.#secureContext = secureContext;
@@ -39,19 +39,21 @@ export class Pool implements Dispatcher {
 
   /** Call only after `open`. */
   dispatch(options: object, handler: object): boolean {
-    const single = hasFakeTimers() && newAgent(SETTINGS, this.#secureContext);
-    if (single) {
-      dispatchTo(single, { ...options, reset: true }, handler);
+    // undici waits for a timer before it reuses a connection, so under fake timers each request gets a new connection.
+    const singleUseAgent = hasFakeTimers() && newAgent(SETTINGS, this.#secureContext);
+    if (singleUseAgent) {
+      dispatchTo(singleUseAgent, { ...options, reset: true }, handler);
       return true;
     }
     const nowMs = Date.now();
-    const pauseMs = nowMs - this.#usedAtMs;
+    const idleMs = nowMs - this.#usedAtMs;
     this.#usedAtMs = nowMs;
-    if (pauseMs > IDLE_MS_MAX) this.#renew();
-    else if (pauseMs > PAUSE_MS_MIN) this.#holdForEventLoopTurn();
+    if (idleMs > IDLE_MS_MAX) this.#replaceConnections();
+    else if (idleMs > PAUSE_MS_MIN) this.#holdForEventLoopTurn();
     const agent = this.#agent as Agent;
     const send = (): void => dispatchTo(this.#agent ?? agent, options, handler);
-    if (this.#held) this.#held.push(process.getBuiltinModule('node:async_hooks').AsyncResource.bind(send));
+    if (this.#delayedSends)
+      this.#delayedSends.push(process.getBuiltinModule('node:async_hooks').AsyncResource.bind(send));
     else send();
     return true;
   }
@@ -61,12 +63,12 @@ export class Pool implements Dispatcher {
    * detect which connections the peer has closed.
    */
   #holdForEventLoopTurn(): void {
-    if (this.#held) return;
-    const held: (() => void)[] = [];
-    this.#held = held;
+    if (this.#delayedSends) return;
+    const delayedSends: (() => void)[] = [];
+    this.#delayedSends = delayedSends;
     const release = (): void => {
-      this.#held = undefined;
-      for (const send of held) send();
+      this.#delayedSends = undefined;
+      for (const send of delayedSends) send();
     };
     atTurnEnd(() => atTurnEnd(release));
   }
@@ -81,14 +83,15 @@ export class Pool implements Dispatcher {
   }
 
   /**
-   * Call when a connection breaks or stops responding. If no connection has worked since `mark`, the
-   * others are probably dead too, and are replaced.
+   * Handles a connection that broke or stopped responding. If no connection has delivered a response since the failed
+   * request was sent, the others are probably dead too, and are replaced.
+   * @param mark the value of `mark` when the failed request was sent
    */
   onLost(mark: number): void {
-    if (mark === this.#mark) this.#renew();
+    if (mark === this.#mark) this.#replaceConnections();
   }
 
-  #renew(): void {
+  #replaceConnections(): void {
     const old = this.#agent;
     const next = old && newAgent(SETTINGS, this.#secureContext);
     if (!old || !next) return;

@@ -46,8 +46,8 @@ const MODULE_CONTEXT =
     : undefined;
 
 /**
- * Detects fake timers. undici waits for a timer before it reuses a connection, and shares its timers
- * with the application, except in Jest.
+ * Whether a test has faked the timers that undici uses. undici waits for a timer before it reuses a connection, so it
+ * would then hang. Jest's fake timers do not count, because they exist only inside Jest's sandbox.
  */
 export function hasFakeTimers(): boolean {
   // The fake timers of Vitest and Sinon have a `clock` property. Frameworks and tracers wrap the
@@ -90,17 +90,18 @@ export function isDispatcherUntouched(): boolean {
   return checkedDispatchers.areDefault;
 }
 
+/** Whether the agent has undici's default configuration, judging by its private, symbol-keyed fields. */
 function isDefaultAgent(agent: Dispatcher | undefined): boolean {
   if (agent?.constructor.name !== 'Agent' || agent.dispatch !== Object.getPrototypeOf(agent).dispatch) return false;
-  const own = (name: string) =>
+  const privateField = (name: string) =>
     Reflect.get(agent, Object.getOwnPropertySymbols(agent).find(({ description }) => description === name) ?? '');
   const isUnset = (value: unknown): boolean => value === undefined || value === Number.POSITIVE_INFINITY;
-  const options: object | undefined = own('options');
+  const options: object | undefined = privateField('options');
   return (
     options !== undefined &&
     Object.values(options).every(isUnset) &&
-    own('factory')?.name === 'defaultFactory' &&
-    !own('maxRedirections')
+    privateField('factory')?.name === 'defaultFactory' &&
+    !privateField('maxRedirections')
   );
 }
 
@@ -118,8 +119,8 @@ export function newAgent(settings: object, secureContext: object | undefined): A
 }
 
 /**
- * An application's `fetch` may use another major version of undici, whose handlers are compatible only
- * with that version's global dispatcher.
+ * An application's `fetch` may use another major version of undici than Node's. Its handlers are then compatible only
+ * with that version's global dispatcher, which this returns. `undefined` if Node's own version accepts the handler.
  */
 export function dispatcherForOtherVersion(handler: object): Dispatcher | undefined {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
