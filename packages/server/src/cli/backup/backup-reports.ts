@@ -130,7 +130,7 @@ function leftOutText(risk: RestoreRisk): string {
   if (risk.reason === 'written-since-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and clients continued without them.`;
   if (risk.reason === 'no-cut-before-loss')
-    return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has no consistent snapshot that includes them.`;
+    return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has them in no snapshot of transactions.`;
   if (risk.cutAtMs === undefined) return riskText(risk);
   return `To avoid partial transactions, it is restored as it was at ${new Date(risk.cutAtMs).toISOString()}, before the loss of ${stores}.${risk.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
