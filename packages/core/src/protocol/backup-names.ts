@@ -1,3 +1,7 @@
+// The names of the objects in a backup target, and the rules for which objects are obsolete. In this file, `copy`
+// identifies a backup chain: a full backup of one store and its increments. A *cut* is a point at which the backups of
+// all stores end together, so that no transaction is restored in part.
+
 import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
 import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
 
@@ -10,7 +14,10 @@ import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
  */
 export const BACKUP_FORMAT = 5;
 
-/** The format that nodes write. Until an upgrade is finished, the previous release must be able to read it. */
+/**
+ * The format that nodes write. Until an upgrade is finished, the previous release must be able to read it. `isOn`
+ * returns whether the cluster may use the features of a protocol version.
+ */
 export function backupFormatWith(isOn: (since: number) => boolean): number {
   if (isOn(RETRYABLE_WRITES_SINCE)) return BACKUP_FORMAT;
   return isOn(NULL_FIELDS_SINCE) ? 4 : 3;
@@ -64,6 +71,7 @@ const SEQUENCE_DIGITS = 16;
 
 const sequenceText = (sequence: number): string => String(sequence).padStart(SEQUENCE_DIGITS, '0');
 
+/** The prefix of the names of all segments of a store. */
 export function segmentsOf(store: StoreId): string {
   return `stores/${store}/`;
 }
@@ -127,17 +135,20 @@ export function obsoleteSegments<Segment extends SegmentName>(
     const ofStore = segments.filter(({ store }) => storeNameOf(store) === name);
     const ends = ofStore.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
     const first = ends.findLast(({ atMs }) => atMs <= fromMs);
+    // The last restore point at or before `fromMs` is needed to restore the state at `fromMs`.
     if (first) needed.add(copyOf(first));
     // Keep every backup that has a segment newer than `fromMs`, because a node may still be adding to it. Several backups of one store can
     // grow at once, if nodes share a database but cannot reach each other.
     for (const segment of ofStore) if (segment.atMs > fromMs) needed.add(copyOf(segment));
+    // Always keep the store's newest chain.
     needed.add(copyOf(ofStore.reduce((one, other) => (other.copy > one.copy ? other : one))));
   }
   return segments.filter((segment) => !needed.has(copyOf(segment))).reverse();
 }
 
 /**
- * The maximum time for which a store is put on hold for a cut, so the segments of one cut end within this
- * time. An expired hold is removed by the next write that it would have blocked.
+ * While a cut is taken, each store is on *hold*: it delays the writes that would complete a transaction. This is the
+ * maximum length of a hold, so the segments of one cut end within this time. An expired hold is removed by the next
+ * write that it would have blocked.
  */
 export const HOLD_MS_MAX = 4_000;

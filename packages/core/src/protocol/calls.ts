@@ -96,10 +96,11 @@ const scan = tuple(
   { rowsMax: whole },
   { bytesMax: whole },
   { session: nullable(vector) },
-  // Asks for hashes of the records instead of the records, for repair.
+  // Asks for hashes of the records instead of the records, for anti-entropy.
   { isFingerprints: flag },
 );
 export const SCAN_FIELD = scan.field;
+/** Asks for the size and the sequence of a node's store. Result: `statusResult`. */
 const status = tuple({ kind: only(STATUS) });
 /** Fetches the stored rows of a list of keys. */
 const fetch = tuple({ kind: only(FETCH) }, { keys: list(recordKey, 10_000) });
@@ -148,7 +149,7 @@ const tombstones = tuple(
   { kind: only(TOMBSTONES) },
   // All replicas of the keys.
   { members: list(tuple({ storeName }, { storeId }), 4096) },
-  // The floor that the store must persist from then on.
+  // The *floor* that the store must persist: an upper bound on the rounds and versions of removed registers.
   { floor },
   // Each key, with the ballot of its tombstone.
   { tombstones: list(tuple({ key: recordKey }, { round: whole }, { proposer: text<ProposerId>(260) }), 10_000) },
@@ -174,7 +175,10 @@ const scanBack = tuple(
   { isWithoutDeleted: flag },
 );
 
-/** Asks a replica for read leases on namespaces. Result: `leaseResult`. */
+/**
+ * Asks a replica for read leases on namespaces. With leases from a majority, the `reader` may serve strong reads from
+ * its own store. Result: `leaseResult`.
+ */
 const lease = tuple(
   { kind: only(LEASE) },
   { reader: storeId },
@@ -226,12 +230,15 @@ const writeMany = tuple(
 
 /** The maximum number of keys and prefixes in one WATCH call. */
 export const WATCH_SCOPES_MAX = 64;
-/** A watcher's `SourceOffset`. */
+/** A watcher's read position in one store (`SourceOffset`). */
 const watchOffset = tuple(
   { sequence },
   { timeMs: whole },
+  // The watcher has seen all expirations before `timeMs`, and those at exactly that time up to this sequence.
   { expiredUpTo: sequence },
+  // A number that changes whenever the store removes a value without leaving a row that records the removal.
   { untraced: nullable(whole) },
+  // The key at which the initial scan of existing rows continues, or `null` once it is complete.
   { walkFrom: nullable(text(1025)) },
 );
 /** Reads a page for watchers. Result: `watchResult`. */
@@ -273,15 +280,18 @@ const transact = tuple(
   { steps: list(transactionStep, 1_000) },
   { session: vector },
   { idempotencyRecord: nullable(sentIdempotencyRecord) },
+  // Set for a read that is followed by a commit of the same keys.
   { isForUpdate: flag },
+  // Set if the transaction may only return the stored result of an earlier try, and must not be applied.
   { isOnlyRepeat: flag },
   // The keys on which the caller has seen contention.
   { hotKeys: list(text(1024), 100) },
 );
 export const TRANSACT_FIELD = transact.field;
 /**
- * Asks a replica for a register's value with its transaction markers. Unless the read must be linearizable,
- * the replica returns the value that it knows to be chosen. Result: `inspectResult`.
+ * Asks a replica for a register's value with its transaction *markers*: an intent (a provisional write) and commit
+ * markers. Unless the read must be linearizable, the replica returns the value that it knows to be chosen. Result:
+ * `inspectResult`.
  */
 const inspect = tuple({ kind: only(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
 export const INSPECT_FIELD = inspect.field;
@@ -290,12 +300,15 @@ const resolveMarkers = tuple(
   { kind: only(RESOLVE) },
   { key: recordKey },
   { attemptId: text(32) },
-  // The status of the attempt, or `last`.
+  // The status of the transaction attempt, or `last` if it has committed and no other key still has its intent.
   { status: text(16) },
 );
 export const RESOLVE_FIELD = resolveMarkers.field;
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
-/** One step of a cut, which ends the backups of all stores at a consistent snapshot. Result: `cutResult`. */
+/**
+ * One step of a *cut*: a point at which the backups of all stores end together, so that no transaction is restored in
+ * part. `lead` and `lead-now` ask the receiver to coordinate a cut. Result: `cutResult`.
+ */
 const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
 export const CUT_FIELD = cut.field;
 /** Asks a node how many subscriptions it has. Result: `subscribersResult`. */
@@ -406,12 +419,12 @@ export const registerResultWithReaders = extended(registerResult, namedReaders) 
   readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
 >;
 export type RegisterResultWithReaders = ValueOf<typeof registerResultWithReaders>;
-/** The result of a REGISTER call that lists values which the caller already has. */
+/** The result of a REGISTER call in which the caller listed the large values that it already has. */
 export const shortRegisterResult = tuple(
   { storeId },
   { replies: bytes },
   { namedReaders },
-  // The indexes of the replies that omit such a value.
+  // The indexes of the replies that omit their value, because the caller has it.
   { leftOut: list(whole, REGISTERS_MAX) },
 );
 export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
@@ -499,7 +512,10 @@ const countedValue = nullable(text(1_000_000));
 export const sentTotals = list(tuple({ storeId }, { sequence }, { total: text(64) }), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
 const sentFieldTotals = list(tuple({ path: whole }, { totals: sentTotals }), 4096);
-/** The parts of a `Context` that describe field changes. */
+/**
+ * The parts of a client's context that concern partial updates: the counters that it saw in fields, and which of an
+ * object's conflicting values it replaces (`shownAs`).
+ */
 export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(whole) });
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /**
@@ -510,14 +526,14 @@ export const ofCounter = tuple({ value: countedValue }, { totals: nullable(sentT
 export const counted = extended(ofCounter, sentFieldTotals) as Shape<
   readonly [...ValueOf<typeof ofCounter>, ValueOf<typeof sentFieldTotals>?]
 >;
-/** The incarnation of a key. */
+/** The *incarnation* of a key: one lifetime, from its creation at `firstMs` until it is deleted or expires. */
 export const sentIncarnation = tuple(
   { firstMs: whole },
   // The incarnation's end time plus one, or 0 if it has no end.
   { end: whole },
 );
 export type SentIncarnation = ValueOf<typeof sentIncarnation>;
-/** The incarnation of the key may follow. */
+/** A `writeResult`, optionally followed by the results of counters and by the key's incarnation. */
 export const editedWriteResult = extended(writeResult, counted, sentIncarnation) as Shape<
   readonly [...WriteResult, ValueOf<typeof counted>?, SentIncarnation?]
 >;
@@ -541,7 +557,7 @@ export const editedChangeResult = extended(changeResult, countedValue) as Shape<
 export type EditedChangeResult = ValueOf<typeof editedChangeResult>;
 
 const watchedRow = tuple({ list: whole }, { key: recordKey }, { sequence }, { timeMs: whole }, { record: bytes });
-/** A watcher's `Page`. */
+/** A page of changed rows for a watcher. `to` is the position from which to read the next page. */
 export const watchResult = tuple(
   { reset: nullable(text<ResetReason>(16)) },
   { rows: list(watchedRow, 100_000) },
@@ -560,18 +576,24 @@ export const transactResult = tuple(
   // The index of the rejected step, if any, and the reason.
   { rejectedAt: whole },
   { reason: text(32) },
+  // Whether the caller has a reservation: other writes of the keys wait between its read and its commit.
   { hasTurn: flag },
   // The keys on which several nodes contend.
   { hotKeys: list(text(1024), 100) },
 );
-/** Only a local read reports the promised round and the replica's removal mark. */
+/**
+ * Only a local read reports `promisedRound` and `removals`. `removals` changes whenever the replica agrees to remove
+ * deleted keys. If two reads of an absent key return the same text, the key was not created and removed in between.
+ */
 export const inspectResult = tuple({ value: bytes }, { promisedRound: whole }, { removals: nullable(text(300)) });
 export const resolveResult = flag;
 /**
- * The result of a CUT call. After `prepare`, `remark` is the id of a cut since which the store has not changed. After `lead` and
- * `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces. It is `busy` if the store is unprepared
- * only because its part of the last cut is still waiting for the backup target. The `stored` step reports that the target has
- * the caller's part, and `isDone` then reports whether it has the receiver's part.
+ * The result of a CUT call. The meaning of `remark` depends on the step:
+ * - After `prepare`, it is the id of a cut since which the store has not changed. It is `busy` if the store is
+ *   unprepared only because its part of the last cut is still waiting for the backup target.
+ * - After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces.
+ * With the `stored` step, the caller reports that the backup target has the caller's part of the cut. `isDone` then
+ * reports whether the target also has the receiver's part.
  */
 export const cutResult = tuple({ isDone: flag }, { remark: nullable(text(32)) });
 /** Lists only the names that have subscriptions. */

@@ -18,16 +18,22 @@ function editEntries(edit: Edit): SentEdit {
   return [kind, String(by), textOf(min), textOf(max), ttlMs, null];
 }
 
+/**
+ * Encodes an edit with all its options. The tuple has the short form, the edit's own TTL, the default TTL, a touch's
+ * expiry time, the object type, and a flag (`needsWhole` for an increment, `create` for a merge). Each TTL is wrapped
+ * in a list, which is empty if the TTL is unset, because `null` means no expiry.
+ */
 export function detailedEditEntries(edit: Edit): DetailedEdit {
   const listOf = (ttlMs: number | null | undefined) => (ttlMs === undefined ? [] : [ttlMs]);
   const sent = editEntries(edit);
   if (edit.kind === 'touch') return [sent, [edit.ttlMs], [], edit.expiresAtMs ?? null, null, false];
-  const [own, byDefault] = [listOf(edit.ttlMs), listOf(edit.defaultTtlMs)];
-  if (edit.kind === 'increment') return [sent, own, byDefault, null, null, edit.needsWhole === true];
-  return [sent, own, byDefault, null, edit.type ?? null, edit.kind === 'merge' && edit.create === true];
+  const [ownTtl, defaultTtl] = [listOf(edit.ttlMs), listOf(edit.defaultTtlMs)];
+  if (edit.kind === 'increment') return [sent, ownTtl, defaultTtl, null, null, edit.needsWhole === true];
+  return [sent, ownTtl, defaultTtl, null, edit.type ?? null, edit.kind === 'merge' && edit.create === true];
 }
 
 export function detailedEditOf([sent, [ttlMs], [defaultTtlMs], expiresAtMs, type, isFlagged]: DetailedEdit): Edit {
+  // For a merge, the `min` position carries `removeWith`.
   const [kind, by, min, max, , json] = sent;
   if (kind === 'touch') return { kind, ttlMs: ttlMs ?? null, expiresAtMs: expiresAtMs ?? undefined };
   if (kind === 'merge')

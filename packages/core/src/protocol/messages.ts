@@ -161,7 +161,7 @@ const chosen = tuple(
 );
 export const CHOSEN_FIELD = chosen.field;
 
-/** Notifies the other nodes that share a store that a transaction was committed. */
+/** Notifies the other nodes that share a store that a database transaction was committed. */
 const committed = tuple(
   { kind: only(COMMITTED) },
   { storeId },
@@ -173,15 +173,17 @@ const committed = tuple(
   { changesState: flag },
   { version: whole },
   { name: transactionName },
+  // The name of the store's previous transaction.
   { nameBefore: transactionName },
 );
 
 /** Notifies other nodes of transaction outcomes, which saves them a round of reads. The message has no response, and may be lost. */
 const decided = tuple(
   { kind: only(DECIDED) },
-  // The ids of committed attempts.
+  // The ids of committed attempts. An attempt is one try to commit a transaction in a strong namespace.
   { committed: list(text(32), 4096) },
-  // The ids of attempts whose commit markers can be removed.
+  // The ids of attempts that are applied on all their keys, so that the proofs of their commit (commit markers) can be
+  // removed.
   { resolved: list(text(32), 4096) },
   // The sender's round-trip time to a majority.
   { majorityRttMs: whole },
@@ -204,7 +206,10 @@ const published = tuple(
 );
 export const PUBLISHED_FIELD = published.field;
 
-/** A fragment of a large message in the bulk lane. */
+/**
+ * A fragment of a large message in the bulk *lane*, the connection between two nodes that carries low-priority data. A
+ * *flow* is one class of traffic within that lane.
+ */
 const fragment = tuple(
   { kind: only(FRAGMENT) },
   { flow: whole },
@@ -229,13 +234,18 @@ const echo = tuple({ kind: only(ECHO) }, { isReturning: flag }, { padding: bytes
 export const ECHO_FIELD = echo.field;
 
 export const ORIGIN_IDS_MAX = 256;
-/** The `StoreOrigin` of the sender's store. It precedes the hello, and is sent again when it changes. */
+/**
+ * Identifies the cluster that the sender's store belongs to (`StoreOrigin`), so that stores of different clusters do
+ * not replicate to each other. It precedes the hello, and is sent again when it changes.
+ */
 const origin = tuple(
   { kind: only(ORIGIN) },
   { id: nullable(text(64)) },
   { name: text(255) },
   { formerNames: list(text(255), FORMER_NAMES_MAX) },
+  // Whether the store has never been part of a cluster.
   { isBlank: flag },
+  // The store's own id, and the ids of the stores from which it has replicated.
   { storeIds: list(storeId, ORIGIN_IDS_MAX) },
   { wantsReply: flag },
 );

@@ -5,9 +5,10 @@ import { EXTRA, type Extras, type ExtraTag, extraOf, sentDetails } from './extra
 import type { Request } from './messages.ts';
 
 /**
- * The fields that carry a write when it is forwarded to another node, in a WRITE or CHANGE call. A `null` body means a delete.
- * Two things are sent separately. Each call has its own field that distinguishes a create from a put.
- * Edits, and everything else that is newer than these calls, are in extra fields.
+ * The fields that carry a write when it is forwarded to another node, in a WRITE or CHANGE call. A `null` body means a
+ * delete, unless the write is an edit (a partial update). Two things are sent separately. Whether the write is a create
+ * or a put is in another field of the call. Edits and an absolute expiry time are in an extra field, an optional field
+ * at the end of the message.
  */
 export interface ChangeEntries {
   readonly body: Uint8Array | null;
@@ -15,6 +16,7 @@ export interface ChangeEntries {
   readonly ttlMs: number | null;
 }
 
+/** Encodes a write for forwarding. `update` is set if the write is the last step of a read-modify-write. */
 export function mutationEntries(
   mutation: Mutation,
   update: UpdateSteps | undefined,

@@ -54,10 +54,14 @@ export function totalsOf(entries: SentTotals): Totals {
   return new Map(counted);
 }
 
-/** `Context.version` is sent in the `shownAs` field, offset by this amount so that it is above all digests. */
+/**
+ * A context's `shownAs` identifies which of an object's conflicting values the client replaces. It is a digest, or the
+ * constant `BY_DOT`, which may come with a further digest in `version`. One wire field carries both: a `version` is
+ * sent with this offset, which puts it above all digests, and implies `BY_DOT`.
+ */
 const VERSIONS_FROM = 2 ** 43;
 
-/** Returns `undefined` if the context has no information about field changes. */
+/** Encodes the parts of a context that concern partial updates of fields. Returns `undefined` if there are none. */
 export function fieldContextEntries({ fieldTotals, shownAs, version }: Context): SentFieldContext | undefined {
   if (!fieldTotals && shownAs === undefined) return undefined;
   return [
@@ -75,6 +79,7 @@ export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<
   return { fieldTotals, shownAs: shownAs ?? undefined };
 }
 
+/** Encodes the start and end of one lifetime (incarnation) of a key. The end is sent plus one, and 0 means never. */
 export function incarnationEntries({ firstMs, endMs }: SeenIncarnation): SentIncarnation {
   return [firstMs, endMs === NEVER ? 0 : endMs + 1];
 }

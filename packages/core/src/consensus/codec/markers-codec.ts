@@ -1,4 +1,6 @@
-// Binary codec for the transaction markers of a register value: its intent and its commit markers.
+// Binary codec for the *markers* that transactions leave in a register's value. An *intent* is a provisional write: it
+// holds the transaction's attempt (one try to commit) and the key's next value, unless the key is only read. A *commit
+// marker* names a committed attempt that may still have intents on other keys.
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Markers, RegisterValue, TransactionAttempt } from '../paxos/register.ts';
@@ -8,7 +10,7 @@ const NO_INTENT = 0;
 const READING_INTENT = 1;
 const WRITING_INTENT = 2;
 
-/** Writes the intent and the commit markers that follow the body of a register value. `writeNext` writes the value that an intent holds. */
+/** Writes the markers that follow the body of a register value. `writeNext` writes the intent's next value. */
 export function writeMarkers(
   writer: ByteWriter,
   { intent, commitMarkers }: Markers,

@@ -1,4 +1,6 @@
-// Decodes the "past" of a restored strong key: a register value without a body, which carries the key's version and applied requests.
+// A restore sends each strong key with its *past*: the version that the key had in the backup, and the requests that
+// had been applied to it, so that their retries are still recognized. A past is encoded as a register value without a
+// body. This file decodes it.
 
 import { MalformedBytes } from '../../base/bytes.ts';
 import type { RegisterPast } from '../paxos/restored-requests.ts';
@@ -14,7 +16,9 @@ export const VERSION_BASE_MAX = 8e15;
  */
 export function decodePast(bytes: Uint8Array): RegisterPast {
   const past = decodeRegisterValue(bytes);
-  if (!past || past.body || past.version > VERSION_BASE_MAX) throw new MalformedBytes('a value is no past');
+  if (!past || past.body || past.version > VERSION_BASE_MAX)
+    throw new MalformedBytes('the metadata of a restored key is missing, has a body, or has too high a version');
+  // `answer` holds the encoded results of a transaction. They are decoded only to validate them.
   for (const { answer } of past.requests) if (answer) decodeResults(answer);
   return past;
 }

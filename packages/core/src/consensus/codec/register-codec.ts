@@ -1,5 +1,8 @@
 // Binary codec for a register (a replica's Paxos state for one strong key), with helpers that inspect
 // an encoded register without fully decoding it.
+//
+// A value may carry transaction *markers*: an intent (a provisional write), or commit markers (proof that a transaction
+// has committed). An *idempotency record* is a register that only stores a transaction's result, for retries.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
@@ -40,10 +43,14 @@ const REGISTER_FORMAT = 2;
 /** The values of the second byte, which specifies what follows the promised ballot. */
 const NOTHING_ACCEPTED = 0;
 const ACCEPTED = 1;
+/** The accepted proposal is also known to be chosen (committed), so it is stored only once. */
 const ACCEPTED_AND_COMMITTED = 2;
+/** Two proposals follow: the accepted one, and an earlier one that is known to be chosen. */
 const ACCEPTED_ABOVE_COMMITTED = 3;
+/** *Hearsay* is an accepted proposal that a replacement disk copied from other replicas. It is not a vote. */
 const HEARSAY = 4;
 const HEARSAY_ABOVE_COMMITTED = 5;
+/** Followed by the ballot of a chosen value that this replica may have missed (`RegisterState.missed`). */
 const NOTHING_ACCEPTED_BUT_MISSED = 6;
 
 const writer = new ByteWriter();

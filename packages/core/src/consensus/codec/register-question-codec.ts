@@ -16,11 +16,19 @@ const ACCEPT = 1;
 const QUERY = 2;
 const KIND_MASK = 3;
 const SAME_MEMBERS = 4;
+/** The accept also asks the replica to promise the proposer's next ballot. */
 const HAS_NEXT = 8;
+/** The accept also reports an earlier ballot as chosen. */
 const HAS_CHOSEN = 16;
-/** Marks an offer (a combined prepare and accept). The ballot of its base is the message's `chosen` ballot. */
+/**
+ * Marks an *offer*: a combined prepare and accept. Its *base* is the proposal from which the new value was computed.
+ * The base's ballot is not written again, because it is the message's `chosen` ballot.
+ */
 const HAS_BASE = 32;
-/** Since protocol 16. An empty store name means that the base has no home. */
+/**
+ * The accept names the *home* of the value that it replaces: the store that wrote that value, which determines the read
+ * leases that cover it. An empty store name means that there is no home. Since protocol 16.
+ */
 const HAS_BASE_HOME = 64;
 const ACCEPT_ONLY_FLAGS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;
 const FLAGS = KIND_MASK | SAME_MEMBERS | ACCEPT_ONLY_FLAGS;

@@ -10,6 +10,7 @@ import { readEncodedValue, writeValue } from './register-value-codec.ts';
  * that a reply has in common with its question or with the previous reply is left out.
  */
 
+/** The reply to a prepare or a query: the replica's state of the register. */
 const HOLDING = 0;
 const ACCEPTED = 1;
 /**
@@ -18,15 +19,18 @@ const ACCEPTED = 1;
  */
 const ACCEPTED_AS_ASKED = 2;
 const REJECTED = 3;
+/** A rejection because the question lists a replica under a different store id than the acceptor knows. */
 const STALE_MEMBER = 4;
 const NO_REPLY = 5;
 const KIND_MASK = 7;
-/** The flags in the first byte of a `HOLDING` reply, which is the reply to a prepare or a query. */
+/** The flags in the first byte of a `HOLDING` reply begin here. */
 const HAS_ACCEPTED = 8;
+/** Set if the replica only copied its accepted proposal from others after losing its disk, so it is not a vote. */
 const IS_HEARSAY = 16;
 const HAS_COMMITTED = 32;
 /** Set if the last chosen ballot equals the accepted one, and so is not written again. */
 const SAME_COMMITTED = 64;
+/** Set if the replica's wall-clock time is the same as in the previous `HOLDING` reply, and so is omitted. */
 const SAME_CLOCK = 128;
 
 const writer = new ByteWriter();
@@ -101,6 +105,7 @@ function requestedPromise(question: Question): Ballot | null {
 
 class ReplyReader {
   readonly #reader: ByteReader;
+  /** The last non-zero ballot read. The next ballot omits its proposer id if that is the same. */
   #last: Ballot = ZERO_BALLOT;
   #wallMs = -1;
 

@@ -21,11 +21,17 @@ const VALUE = 1;
 const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
-/** Set if a list of applied requests follows, optionally preceded by `clientWrites`. */
+/**
+ * Set if a list of applied requests follows. It may be preceded by `clientWrites`: the encoded results of recent writes
+ * without an idempotency key, which also serve to recognize retries.
+ */
 const FLAG_REQUESTS = 16;
 /** Set if the value is compressed. Its content type is then written as an empty string. */
 const FLAG_COMPRESSED = 32;
-/** Set if an intent or commit markers follow the body. */
+/**
+ * Set if transaction *markers* follow the body: an intent (a provisional write), or commit markers (proof that a
+ * transaction has committed).
+ */
 const FLAG_MARKERS = 64;
 /** Set once the key has been in a transaction. */
 const FLAG_TRANSACTED = 128;
@@ -36,7 +42,9 @@ const FLAG_TRANSACTED = 128;
  */
 const CLIENT_WRITES = 0;
 
+/** Set if the request had an idempotency key. */
 const REQUEST_HAS_KEY = 1;
+/** Set if the key had a live value before the request. */
 const REQUEST_EXISTED = 2;
 /**
  * A value lists recent write requests, to recognize retries. This flag marks the request that wrote the value itself. That request's
@@ -62,6 +70,7 @@ const REQUEST_FLAGS =
 
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
+/** The maximum length of a value's request list, counting requests with and without an idempotency key. */
 const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 /** Scratch space for `skipRequests`: a hash table of the ids skipped so far, with two slots per request. */
 const skippedIds = new Int32Array(2 * LISTED_MAX);
@@ -179,6 +188,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
   if (flags & FLAG_MARKERS) writeMarkers(writer, markers as Markers, writeNext);
 }
 
+/** Writes the value inside an intent, which replaces the key's value if the transaction commits. */
 function writeNext(writer: ByteWriter, next: RegisterValue): void {
   if (next.markers) writer.reject('the value in an intent has markers');
   writeValue(writer, next);
@@ -307,7 +317,7 @@ export function readReadableValue(reader: ByteReader): ReadableValue {
   return { version, writer, timeMs, body: readBody(reader, flags), contentType, expiresAtMs, session };
 }
 
-/** Skips what `readReadableValue` would read. */
+/** Advances the reader from the start of a value to its markers, without validating the bytes. */
 function passToMarkers(reader: ByteReader): void {
   const flags = reader.uint8();
   passToSession(reader, flags);
@@ -332,7 +342,7 @@ function readHead(reader: ByteReader, flags: number): Omit<ReadableValue, 'body'
   if (!hasValidIdentity(flags, version, writer !== '')) throw new MalformedBytes('a value has no version or no writer');
   const timeMs = readTime(reader);
   const type = reader.shortText();
-  if (flags & FLAG_COMPRESSED && type !== '') throw new MalformedBytes('a packed value has a type');
+  if (flags & FLAG_COMPRESSED && type !== '') throw new MalformedBytes('a compressed value has a content type');
   const contentType = flags & FLAG_COMPRESSED ? COMPRESSED : type;
   const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
   const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;

@@ -3,12 +3,17 @@ import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
 import type { StepResult } from '../transactions/transaction.ts';
 import { readValue, writeValue } from './register-value-codec.ts';
 
+/** Set if the key had a live value before the step. */
 const EXISTED = 1;
+/** Set if the step was an increment, whose result follows the value. */
 const COUNTED = 2;
 
 const writer = new ByteWriter();
 
-/** Encodes the results of a transaction's steps. They are stored in its idempotency record, or sent back to the node that forwarded it. */
+/**
+ * Encodes the results of a transaction's steps. They are stored for retries of the transaction (in its idempotency
+ * record), or sent back to the node that forwarded the transaction.
+ */
 export function encodeResults(results: readonly StepResult[]): Uint8Array {
   writer.varint(results.length);
   for (const { value, existed, counter } of results) {

@@ -3,6 +3,9 @@
 //
 // A state of `undefined` means that this store has no row for the register. The key may have been deleted and its row removed. So the
 // acceptor then acts as if it had promised `floor`, an upper bound on the ballots of all removed rows (floor.ts).
+//
+// An accepted proposal is *hearsay* if the store only copied it from other replicas after losing its disk. It is
+// reported to proposers, but does not count as this store's vote.
 
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, higherBallot, sameBallot } from './ballot.ts';
@@ -73,8 +76,9 @@ export function accept(
 }
 
 /**
- * Runs both Paxos phases in one step: accepts an offer if this replica would have promised its ballot, and that
- * promise would have given the proposer no new information. A rejection changes no state.
+ * Handles an *offer*, which runs both Paxos phases in one step. The proposer has computed the offered value from an
+ * earlier proposal, the *base*. The replica accepts if it would have promised the ballot, and that promise would have
+ * given the proposer no new information. A rejection changes no state.
  */
 export function acceptOffer(
   before: RegisterState | undefined,
@@ -84,14 +88,16 @@ export function acceptOffer(
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
   const state = stateAbove(floor, before);
-  const [{ ballot }, base, held] = [offer, offer.base as OfferBase, state.accepted?.ballot];
+  const [{ ballot }, base, acceptedBallot] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have propagated the proposal to this replica before the offer arrived.
-  if (sameBallot(held, ballot)) return accept(before, offer, knownId, floor);
+  if (sameBallot(acceptedBallot, ballot)) return accept(before, offer, knownId, floor);
   // If this replica has no value, the key may have been deleted and its row removed since the base was
   // read. Only the floor can rule that out.
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
-  if (!held && mayBeRemoved) return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
-  const hasLater = held !== undefined && (!base.ballot || compareBallots(held, base.ballot) > 0);
+  if (!acceptedBallot && mayBeRemoved)
+    return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
+  const hasLater = acceptedBallot !== undefined && (!base.ballot || compareBallots(acceptedBallot, base.ballot) > 0);
+  // The proposer assumed that `pastMs` has passed, for example to expire a value. This replica's clock must agree.
   if (hasLater || wallMs < base.pastMs) return unchanged(state, rejection(ballot, state));
   return accept(before, offer, knownId, floor);
 }
@@ -144,6 +150,10 @@ export function recover(before: RegisterState | undefined, other: RegisterState)
   return combined(state, other, taken, taken !== state.accepted || state.isHearsay);
 }
 
+/**
+ * Builds the result of a merge: the higher promise and the later chosen proposal of both states. `taken` becomes the
+ * accepted proposal, unless that chosen proposal is at least as new.
+ */
 function combined(
   state: RegisterState,
   other: RegisterState,
@@ -180,6 +190,7 @@ function flaggedAsChosen(state: RegisterState, ballot: Ballot): RegisterState {
   return { ...state, committed: accepted, isHearsay: false };
 }
 
+/** The first replica that the message lists under a different store id than this store knows, with the known id. */
 function staleMember(members: Members, knownId: KnownId): Member | undefined {
   for (const { name, id } of members) {
     const known = knownId(name);
@@ -188,6 +199,7 @@ function staleMember(members: Members, knownId: KnownId): Member | undefined {
   return undefined;
 }
 
+/** The last ballot known to be chosen. A replica that has accepted nothing reports its floor in this field instead. */
 function committedBallot({ accepted, committed }: RegisterState, floor: Floor): Ballot | null {
   if (!accepted && floor.round > 0) return floorBallot(floor);
   return committed?.ballot ?? null;

@@ -35,12 +35,13 @@ const OUTDATED_REQUESTS_MAX = 64;
 export function isUsable(
   { ballot, proposal, members }: BallotCacheEntry,
   proposer: ProposerId,
-  now: Members,
+  currentMembers: Members,
   round: number,
   wallMs: number,
 ): boolean {
   if (ballot.proposer !== proposer || ballot.round >= round) return false;
-  if (!members.every((member) => now.some(({ name, id }) => name === member.name && id === member.id))) return false;
+  if (!members.every((member) => currentMembers.some(({ name, id }) => name === member.name && id === member.id)))
+    return false;
   const stored = proposal?.value ?? null;
   if (stored === null) return true;
   const value = stored.markers?.intent?.next ?? stored;
@@ -79,8 +80,9 @@ export interface ReservedBallot extends BallotCacheEntry {
    */
   readonly promises: readonly Promised[];
   /**
-   * Set if only the near replicas have promised. Such a ballot is never cached, and `proposal` may be
-   * stale (rule E in docs/internals/registers.md).
+   * Set if only the *near* replicas, those in the proposer's region, have promised. The others then get an *offer*,
+   * which they promise and accept in one step. Such a ballot is never cached, and `proposal` may be stale (rule E in
+   * docs/internals/registers.md).
    */
   readonly offer?: Offer | undefined;
 }

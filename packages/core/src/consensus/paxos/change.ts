@@ -1,5 +1,8 @@
 // Applies a client's change to the value of a register: recognizes retries, checks the condition, and builds the next version.
 // The result is only a proposal. Its verdict (the result for the client) may be sent only once the value is known to be chosen.
+//
+// Retries are recognized in two ways: by the client's idempotency key (`RegisterValue.requests`), or else by the id
+// that the client gives each write (`RegisterValue.clientWrites`).
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
@@ -61,9 +64,12 @@ export interface ChangeRequest {
   readonly otherIds?: readonly string[] | undefined;
   /** Identifies duplicates of a write that has no idempotency key. */
   readonly clientWrite?: ClientWrite | undefined;
-  /** A lower bound that the new version must exceed: see `Namespace.versionBase`. */
+  /** The new version must exceed this number. A namespace raises it to avoid reusing versions, as after a restore. */
   readonly versionBase?: number | undefined;
-  /** Set by a restore. If set, deleting an absent key leaves a tombstone if there are idempotency keys to restore. */
+  /**
+   * Set by a restore: the key's version and applied requests in the backup. If there are idempotency keys to restore,
+   * even deleting an absent key leaves a tombstone, which holds them.
+   */
   readonly past?: RegisterPast | undefined;
 }
 
@@ -131,6 +137,7 @@ function applyOnce(
   writes: ClientWrites,
   write: ClientWrite,
 ): ChangeOutcome {
+  // The stored result of a duplicate, or a string that says why the write must not be applied.
   const known = writes.resultOf(write);
   if (typeof known === 'string') return { verdict: foundVerdict(known, current, false), value: current };
   if (known) return { verdict: { ...known, seen: current?.session ?? EMPTY_VECTOR }, value: current };
@@ -164,6 +171,7 @@ export function applyChange(
     return { verdict: foundVerdict('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || setting.isExpired ? null : current;
+  // Some of the register's idempotency keys are stored in separate records, which only a transaction can check.
   if (idempotencyId !== null && hasOverflowed(current, setting.agreedMs))
     return withoutChange('too-many-requests', current, live, setting);
   const rejected = rejection(current, live, request);
@@ -174,6 +182,7 @@ export function applyChange(
   if (idempotencyId !== null && isFull(kept)) return withoutChange('too-many-requests', current, live, setting);
   const { past, versionBase = 0 } = request;
   if (!past) return changed(current, request, next, setting, kept, live !== null);
+  // A restore also adds the backup's applied requests. The new version must exceed theirs, and the backup's version.
   const all = withRestored(kept, past, setting.wallMs);
   const reached = Math.max(versionBase, versionBefore(current, setting.floor));
   const base = Math.max(restoredBase(reached, past, setting.wallMs), all.at(-1)?.version ?? 0);
@@ -257,6 +266,7 @@ function numberIn(body: Uint8Array | null | undefined): string {
   return amountText((body && amountIn(body)) ?? 0n);
 }
 
+/** The outcome of a request that writes nothing. An expired value is still replaced by a tombstone. */
 function withoutChange(
   kind: VerdictKind,
   current: RegisterValue | null,
@@ -268,6 +278,7 @@ function withoutChange(
   return { verdict: kind === 'out-of-bounds' ? { ...verdict, counter: numberIn(live?.body) } : verdict, value };
 }
 
+/** The verdict of a request that writes nothing. It describes `value`, which the request found in the register. */
 function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {
   const { version, timeMs, expiresAtMs, writer } = unlessBlank(value) ?? {
     version: 0,
@@ -278,6 +289,7 @@ function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: b
   return { kind, version, timeMs, expiresAtMs, existed, writer, seen: value?.session ?? EMPTY_VECTOR };
 }
 
+/** Builds the next version of the value, and appends this request to `kept`, the applied requests that stay listed. */
 function changed(
   current: RegisterValue | null,
   { idempotencyId, session, versionBase = 0 }: ChangeRequest,

@@ -1,4 +1,7 @@
-// The stored form of one write in `RegisterValue.clientWrites`.
+// Binary codec for `RegisterValue.clientWrites`: the results of recent writes, which a register stores to recognize
+// retries. A client sends its writes in *lanes* (write slots), one write per lane at a time, and the register keeps
+// each lane's last write. A write's *ticket* records the cluster time of its first attempt. A client's very first write
+// has no ticket.
 
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
@@ -7,6 +10,7 @@ import type { Verdict, VerdictKind } from './verdict.ts';
 export interface StoredWrite {
   /** A hash of the principal, the client and its lane (write slot). */
   readonly lane: number;
+  /** The write's number within its lane. Two writes of a lane are duplicates if `sequence` and `nonce` both match. */
   readonly sequence: number;
   readonly nonce: number;
   /** When the first attempt was sent, according to the cluster clock. For a write without a ticket, its arrival time. */
@@ -35,9 +39,12 @@ const EXPIRES = 16;
 const OTHER_WRITER = 32;
 const COUNTED = 64;
 
-/** The maximum total length of all stored increment results (sums). If a result's sums were dropped, the client reads the key instead. */
+/**
+ * The maximum total length of the stored results of increments (`counter`). Beyond it, the oldest are omitted, and a
+ * client that retries such an increment reads the key instead.
+ */
 const COUNTERS_LENGTH_MAX = 32_768;
-/** Sums are stored in chunks of this length, each a short string. A shorter chunk ends the sequence. */
+/** A `counter` is stored in chunks of this length, each a short string. A shorter chunk is the last one. */
 const CHUNK_LENGTH = 255;
 
 /**

@@ -19,7 +19,7 @@ export const RESULTS_MAX = 512;
 /** A client's first write has no ticket. Fewer such results are kept, so that one-shot clients do not slow down a key. */
 export const RESULTS_WITHOUT_TICKET_MAX = 64;
 
-/** A `WriteId` in the form in which registers compare it. */
+/** The id that a client gives a write (`WriteId`), in the form in which registers compare it. */
 export interface ClientWrite extends Pick<StoredWrite, 'lane' | 'sequence' | 'nonce' | 'sentAtMs' | 'hasTicket'> {
   readonly isRetry: boolean;
 }
@@ -45,12 +45,13 @@ export class ClientWrites {
     const { writes, droppedUpToMs, droppedRetriesUpToMs } = this.#stored;
     const last = writes.find(({ lane }) => lane === write.lane);
     if (last?.sequence === write.sequence && last.nonce === write.nonce) return last.result;
-    // Rule 3.
+    // Rule 3: a later write has taken over the lane, so this one must not be applied after it.
     if (last && last.sequence >= write.sequence) return 'superseded';
     if (!write.hasTicket) return undefined;
-    // Rule 4.
+    // Rule 4: the write is so old that the result of a duplicate may have expired.
     if (write.sentAtMs < this.#nowMs - WRITE_AGE_MS_MAX) return 'forgotten';
-    // Rule 5. The only duplicates of a first attempt are retries, so only dropped results of retries can affect a first attempt.
+    // Rule 5: the result of a duplicate may have been dropped for lack of room. The only duplicates of a first attempt
+    // are retries, so for a first attempt only the dropped results of retries matter.
     return write.sentAtMs <= (write.isRetry ? droppedUpToMs : droppedRetriesUpToMs) ? 'forgotten' : undefined;
   }
 
@@ -86,6 +87,7 @@ export class ClientWrites {
     return encodeClientWrites(stored);
   }
 
+  /** Drops up to `countMax` of the oldest results that pass `mayDrop`, and records the latest send times among them. */
   #drop(countMax: number, mayDrop: (write: StoredWrite) => boolean): void {
     if (countMax <= 0) return;
     const stored = this.#stored;

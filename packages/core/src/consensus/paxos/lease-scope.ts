@@ -1,5 +1,7 @@
-// Defines which values a read lease covers, and therefore which readers (lease holders) a proposal
-// must wait for. docs/internals/registers.md has the numbered rules.
+// A *read lease* lets one replica, the *reader*, serve strong reads from its own row. In return, the replicas that
+// granted the lease (*grantors*) make proposers wait until the reader has accepted each new value. A lease may cover
+// only the values with certain *homes*, where a value's home is the store that wrote it. This file decides which
+// readers a proposal must wait for. The rule numbers refer to "Reading at home" in docs/internals/registers.md.
 
 import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
 import type { RegisterValue } from './register.ts';
@@ -20,9 +22,10 @@ export interface Reader {
 }
 
 /**
- * The home of a stored value. An intent counts whether or not it commits, because nodes learn its outcome
- * at different times (rule 4). A tombstone has no home, because a majority may remove its row and create
- * the key again while one replica still has the tombstone (rule 3).
+ * The home of a stored value. If the value has an intent (a transaction's provisional write), the intent's value
+ * determines the home whether or not it commits, because nodes learn the outcome at different times (rule 4). A
+ * tombstone has no home, because a majority may remove its row and create the key again while one replica still has the
+ * tombstone (rule 3).
  */
 export function homeOf(stored: RegisterValue | null | undefined): Home {
   const value = stored?.markers?.intent?.next ?? stored;

@@ -1,4 +1,7 @@
-// The lease holder's side of read leases: decides when the local row may serve a linearizable read (docs/internals/registers.md).
+// A replica that holds *read leases* from a majority may serve linearizable reads from its own row, because the
+// granting replicas make proposers wait for it. Each key must first be *confirmed* by a quorum read or a write. This
+// file selects the replicas whose leases a confirmation may rely on (its *witnesses*), and decides when the local row
+// may serve a read. The rule number refers to "Reading at home" in docs/internals/registers.md.
 
 import { type Ballot, compareBallots } from './ballot.ts';
 import type { AcceptReply, Member, QueryReply } from './messages.ts';

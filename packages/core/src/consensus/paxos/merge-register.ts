@@ -29,11 +29,15 @@ export function mergeRegister(
   const local = stored && addChosen(key, decodeRegister(stored));
   const other = decodeRegister(incoming);
   const before = stateAbove(floor, local);
+  // `floor` is an upper bound on the ballots of the deleted registers that this store has removed. An incoming value at
+  // or below it may be a deleted value, or a current one that this store has missed.
   if (!skipsFloorCheck && isBelowFloor(floor, local, other)) {
     const stateWithMissed = withMissed(before, other);
     return stateWithMissed && encodeRegister(stateWithMissed);
   }
   const merge = isBootstrap ? recover : replay;
+  // One of the rows has a later proposal, so they are merged. But if the other row's chosen value may have been deleted
+  // and removed here, that value is not recorded as chosen.
   const isSuspect = !skipsFloorCheck && mayBeRemoved(floor, local, other);
   const merged = merge(before, isSuspect ? { ...other, committed: undefined } : other);
   const stateWithMissed = isSuspect && !merged.state.accepted ? withMissed(merged.state, other) : undefined;

@@ -41,11 +41,14 @@ export interface Accept {
   /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `PaxosCommit`. */
   readonly chosen: Ballot | null;
   /**
-   * Makes this message an *offer*: an accept for a ballot that the replica has not promised yet
-   * (`offer.ts`). It must be delivered at most once.
+   * Makes this message an *offer*: an accept for a ballot that the replica has not promised yet (`offer.ts`). An offer
+   * must be delivered at most once.
    */
   readonly base?: OfferBase | undefined;
-  /** The home of the value being replaced, if that value is known to be chosen. If unset, the reply lists all readers. */
+  /**
+   * The *home* of the value being replaced (the store that wrote it), if that value is known to be chosen. The reply
+   * then lists only the holders of read leases that cover this home. If unset, the reply lists all lease holders.
+   */
   readonly baseHome?: Home | undefined;
 }
 
@@ -114,7 +117,8 @@ export interface Accepted extends ListsReaders {
 
 /**
  * The reply to a prepare or accept whose `ballot` is below the replica's `promised` ballot, or to an offer whose base
- * does not match. If the rejection is due to the replica's floor, `promised` is that floor.
+ * does not match. For a key without a row, the replica acts as if it had promised its *floor*, an upper bound on the
+ * ballots of the deleted registers that it has removed. If that caused the rejection, `promised` is the floor.
  */
 export interface Rejected {
   readonly kind: 'refused';

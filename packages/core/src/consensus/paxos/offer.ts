@@ -2,6 +2,9 @@
 // They promise first. The proposer computes its value from their state, and *offers* it to the other replicas, each
 // of which can promise and accept in one step. This is still Paxos: a majority has promised the ballot when the first
 // replica accepts. docs/internals/registers.md has the lettered rules.
+//
+// A replica also rejects an offer that is below its *floor*: an upper bound on the rounds and versions of the deleted
+// registers that it has removed.
 
 import { type Ballot, sameBallot } from './ballot.ts';
 import { type Floor, floorIn } from './floor.ts';
@@ -11,7 +14,7 @@ import { isOpen, repliesOf, type Tally } from './tally.ts';
 /** An offer treats a time as past only if it is this far behind the near replicas' clocks, so that other correct clocks agree. */
 const CLOCK_MARGIN_MS = 5_000;
 
-/** The near replicas, whose presence lets an attempt make an offer. */
+/** The near replicas of a key. An attempt can make an offer only if it is given these. */
 export interface NearReplicas {
   readonly members: Members;
   /** The highest floor that other replicas have reported. They may have removed keys that the near replicas never held. */
@@ -37,6 +40,8 @@ export function areQuiescent(promises: readonly Promised[]): boolean {
 /** Builds the offer for a value computed from these promises. `nowMs` is the time according to the promising replicas' clocks. */
 export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const found = promises[0]?.accepted;
+  // The time that the proposer treats as past. It includes any expiry time that the near replicas' clocks have reached.
+  // A replica whose clock is earlier rejects the offer.
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
   for (const endMs of [found?.value?.expiresAtMs, found?.value?.markers?.intent?.next?.expiresAtMs])
     if (typeof endMs === 'number' && endMs <= nowMs) pastMs = Math.max(pastMs, endMs);

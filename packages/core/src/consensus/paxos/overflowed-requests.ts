@@ -6,7 +6,7 @@
 import { isOutdated, REQUESTS_MAX } from './applied-requests.ts';
 import type { AppliedRequest, RegisterValue } from './register.ts';
 
-/** No real request id is this short. */
+/** The request id of the mark. No real request id is this short. */
 const MARK_ID = '*';
 
 export const isMark = ({ id }: AppliedRequest): boolean => id === MARK_ID;
@@ -15,7 +15,10 @@ function markIn(value: RegisterValue | null): AppliedRequest | undefined {
   return value?.requests.find(isMark);
 }
 
-/** Whether some idempotency keys of this register may be stored in separate records. */
+/**
+ * Whether some idempotency keys of this register may be stored in separate records. `agreedMs` is the median of the
+ * replicas' clocks. If it is `null`, the mark counts regardless of its age.
+ */
 export function hasOverflowed(value: RegisterValue | null, agreedMs: number | null): boolean {
   const mark = markIn(value);
   return mark !== undefined && !isOutdated(mark, agreedMs);

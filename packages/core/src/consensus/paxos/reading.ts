@@ -52,7 +52,9 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): T
   if (!proposal) return retrying(operation, repliesOf(queries));
   const { members } = operation.attempt;
   let accepts = startTally<AcceptReply>(members, queries.quorum);
-  const lacking: Member[] = [];
+  const replicasToAsk: Member[] = [];
+  // A replica that has already accepted the proposal counts without being asked again. The exception is one that only
+  // copied the proposal after losing its disk (`isHearsay`).
   for (const [at, member] of members.entries()) {
     const reply = replyAt(queries, at);
     const { ballot } = proposal;
@@ -63,20 +65,22 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): T
         promised: reply.promised,
         readers: reply.readers,
       });
-    else lacking.push(member);
+    else replicasToAsk.push(member);
   }
   const message = { kind: 'accept', ...proposal, next: null, members, chosen: null } as const;
-  return sending(operation, { kind: 'settle', queries, proposal, accepts }, lacking, message, 1);
+  return sending(operation, { kind: 'settle', queries, proposal, accepts }, replicasToAsk, message, 1);
 }
 
 export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
+  // An acceptance counts only once the stores that hold a read lease from that acceptor have the value too.
   const counts = (reply: AcceptReply): boolean =>
     isAcceptance(reply) && haveReadersAccepted(reply, proposal.ballot, accepts, queries);
   if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
   const chosen = chosenBy(queries);
   if (chosen) return found(operation, queries, chosen.proposal);
-  // A replica whose floor is above the proposal would reject it again. It can accept the value only under a new ballot.
+  // A replica without a row rejects all ballots up to its floor, a bound on the ballots of the deleted registers that
+  // it has removed. It would reject this proposal again, so the retry must prepare a new ballot.
   return whileUndecided(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
 }
 
@@ -105,14 +109,18 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
   );
 }
 
-/** Whether a value has expired. A value with an intent does not expire, because the intent blocks all changes, including the tombstone. */
+/**
+ * Whether a value has expired by the replicas' clocks. A value with an intent (a transaction's provisional write) does
+ * not expire, because the intent blocks all changes, including the tombstone.
+ */
 function hasExpired(held: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
   return body !== null && isExpiredBy(held, expiresAtMs) && !markers?.intent;
 }
 
 /**
- * Whether any replica that replied does not yet know that this proposal is chosen. For a tombstone, replicas without a value are
- * ignored: such a replica would treat the tombstone as a missed value, read it again, and so notify the others in turn.
+ * Whether any replica that replied must be notified that this proposal is chosen. For a tombstone, replicas without a
+ * value are ignored. If notified, such a replica would conclude that it had missed a value, would read the key, and
+ * would then notify the others in turn.
  */
 function needsCommitNotice(held: readonly Held[], { ballot, value }: Proposal): boolean {
   const isNothing = isAbsent(value) && !hasMarkers(value);

@@ -3,8 +3,8 @@ import { compareBallots, ZERO_BALLOT } from './ballot.ts';
 import { EMPTY_REGISTER, type RegisterState } from './register.ts';
 
 /** Validates a register's new state before it is stored. A replica that violated one of these invariants could let two values be chosen. */
-export function assertFollows(held: RegisterState | undefined, after: RegisterState): void {
-  const before = held ?? EMPTY_REGISTER;
+export function assertFollows(stored: RegisterState | undefined, after: RegisterState): void {
+  const before = stored ?? EMPTY_REGISTER;
   const accepted = after.accepted?.ballot ?? ZERO_BALLOT;
   const committed = after.committed?.ballot ?? ZERO_BALLOT;
   invariant(compareBallots(after.promised, before.promised) >= 0, 'the promised ballot of a register never falls');

@@ -1,4 +1,7 @@
-// Evaluates the acceptors' replies about a register: which proposal is chosen, the replicas' floors, and whether the value has expired.
+// Evaluates the acceptors' replies about a register: which proposal is chosen, whether its value has expired, and the
+// replicas' floors. A *floor* is a replica's upper bound on the rounds and versions of the deleted registers that it
+// has removed (floor.ts). A `Holding` is a reply that reports a replica's state: `Held` for a query, and `Promised` for
+// a prepare.
 
 import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
@@ -38,6 +41,8 @@ export function chosenBy(queries: Tally<QueryReply>): Chosen | undefined {
  * before the stores were asked.
  */
 export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>): boolean {
+  // A reply is not a vote if the replica only copied the proposal after losing its disk (`isHearsay`), or while a store
+  // that holds a read lease from that replica lacks the proposal.
   const hasSame = (reply: PaxosReply): boolean =>
     isHolding(reply) &&
     !reply.isHearsay &&
@@ -50,8 +55,9 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
 }
 
 /**
- * Replies are produced at different times. A replica without a value may have accepted a tombstone, and removed it
- * after another replica had replied with the old value. Only the replica's floor can rule that out.
+ * Whether a reply proves that the replica has accepted nothing above `ballot`. Replies are produced at different times,
+ * so a replica without a value may have accepted a tombstone, and removed it after another replica had replied with the
+ * old value. Only the replica's floor can rule that out.
  */
 function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: Holding): boolean {
   return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : floorIn(committed).round < ballot.round;
@@ -87,18 +93,16 @@ export function highestAccepted(holdings: readonly Holding[]): Proposal | undefi
   return highest;
 }
 
-/**
- * The highest floor among the replies. A floor is a replica's bound on the rounds and versions of the deleted registers that it has
- * removed (floor.ts). A replica reports it only if it has accepted nothing for the key.
- */
+/** The highest floor among the replies. A replica reports its floor only if it has accepted nothing for the key. */
 export function floorAmong(holdings: readonly Holding[]): Floor {
   return highestFloor(holdings.map(({ committed }) => floorIn(committed)));
 }
 
 /**
- * The floor with the lowest version among the promises of a majority. If these replicas hold no value, no value above this
- * floor was ever chosen. All replicas raise their floors before any of them removes a key, and a replica that has removed the
- * key rejects ballots that another replica had promised before then (`floorAfterRemoval`).
+ * The floor with the lowest version among the promises of a majority. If these replicas hold no value, no value of the
+ * key with a version above this floor was ever chosen. That holds for two reasons. All replicas raise their floors
+ * before any of them removes a key. And a replica that has removed the key rejects the ballots that other replicas had
+ * promised before the removal (`floorAfterRemoval`).
  */
 export function lowestFloorAmong(holdings: readonly Holding[]): Floor {
   return holdings

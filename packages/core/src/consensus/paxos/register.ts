@@ -56,7 +56,10 @@ export interface RegisterValue {
   readonly requests: readonly AppliedRequest[];
   /** The results of recent writes, keyed by client write id and encoded by `client-writes-codec.ts`. Only proposers decode them. */
   readonly clientWrites?: Uint8Array | undefined;
-  /** Set from the key's first transaction on, even when no marker remains. A restore handles such keys with extra care. */
+  /**
+   * What transactions have left in the value. Set from the key's first transaction on, even when no marker remains, so
+   * that a restore can tell which keys may belong to a transaction.
+   */
   readonly markers?: Markers | undefined;
 }
 
@@ -127,19 +130,24 @@ export interface TransactionAttempt {
   readonly rounds: readonly number[];
 }
 
+/** A transaction's provisional write, stored alongside the key's value until the attempt is decided. */
 export interface Intent {
   readonly attempt: TransactionAttempt;
   /** The key's value if the attempt commits. It has no markers itself. `undefined` if the key is only read or checked. */
   readonly next: RegisterValue | undefined;
 }
 
+/** What transactions leave in a value: at most one intent, and a *commit marker* per recently committed attempt. */
 export interface Markers {
   readonly intent: Intent | undefined;
   /** Committed attempts that may still have intents on other keys. */
   readonly commitMarkers: readonly TransactionAttempt[];
 }
 
-/** Whether this is the placeholder tombstone that represents a key without a value (`blank` in transactions/markers.ts). */
+/**
+ * Whether this is a placeholder tombstone, which a transaction stores for a key without a value so that the key can
+ * carry markers. To clients, the key looks as if it had never been written.
+ */
 export function isBlank(value: RegisterValue | null): boolean {
   return value?.markers !== undefined && value.writer === '';
 }

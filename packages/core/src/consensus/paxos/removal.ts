@@ -10,7 +10,10 @@ import { isAbsent, type Proposal, type RegisterState } from './register.ts';
  * store removes only its own row. Every replica runs these steps independently, so a replica that fails halfway blocks no other.
  */
 
-/** The register's tombstone, if it is ready for removal: it is known to be chosen, has no markers, and nothing was accepted since. */
+/**
+ * The register's tombstone, if it is ready for removal: it is known to be chosen, nothing was accepted since, and it
+ * has no transaction markers (an intent or commit markers).
+ */
 export function removableProposal(state: RegisterState): Proposal | undefined {
   const { accepted, committed } = state;
   return accepted && accepted === committed && isAbsent(accepted.value) && !hasMarkers(accepted.value)
@@ -21,7 +24,7 @@ export function removableProposal(state: RegisterState): Proposal | undefined {
 /**
  * Whether a replica agrees to the removal of a tombstone. It agrees in two cases:
  * - It holds that tombstone, and knows it to be chosen.
- * - It has accepted nothing for the key, and its row records no possibly missed value.
+ * - It has accepted nothing for the key, and does not suspect that it has missed a chosen value (`missed`).
  * A majority is not enough for a removal, because one replica with an older value would resurrect that value.
  */
 export function agreesToRemove(state: RegisterState | undefined, tombstone: Ballot): boolean {

@@ -1,5 +1,6 @@
-// A transaction runs the two phases of Paxos separately. It first *reserves* a ballot for each of its keys, then computes their values
-// together, and proposes each one once.
+// A transaction runs the two phases of Paxos separately. It first *reserves* a ballot for each of its keys: it gets the
+// ballot promised, or takes a promised ballot from the proposer's cache. It then computes the new values together, and
+// proposes each once, as an *intent* (a provisional write). This file has the helpers for such reserved ballots.
 
 import type { StoreName } from '../../base/ids.ts';
 import { blank, cleanedUp, type StatusOf } from '../transactions/markers.ts';
@@ -16,9 +17,10 @@ export function reservationFrom({ ballot, proposal, members, floor }: BallotCach
 }
 
 /**
- * Makes a proposal under a cached ballot reach `store` only after another replica has accepted it, as with
- * an offer. A lease holder's row then stays decided, and so readable, during that round trip. The ballot
- * is already promised, so this changes only the order of the accepts.
+ * Changes a reservation so that `store` gets the proposal only after another replica has accepted it. If `store` serves
+ * local reads under a lease, its row then stays known to be chosen, and so readable, during that round trip. This
+ * reuses the message order of an `offer` (offer.ts), in which the `near` replicas accept last. The cached ballot is
+ * already promised, so only the order of the accepts changes.
  */
 export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;
@@ -27,6 +29,7 @@ export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): R
   return { ...reservation, offer: { near, base: { ballot: proposal.ballot, floorVersion: 0, pastMs: 0 } } };
 }
 
+/** The ballot of the proposal that the reservation builds on, if that proposal is known to be chosen. */
 export function chosenIn({ proposal, isSettled }: ReservedBallot): Ballot | null {
   return isSettled && proposal ? proposal.ballot : null;
 }
@@ -47,7 +50,11 @@ export function valueReadBy({
   return value && isExpiredBy(promises, value.expiresAtMs) ? undefined : value;
 }
 
-/** Returns the value that a transaction starts from. If the value still has an intent, the attempt of that intent must be decided first. */
+/**
+ * Returns the value that a transaction starts from: the register's value after applying the known outcomes of earlier
+ * transactions, or a tombstone if it has expired or there is none. If the result still has an intent, the caller must
+ * first get that intent's transaction attempt decided.
+ */
 export function reservedValue(
   { proposal, floor = NO_FLOOR, promises }: ReservedBallot,
   statusOf: StatusOf | undefined,

@@ -8,8 +8,9 @@ import { isMark } from './overflowed-requests.ts';
 import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts';
 
 /**
- * A restore may fill a register beyond `REQUESTS_MAX`, so that a full restored request list fits alongside a full current list.
- * The encoding has room for `OWN_REQUEST_VERSIONS` more requests, of which each proposer uses only one.
+ * The maximum number of idempotency keys in a register after a restore. It exceeds the usual limit, `REQUESTS_MAX`, so
+ * that a full list from the backup fits alongside a full current list. The encoding has room for that: it reserves
+ * `OWN_REQUEST_VERSIONS` further entries for requests without a key, but each proposer needs only one.
  */
 export const RESTORED_REQUESTS_MAX = 2_000;
 
@@ -27,7 +28,10 @@ export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast 
   return { version, writer, timeMs, expiresAtMs, requests, body: null, contentType: '', session: EMPTY_VECTOR };
 }
 
-/** The requests in `past` that are not in `kept`. An idempotency record represents one transaction, so no second request is added to it. */
+/**
+ * The requests in `past` that are not in `kept`. Returns none for an idempotency record, a register that stores the
+ * result (`answer`) of one transaction, because it must not get a second request.
+ */
 function missingRequests(kept: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
   if (kept.some(({ answer }) => answer)) return [];
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
@@ -54,7 +58,8 @@ export function withRestored(
     return timeMs === undefined ? request : { ...request, timeMs: Math.max(request.timeMs, timeMs, earliestMs) };
   };
   const renewed = kept.map(renew);
-  // The overflow mark represents all requests that have separate records, so it does not count toward the limit and is never omitted.
+  // A register whose list was full stores further idempotency keys in separate records, and lists an overflow *mark* in
+  // their place. The mark does not count toward the limit, and is never omitted.
   const added = [...listed.slice(Math.max(0, listed.length - room)), ...missing.filter(isMark)].map(renew);
   let version = 0;
   // Each request needs a distinct version. Versions can collide if the namespace was re-created and has counted from 1 again.

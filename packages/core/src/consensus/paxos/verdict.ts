@@ -16,9 +16,15 @@ export type VerdictKind =
   | 'repeated'
   /** Another request was applied with the same idempotency key. */
   | 'key-reused'
-  /** Only a transaction can apply this request: see `overflowed-requests.ts`. */
+  /**
+   * The register has no room for more idempotency keys. Only a transaction, which stores the idempotency key in a
+   * separate record, can apply this request (`overflowed-requests.ts`).
+   */
   | 'too-many-requests'
-  /** A later write has taken over this write's lane (write slot): see `client-writes.ts`. This write is not applied. */
+  /**
+   * The client has since sent a later write in the same write slot (`client-writes.ts`), and the register has recorded
+   * that write. This write is not applied.
+   */
   | 'superseded'
   /** The register cannot determine whether a duplicate of this write was applied. This write is not applied. */
   | 'forgotten'

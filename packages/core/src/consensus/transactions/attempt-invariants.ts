@@ -5,9 +5,10 @@ import type { Values } from './evaluate.ts';
 import { ballotOf } from './markers.ts';
 
 /**
- * Validates a transaction attempt before its first intent is sent, because afterwards any node may
- * commit it. `ballots` are the ballots under which the intents will be proposed, in the order of the
- * attempt's keys. The rule numbers refer to docs/internals/transactions.md.
+ * Validates an attempt (one try to commit a transaction) before its first intent (a provisional write to one key) is
+ * sent, because afterwards any node may commit the attempt. `ballots` are the ballots under which the intents will be
+ * proposed, in the order of the attempt's keys. `before` has the values that were read, and `written` the new values.
+ * The rule numbers refer to docs/internals/transactions.md.
  */
 export function assertProposable(
   attempt: TransactionAttempt,

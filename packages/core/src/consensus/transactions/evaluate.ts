@@ -1,5 +1,8 @@
 // Computes the outcomes and the writes of transactions from the values of their keys. The result is tentative. A client may be given an
 // outcome only once the attempt is committed or, if nothing is written, once the values are known to form a consistent snapshot.
+//
+// A transaction with an idempotency key also writes an *idempotency record*: an extra key that stores the transaction's
+// results for its retries.
 
 import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
@@ -30,10 +33,14 @@ export const IDEMPOTENCY_RECORD_BYTES_MAX = 64 * 1024;
  */
 export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 
-/** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
+/**
+ * The values by key. None has an intent (a provisional write of another transaction). A key without a row has a
+ * placeholder tombstone, called a blank, and an expired key has a tombstone.
+ */
 export type Values = ReadonlyMap<string, RegisterValue>;
 
 export interface EvaluationContext extends Pick<ChangeContext, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
+  /** A number that all new versions must exceed. */
   readonly versionBase: number;
 }
 
@@ -56,20 +63,20 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
     const earlier = idempotencyRecord && earlierOutcome(valueOfKey(idempotencyRecord.key), idempotencyRecord);
     if (earlier) return withUnchangedValues(earlier, transaction, valueOfKey);
     if (transaction.isOnlyRepeat) return { kind: 'no-repeat' } as const;
-    const own = new Map<string, RegisterValue>();
-    const outcome = applySteps(transaction, (key) => own.get(key) ?? valueOfKey(key), own, setting);
+    const pendingWrites = new Map<string, RegisterValue>();
+    const outcome = applySteps(transaction, (key) => pendingWrites.get(key) ?? valueOfKey(key), pendingWrites, setting);
     if (outcome.kind !== 'applied') return outcome;
     if (idempotencyRecord)
-      own.set(
+      pendingWrites.set(
         idempotencyRecord.key,
         idempotencyRecordAfter(
           valueOfKey(idempotencyRecord.key),
           idempotencyRecord,
-          resultsToStore(transaction, outcome.results, own),
+          resultsToStore(transaction, outcome.results, pendingWrites),
           setting,
         ),
       );
-    for (const [key, value] of own) written.set(key, value);
+    for (const [key, value] of pendingWrites) written.set(key, value);
     return outcome;
   });
   return { outcomes, written };
@@ -90,6 +97,8 @@ function applySteps(
   for (const [at, { key, action, condition }] of steps.entries()) {
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
+    // `overflowingIds` is set for a single-key change that runs as a transaction because the register's list of
+    // idempotency keys is full. The register may have applied and listed the request before that.
     if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };
     if (typeof action === 'string') {
       const reason = conditionRejection(current, existed ? current : null, condition);
@@ -103,6 +112,7 @@ function applySteps(
       const result = resultOf(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
         const next = value as RegisterValue;
+        // The mark records in the register that some of its idempotency keys are stored in separate records.
         written.set(key, overflowingIds ? withMark(next, setting.wallMs) : next);
         valueBytes += plainBytesOf(next);
       } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };
@@ -117,20 +127,22 @@ function applySteps(
 function resultOf(stored: RegisterValue | null, existed: boolean, counter?: string, withBody = false): StepResult {
   const value = unlessBlank(stored);
   if (!value) return { value, existed, counter };
-  const shown = { ...withMarkers(value, undefined), requests: [], clientWrites: undefined };
-  return { value: withBody ? shown : withoutBody(shown), existed, counter };
+  const forClient = { ...withMarkers(value, undefined), requests: [], clientWrites: undefined };
+  return { value: withBody ? forClient : withoutBody(forClient), existed, counter };
 }
 
 function withoutBody(value: RegisterValue): RegisterValue {
   return { ...value, body: null, contentType: '' };
 }
 
+/** The outcome for a transaction whose idempotency record already holds results: a retry, or a reused key. */
 function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPlace): TransactionOutcome | undefined {
   const request = requests.find(({ answer }) => answer);
   if (!request?.answer) return undefined;
   return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
 }
 
+/** The results for the idempotency record, without the bodies that exceed its size limits. */
 function resultsToStore(
   { steps }: Transaction,
   results: readonly StepResult[],

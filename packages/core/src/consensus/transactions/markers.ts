@@ -1,5 +1,7 @@
-// Transactions leave two kinds of markers in the values of registers: intents and commit markers. docs/internals/transactions.md defines
-// these words, and has the numbered rules that the comments cite.
+// An *attempt* is one try to commit a transaction. It leaves two kinds of *markers* in the values of its keys. An
+// *intent* is a provisional write, and the attempt is committed once all its intents are chosen. Applying a committed
+// intent replaces it with a *commit marker*, which proves the commit while other keys still have their intents. This
+// file inspects, applies and removes markers. The rule numbers refer to docs/internals/transactions.md.
 
 import type { RecordKey, StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -23,8 +25,9 @@ export function isCommitted(status: AttemptStatus | undefined): boolean {
   return status === 'committed' || status === 'resolved';
 }
 
-export function ballotOf({ proposer, rounds }: TransactionAttempt, at: number): Ballot {
-  return { round: rounds[at] as number, proposer };
+/** The ballot under which the attempt proposes its intent for the key at `keyIndex`. */
+export function ballotOf({ proposer, rounds }: TransactionAttempt, keyIndex: number): Ballot {
+  return { round: rounds[keyIndex] as number, proposer };
 }
 
 export function hasCommitMarker(value: RegisterValue | null, id: string): boolean {
@@ -45,24 +48,30 @@ export function hasMarkers(value: RegisterValue | null): boolean {
 }
 
 /**
- * Whether this value may be the key's first value without the intent of a committed attempt. A backup
- * briefly delays such values (rule 11).
+ * Whether writing this value may be the step that replaces a committed intent on the key. That is possible if the value
+ * has a commit marker, or is an idempotency record (a transaction's stored result), which needs none. While a backup
+ * takes its snapshot, stores briefly delay such writes (rule 11).
  */
 export function mayResolveIntent(key: RecordKey, value: RegisterValue | null): boolean {
   if (!value?.markers) return false;
   return value.markers.commitMarkers.length > 0 || (isIdempotencyRecordKey(key) && !isBlank(value));
 }
 
-/** Copies field by field, because a value that was read from bytes has getters, which a spread would leave out. */
+/**
+ * Returns a copy of the value with these markers. Copies field by field, because a value that was read from bytes has
+ * getters, which a spread would leave out.
+ */
 export function withMarkers(value: RegisterValue, markers: Markers | undefined): RegisterValue {
   const { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, clientWrites } = value;
   return { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, clientWrites, markers };
 }
 
 /**
- * Makes a placeholder tombstone for a key without a value, so that an intent or a fence can be stored there. To clients, the key looks as
- * if it had never been written. `version` preserves the version floor, which replicas stop reporting once they have accepted a value for
- * the key.
+ * Makes a placeholder tombstone for a key without a value. A transaction needs it to store an intent, or to have a
+ * value accepted under a higher ballot so that a delayed intent is rejected. To clients, the key looks as if it had
+ * never been written.
+ * The key may have been deleted and removed, and its versions must not be reused. Replicas report an upper bound on
+ * removed versions only while they have no value for the key, so `version` preserves that bound.
  */
 export function blank(version: number): RegisterValue {
   const nothing = { timeMs: 0, body: null, contentType: '', expiresAtMs: null, session: EMPTY_VECTOR, requests: [] };
@@ -73,7 +82,10 @@ export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
   return isBlank(value) ? null : value;
 }
 
-/** Applies a committed intent: the intent's next value, if it has one, replaces the value, and the intent becomes a commit marker. */
+/**
+ * Applies a committed intent on this one key: the intent's next value, if it has one, replaces the value, and the
+ * intent becomes a commit marker. The attempt's status is `resolved` only once this has happened on all its keys.
+ */
 export function resolved(value: RegisterValue): RegisterValue {
   const { intent, commitMarkers } = value.markers ?? NO_MARKERS;
   invariant(

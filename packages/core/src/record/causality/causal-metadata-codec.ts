@@ -1,4 +1,6 @@
-// Binary codec for the causal metadata of a sibling (`causal-metadata.ts`).
+// Binary codec for the causal metadata of a sibling: the state in which the write found its key (`causal-metadata.ts`).
+// Its main part is the *incarnation*, which identifies one lifetime of the key by its start time. If regions created
+// the key concurrently, `firstMs` and `lastMs` are the earliest and the latest start.
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { type CausalMetadata, type Incarnation, NO_PATHS } from './causal-metadata.ts';
@@ -6,7 +8,8 @@ import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts'
 import { EMPTY_VECTOR } from './version-vector.ts';
 
 /**
- * `CausalMetadata.wins` are stored after `CausalMetadata.disputed` in one list, offset by this amount so that they are above all digests.
+ * `disputed` and `wins` are two lists of digests that identify fields with past conflicts. They are stored as one list,
+ * `wins` last. This offset is added to each of the `wins`, which puts it above all digests.
  */
 const WINS_FROM = 2 ** 43;
 

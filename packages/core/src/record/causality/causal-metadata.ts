@@ -1,5 +1,8 @@
 // Causal metadata records the state in which a write found its key, so that a merge need not infer it.
 // Releases before 0.5.0 wrote no causal metadata.
+//
+// A *change* is a CRDT entry, which a partial update adds to a record. A put does not say which fields its client
+// modified, so readers use this metadata to resolve each field between a put and concurrent changes.
 
 import type { VersionVector } from './version-vector.ts';
 
@@ -20,23 +23,25 @@ export const EARLIEST_INCARNATION: Incarnation = { firstMs: 0, lastMs: 0 };
 export interface CausalMetadata {
   readonly incarnation: Incarnation;
   /**
-   * The vector of the put's context, plus what the put inherited from other siblings. Empty if the key
-   * is known never to have had changes (CRDT entries).
+   * The writes that the put had seen: the vector of its context, plus the writes that the writers of the values that it
+   * read had seen. Empty if the key is known never to have had changes.
    */
   readonly seen: VersionVector;
   /**
-   * The digests of the paths that the replaced value had changed, in conflict with a change that the put has not seen. If the
-   * put sets such a field back to its earlier content, the field counts as changed rather than untouched.
+   * The digests of the paths of disputed fields. A field is *disputed* if the value that this put replaces had modified
+   * it, in conflict with a change that this put has not seen. If the put sets such a field back to its earlier content,
+   * the field counts as modified rather than untouched.
    */
   readonly disputed: readonly number[];
   /**
-   * The last few fields in which earlier puts won against a change, identified by `digestOfWin`. A put that still holds
-   * such a value has merely carried it over. So it loses to the successors of that change, as the earlier put would
-   * have. `UNKNOWN_DIGEST` means that the put's store lacked some of what the client had read, or that the put hides
-   * changes which the client had not read. Any field may then be such a win.
+   * The last few fields in which earlier puts won against a concurrent change, identified by `digestOfWin`. For
+   * example, a put of `cancelled` wins against a change to `paid`, and the next put merely carries `cancelled` over.
+   * When a successor of `paid` arrives, that next put loses to it, as the earlier put would have.
+   * `UNKNOWN_DIGEST` means that any field may be such a win. It is used if the put's store lacked some of what the
+   * client had read, or if the put hides changes that the client had not read.
    */
   readonly wins: readonly number[];
-  /** The time of the last write that folded changes into this value, or 0. */
+  /** The time of the last write that *folded* changes into this value: stored it with them applied. Otherwise 0. */
   readonly foldedMs: number;
 }
 

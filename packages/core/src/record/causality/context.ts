@@ -20,27 +20,30 @@ export interface Context {
   /** Like `totals`, for counters in fields, keyed by the digests of their paths. Empty if the client saw more than a context can hold. */
   readonly fieldTotals?: ReadonlyMap<number, Totals> | undefined;
   /**
-   * Set if the client replaces only one of the values of an object with changes. Either `BY_DOT`, or the
-   * digest of that value, in which case `vector` is empty.
+   * An object with *changes* (CRDT entries from partial updates) can show several conflicting values. This field is set
+   * if the client replaces only one of them. It is either `BY_DOT`, or the digest of that value, in which case `vector`
+   * is empty.
    */
   readonly shownAs?: number | undefined;
   /** Set with `BY_DOT` if fields of the value were in conflict: the digest of the version that the client replaces (`Version.digest`). */
   readonly version?: number | undefined;
   /**
-   * The writes that the writers of the values had seen, if `vector` lacks some of them. A write records these
-   * (`CausalMetadata.seen`), but neither waits for them nor replaces them. With `BY_DOT`, this is also set if those writers had
-   * seen more than the writer of the client's value. That value may then lack changes that they have replaced.
+   * The writes that had been seen by the writers of the values that the client read, if `vector` lacks some of them.
+   * The client's write records these (`CausalMetadata.seen`), but neither waits for them nor replaces them.
+   * With `BY_DOT`, this is also set if the writers of the other values had seen more than the writer of the client's
+   * value. The client's value may then lack changes that those writers have replaced.
    */
   readonly inherited?: VersionVector | undefined;
   /**
-   * The incarnation of the key that the client read, if the record had causal metadata. A store that
-   * lacks the record continues that incarnation.
+   * The *incarnation* that the client read: one lifetime of the key, from its creation until it is deleted or expires.
+   * A store that lacks the record adds the write to this incarnation instead of starting a new one. Unset if the record
+   * had no causal metadata.
    */
   readonly incarnation?: SeenIncarnation | undefined;
 }
 
 export interface SeenIncarnation {
-  /** See `Incarnation.firstMs`. */
+  /** The time of the write that created the key. */
   readonly firstMs: number;
   /** The time from which the key has no visible value: 0 if it is deleted, and infinity if it never expires. */
   readonly endMs: number;
@@ -50,9 +53,9 @@ export interface SeenIncarnation {
 export const BY_DOT = 1;
 
 /**
- * Added to the digest of a path in `fieldTotals` for counts that the client's value does not include,
- * because the value has another type or a sibling has taken over the counts. A store that lacks such a count
- * must not mark it as replaced, because no value would keep its increments.
+ * Added to a path's digest in `fieldTotals` to flag subtotals that the client's value does not include, because that
+ * value has another type, or because a sibling has absorbed them. A store that has not received such a subtotal must
+ * not record it as replaced, because no value would then keep its increments.
  */
 export const OF_OTHER_VALUE = 2 ** 42;
 
@@ -63,11 +66,11 @@ export function hasSeen({ vector, own }: Context, dot: Dot): boolean {
 }
 
 /**
- * The context of a client that was shown only one of several siblings. The client's write replaces that sibling and keeps the others. Pass
- * `totals` if the value shown was a number that included the increments of a counter.
- *
- * The context names only that sibling, and its vector is empty on purpose. A vector for just a part of the key's history could cover a
- * write, but miss the older value which that write replaced. The older value would then come back.
+ * The context of a client that was shown only one of several siblings. The client's write replaces that sibling and
+ * keeps the others. Pass `totals` if the value shown was a number that included the increments of a counter.
+ * The context names only that sibling, and its vector is empty on purpose. A vector for just a part of the key's
+ * history could cover a write, but miss the older value which that write replaced. The older value would then come
+ * back.
  */
 export function contextOfOne({ dot }: { readonly dot: Dot }, totals?: Totals): Context {
   return totals ? { vector: EMPTY_VECTOR, own: dot, totals } : { vector: EMPTY_VECTOR, own: dot };

@@ -1,5 +1,7 @@
 // Binary codec for a record (a replica's state for one eventual key), with helpers that inspect an
 // encoded record without fully decoding it.
+//
+// Besides siblings and a ledger, a record may have *changes*: the CRDT entries that partial updates add.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { NO_SEQUENCE, type Sequence, type StoreId } from '../../base/ids.ts';
@@ -52,8 +54,10 @@ const KNOWN_TYPES = [
   LIFETIME,
   COMPRESSED,
 ];
-const FIRST_KIND = KNOWN_TYPES.indexOf(SUBTOTAL);
-const LAST_COMPOSED = KNOWN_TYPES.indexOf(LIFETIME);
+/** The index of the first internal type in `KNOWN_TYPES`. */
+const FIRST_INTERNAL_TYPE = KNOWN_TYPES.indexOf(SUBTOTAL);
+/** The index of the last internal type whose siblings affect the value or expiry time of other siblings. */
+const LAST_COMBINING_TYPE = KNOWN_TYPES.indexOf(LIFETIME);
 
 const writer = new ByteWriter();
 
@@ -155,6 +159,7 @@ export function decodeRecord(bytes: Uint8Array): VersionedRecord {
   return changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
 }
 
+/** Reads the ledger, and checks that it is sorted. */
 function readLedger(reader: ByteReader, vector: VersionVector): readonly LedgerEntry[] {
   const count = reader.count();
   if (count === 0) return EMPTY_RECORD.ledger;
@@ -212,7 +217,7 @@ function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
   if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
   const body = flags & FLAG_TOMBSTONE ? null : reader.blob();
   const sibling = { dot: { store, sequence }, timeMs, body, contentType, expiresAtMs, session, causal };
-  if (typeIn(flags) >= FIRST_KIND) checkKind(sibling);
+  if (typeIn(flags) >= FIRST_INTERNAL_TYPE) checkKind(sibling);
   return sibling;
 }
 
@@ -256,7 +261,7 @@ export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
     // Siblings are stored newest first, so the loop meets a `LIFETIME` before it could return early for a value that the `LIFETIME`
     // changes.
     const type = typeIn(bytes[reader.at] as number);
-    if (type >= FIRST_KIND && type <= LAST_COMPOSED) return composedDeadFromMs(decodeRecord(bytes));
+    if (type >= FIRST_INTERNAL_TYPE && type <= LAST_COMBINING_TYPE) return composedDeadFromMs(decodeRecord(bytes));
     const untilMs = skipSibling(reader);
     if (untilMs === undefined) return undefined;
     deadFromMs = Math.max(deadFromMs, untilMs);
@@ -279,13 +284,14 @@ export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
   reader.uint8();
   skipVector(reader);
   for (let left = reader.count(); left > 0; left--) {
-    if (typeIn(bytes[reader.at] as number) >= FIRST_KIND) return true;
+    if (typeIn(bytes[reader.at] as number) >= FIRST_INTERNAL_TYPE) return true;
     skipSibling(reader);
   }
   // Few records have a ledger, so return `true` for any ledger instead of reading it.
   return reader.count() > 0;
 }
 
+/** Like `recordDeadFromMs`, for a decoded record. It also accounts for changes and internal siblings. */
 function composedDeadFromMs(record: VersionedRecord): number | undefined {
   return expiryOfEnd(Math.max(lastEndOf(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined;
 }
@@ -337,7 +343,7 @@ function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number 
   return expiresAtMs;
 }
 
-/** See `recordDeadFromMs`. */
+/** Whether at `wallMs` the record has neither a readable value nor a ledger entry that can be restored. */
 export function isDeadAt(record: VersionedRecord, wallMs: number): boolean {
   return (composedDeadFromMs(record) ?? Number.POSITIVE_INFINITY) <= wallMs;
 }

@@ -2,11 +2,15 @@ import { bytes, flag, list, nullable, text, tuple, type ValueOf, whole } from '.
 import type { ObjectType } from '../values/object-types.ts';
 import type { Edit } from './edit.ts';
 
-/** The wire shape of an edit, or partial update (`edit-entries.ts`). */
+/**
+ * The wire shape of an edit (a partial update): an increment, a merge patch, or a *touch*, which only sets the TTL.
+ * `protocol/edit-entries.ts` converts edits to and from this shape.
+ */
 export const sentEdit = tuple(
   { kind: text<Edit['kind']>(16) },
+  // The amount that an increment adds.
   { by: text(64) },
-  // The lowest allowed result of an increment. For a merge, this field carries `removeWith`.
+  // The lowest allowed result of an increment. For a merge, the string that removes a field (`removeWith`).
   { min: nullable(text(32)) },
   { max: nullable(text(32)) },
   // `null` means no expiry.

@@ -49,7 +49,7 @@ export function editRejectionError(rejection: EditRejection, key: string, value?
       return wrongType('The value is not a JSON object, so it has no fields to change', key);
     case 'no-entry':
       return wrongType(
-        'The value is a hash or a set. The fields of a hash are strings, those of a set are true, and null removes one',
+        'The value is a hash or a set. A hash field must be a string, a set member must be true, and null removes an entry',
         key,
       );
     case 'out-of-bounds':
@@ -63,12 +63,12 @@ export function editRejectionError(rejection: EditRejection, key: string, value?
       return new MeridianError('CONDITION_FAILED', detail, { key });
     }
     case 'too-large': {
-      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} at once. Nothing was written. Read the value, and write it whole with the context of that read.`;
+      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} fields at once. Nothing was written. Read the value, and write the entire value back with the context of that read.`;
       return new MeridianError('VALUE_TOO_LARGE', detail, { key, bytesMax: MERGE_BYTES_MAX });
     }
     case 'too-deep': {
       const detail =
-        'The field is nested too deeply for a value of this size. Nothing was written. Read the value, and write it whole with the context of that read.';
+        'The field is nested too deeply for a value of this size. Nothing was written. Read the value, and write the entire value back with the context of that read.';
       return new MeridianError('VALUE_TOO_LARGE', detail, { key });
     }
     case 'too-many-entries': {

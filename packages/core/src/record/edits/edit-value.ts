@@ -106,6 +106,7 @@ function editFields(
   expiresAtMs: number | null,
   { compress, decompress }: Compression,
 ): Edited | EditRejection {
+  // An edit that specifies a type comes from the Redis port, which has its own size limits.
   if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
   const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
   try {
@@ -165,7 +166,7 @@ function plainCopyOf({ body, contentType, expiresAtMs }: PlainValue): PlainValue
   return { body, contentType, expiresAtMs };
 }
 
-/** `Edited.counter` for a plan. */
+/** The new values of the fields that a plan increments, separated by commas. `undefined` if there are none. */
 export function counterOf(plan: FieldPlan): string | undefined {
   return sumsOf(plan).map(amountText).join() || undefined;
 }
@@ -178,8 +179,8 @@ export function countedJsonOf(edit: Edit, counter: string | undefined): string |
 }
 
 /**
- * The TTL that an edit explicitly sets on a key, as an expiry time. `undefined` if the edit keeps the
- * current TTL or leaves it to the default.
+ * The TTL that an edit explicitly sets on a key, as an expiry time. `undefined` if the edit keeps the current TTL or
+ * leaves it to the default. `isNew` is whether the edit creates the key.
  */
 export function explicitExpiryOf(edit: Edit, isNew: boolean, wallMs: number): number | null | undefined {
   if (edit.kind === 'touch') return expiryOfTouch(edit, wallMs);
@@ -192,8 +193,8 @@ export function expiryAfter(
   current: Pick<PlainValue, 'expiresAtMs'> | undefined,
   wallMs: number,
 ): number | null {
-  const named = explicitExpiryOf(edit, !current, wallMs);
-  if (named !== undefined) return named;
+  const explicitExpiry = explicitExpiryOf(edit, !current, wallMs);
+  if (explicitExpiry !== undefined) return explicitExpiry;
   return current ? current.expiresAtMs : endOf(edit.kind === 'touch' ? null : (edit.defaultTtlMs ?? null), wallMs);
 }
 

@@ -71,6 +71,7 @@ class Planner {
   readonly steps: FieldStep[] = [];
   mayGrow = false;
   readonly #object: ShownObject;
+  /** Whether the edit is a field increment rather than a merge. */
   readonly #isCounting: boolean;
   #pathsLength = 0;
   /** The net number of fields that the edit adds. Used only for collections (hashes and sets), which are flat. */
@@ -81,7 +82,11 @@ class Planner {
     this.#isCounting = isCounting;
   }
 
-  /** A `parent` that this edit creates starts empty. Changes below its path belong to an object that has lost a conflict for the field. */
+  /**
+   * Plans the steps for the members of `patch` within the object `parent`. If this edit creates `parent`, only its path
+   * is passed, and it starts empty. Any CRDT entries already stored below that path are ignored, because they belong to
+   * an earlier object that lost a conflict for the field.
+   */
   add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRejection | undefined {
     const found = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
     let at = 0;
@@ -118,6 +123,7 @@ class Planner {
       this.mayGrow = true;
     this.#growth += Number(value !== null) - Number(before !== undefined);
     if (this.#isCounting) return type === 'set' ? 'no-entry' : this.#addCount(path, value, before);
+    // A hash accepts only strings, and a set only `true`. The first byte of the JSON shows which it is.
     if (value && type !== 'json' && value[0] !== (type === 'hash' ? QUOTE : LETTER_T)) return 'no-entry';
     this.#push({ kind: 'set', path, value, before });
     return undefined;
@@ -125,6 +131,7 @@ class Planner {
 
   #addCount(path: Path, step: Uint8Array | null, before: FieldValue): EditRejection | undefined {
     const by = step ? amountOf(textOfUtf8(step)) : undefined;
+    // A missing field counts as 0. A nested object is not a number.
     const start = before instanceof Uint8Array ? amountInField(this.#object.type, before) : before ? undefined : 0n;
     if (start === undefined) return 'no-number';
     if (by === undefined || !isInRange(by) || !isInRange(start + by)) return 'out-of-range';

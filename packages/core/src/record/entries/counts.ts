@@ -26,20 +26,21 @@ export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): 
   let sum = 0n;
   for (const { dot, start, total } of counts) {
     const mark = lastMarkOf(dot.store, changes);
+    // A mark that ends before this count's first increment (`start`) belongs to an earlier count of the same store.
     sum += mark && mark.upTo >= start ? total - mark.total : total;
   }
   return sum;
 }
 
 /**
- * Whether a mark has no count left to subtract from. Even then only the marked store may drop the
- * mark, because only that store knows that it has made no further increments.
+ * Whether a mark is *finished*: it has no count left to subtract from. Even then, only the store whose count it covers
+ * may drop the mark, because only that store knows that it has made no further increments.
  */
 export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
   return !liveCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
 }
 
-/** The changes of one path that a store no longer needs: its finished marks, and its counts that these marks hide. */
+/** The changes of one path that `store` may drop: the finished marks on its counts, and its fully replaced counts. */
 export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
   if (!lastMarkOf(store, changes)) return [];
   const standing = liveCounts(changes);

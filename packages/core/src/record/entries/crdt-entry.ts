@@ -16,7 +16,10 @@ interface EntryBase {
   readonly path: Path;
   readonly dot: Dot;
   readonly timeMs: number;
-  /** Unset for marks, because they outlive the incarnations of a key. Also unset for changes written by release 0.4.0. */
+  /**
+   * The *incarnation* that the change belongs to: one lifetime of the key, from its creation until it is deleted or
+   * expires. Unset for a `Mark`, which outlives incarnations, and for changes written by release 0.4.0.
+   */
   readonly incarnation?: Incarnation | undefined;
 }
 
@@ -50,7 +53,10 @@ export interface Count extends EntryBase {
   readonly start: Sequence;
   /** The sum of the store's increments since `start`. */
   readonly total: Amount;
-  /** The totals before the last few increments, oldest first. Present only if the object has had more counts than a context can carry. */
+  /**
+   * The totals before the last few increments, oldest first. Normally a client's context carries the totals that it
+   * saw. These are kept only if the object has had more counts than a context can carry.
+   */
   readonly earlier: readonly Total[];
   readonly place: number;
   /** The key's expiry time as the writer saw it. Only a key-level count has an expiry time and a session. */
@@ -58,7 +64,10 @@ export interface Count extends EntryBase {
   readonly session: VersionVector;
 }
 
-/** Records that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`. */
+/**
+ * Records that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`.
+ * Readers subtract `total` from the count, so that later increments still show.
+ */
 export interface Mark extends EntryBase {
   readonly kind: 'mark';
   readonly of: StoreId;
@@ -72,7 +81,7 @@ export interface Mark extends EntryBase {
 export interface TtlEntry extends EntryBase {
   readonly kind: 'ttl';
   readonly endMs: number;
-  /** Whether the edit that created the key specified no TTL. Any other TTL overrides an implied TTL. */
+  /** Set if the edit that created the key specified no TTL, so that this is the default. Any other TTL overrides it. */
   readonly isImplied: boolean;
   /** The dots of the values that the writer had seen. They expire with this TTL even if their own TTL was longer. */
   readonly over: readonly Dot[];

@@ -1,4 +1,6 @@
-// A page of a record's changes (CRDT entries), and its binary codec. Pages are decoded lazily.
+// A page of a record's changes (CRDT entries), and its binary codec. Pages are decoded lazily. A change belongs to a
+// path: the key itself, or a field. A *count* is one store's share of a counter, and a *mark* records how much of a
+// count a write has replaced. An *incarnation* is one lifetime of the key. `crdt-entry.ts` describes all fields.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
@@ -16,12 +18,13 @@ export interface PageSummary {
   readonly changes: number;
   /** The number of paths that these changes alone give a value. */
   readonly names: number;
-  /** The highest `place` of a change. */
+  /** The highest `place` (a field's position in insertion order) of a change. */
   readonly lastPlace: number;
+  /** The number of *spare* removals: removals of a field that none of the stored values seen by the writer has. */
   readonly spareRemovals: number;
   /** The number of field-level counts and marks. */
   readonly tallies: number;
-  /** The stores that have finished field-level marks in this page (`isFinished`). */
+  /** The stores that have a *finished* field-level mark in this page: one with no count left to subtract from. */
   readonly finished: readonly StoreId[];
 }
 
@@ -74,9 +77,11 @@ const KIND_MASK = 7;
 /** These tag bytes appear between changes. They set or clear the incarnation of all following changes. */
 const INCARNATION = 7;
 const NO_INCARNATION = 6;
+/** Set if the change removes its field. */
 const REMOVES = 8;
-/** Set if a removal is spare (`isSpare`), a TTL is implied, or a mark is inexact. */
+/** The boolean of the change's kind: `isSpare` for a field, `isImplied` for a TTL, and `isInexact` for a mark. */
 const IS_WEAK = 16;
+/** Set if an expiry time follows. */
 const ENDS = 32;
 const HAS_SESSION = 64;
 /** The path differs from the previous change's path, and its length follows. */

@@ -1,4 +1,5 @@
-// The paged, immutable table that holds a record's changes (CRDT entries).
+// The paged, immutable table that holds a record's changes (CRDT entries). Each change has a *path*, which names the
+// key itself (the empty path) or a field. A field's path begins with a letter for the object's type, its *root*.
 
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { type CrdtEntry, compareChanges } from './crdt-entry.ts';
@@ -92,6 +93,7 @@ export class CrdtTable {
   with(removed: ReadonlySet<CrdtEntry>, added: readonly CrdtEntry[]): CrdtTable {
     if (removed.size === 0 && added.length === 0) return this;
     const touched = new Map<number, CrdtEntry[]>();
+    // Returns the new list of changes for the page that holds this path, and marks that page for re-encoding.
     const changesBeside = ({ path }: CrdtEntry): CrdtEntry[] => {
       const at = Math.max(0, this.#pagesUpTo(path) - 1);
       const kept = touched.get(at) ?? this.pages[at]?.changes.filter((change) => !removed.has(change)) ?? [];

@@ -1,6 +1,9 @@
-// A client can read counter fields in one region, and write the object back in another region that has not received those
-// counts yet. The store there cannot mark the counts as replaced in the usual way, because a context has only the digests
-// of their paths. It writes *early marks* instead, whose paths consist of those digests. Readers apply early marks to the
+// A *count* is one store's share of a counter. A write that replaces a count leaves a *mark* at the count's path, with
+// the amount that readers must subtract.
+//
+// A client can read counter fields in one region, and write the object back in another region that has not received
+// those counts yet. The store there cannot write ordinary marks, because the client's context has only the digests of
+// the paths. It writes *early marks* instead, whose paths consist of those digests. Readers apply early marks to the
 // counts once the counts arrive (rule 4 of docs/internals/changes.md).
 
 import { covers } from '../causality/version-vector.ts';
@@ -41,15 +44,16 @@ export function resolvedMarks(table: CrdtTable): readonly Mark[] {
 }
 
 /**
- * The marks that puts and deletes imply under last-writer-wins. Such a write replaces only what its store has. Its
- * context has no total for a count that was already gone at the store where the client read, so it leaves no early
- * mark either. But merging an older record may still reintroduce that count.
+ * Derives the marks that puts and deletes do not store under last-writer-wins. There, a write replaces only the counts
+ * that its store has. If a count was already gone where the client read, the context has no total for it, so the write
+ * leaves no early mark either. Merging an older record may still reintroduce that count. So a count is treated as fully
+ * replaced if the causal metadata of a sibling shows that its writer had seen the count.
  */
 export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): readonly Mark[] {
-  const writeOver = ({ dot }: CrdtEntry): Sibling | undefined =>
+  const writeThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
     siblings.find(({ causal }) => causal && covers(causal.seen, dot));
   // Every edit leaves a key-level change, so no field page is decoded unless such a change has arrived late.
-  if (!table.ofKey.some((change) => change.kind !== 'mark' && writeOver(change))) return NONE;
+  if (!table.ofKey.some((change) => change.kind !== 'mark' && writeThatSaw(change))) return NONE;
   const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
   return [table.ofKey, ...byPath(tallied)].flatMap(liveCounts).flatMap((count): readonly Mark[] => {
     const {
@@ -57,21 +61,30 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
       total,
       dot: { store: of, sequence: upTo },
     } = count;
-    const write = writeOver(count);
+    const write = writeThatSaw(count);
     return write ? [{ kind: 'mark', path, dot: write.dot, timeMs: write.timeMs, of, upTo, total }] : NONE;
   });
 }
 
+/**
+ * The early mark that applies to a count, moved to the count's path. `undefined` if none covers more of the count than
+ * the ordinary marks in `group`, the changes at that path.
+ */
 function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {
   const { path, dot, start } = count;
-  const [withTotal, without] = [digestOfPath(path), ALL_FIELDS].map((digest) =>
+  const [withTotal, withoutTotal] = [digestOfPath(path), ALL_FIELDS].map((digest) =>
     lastMarkOf(dot.store, table.at(earlyPathOf(digest))),
   );
-  const mark = without && without.upTo > (withTotal?.upTo ?? 0) ? withTotalOf(count, without) : withTotal;
+  const mark =
+    withoutTotal && withoutTotal.upTo > (withTotal?.upTo ?? 0) ? withTotalOf(count, withoutTotal) : withTotal;
   const isNewer = mark && mark.upTo >= start && mark.upTo > (lastMarkOf(dot.store, group)?.upTo ?? 0);
   return isNewer ? { ...mark, path } : undefined;
 }
 
+/**
+ * Fills in the total of an `ALL_FIELDS` mark from the count's history. If the history does not reach back far enough,
+ * uses the current total and flags the mark as inexact.
+ */
 function withTotalOf({ dot, total, earlier }: Count, mark: Mark): Mark {
   if (dot.sequence <= mark.upTo) return { ...mark, upTo: dot.sequence, total };
   const seen = earlier.findLast(({ sequence }) => sequence <= mark.upTo);

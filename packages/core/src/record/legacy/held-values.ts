@@ -1,4 +1,6 @@
-// Decodes the internal siblings of release 0.3.0 (sibling-kinds.ts).
+// Release 0.3.0 stored counters and TTL changes as internal siblings (sibling-kinds.ts). A `SUBTOTAL` is one store's
+// share of a counter, an `OVERWRITE` wraps a value that was written over a counter, and a `LIFETIME` gives other
+// siblings a new expiry time. This file decodes them into the values that a record holds.
 
 import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Total, Totals } from '../causality/totals.ts';

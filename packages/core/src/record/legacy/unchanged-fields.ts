@@ -1,11 +1,17 @@
-// A put written by release 0.4.0 does not record what it had seen. So readers estimate which fields it
-// has left unchanged, as that release did.
+// A put writes a whole object, and does not say which fields its client modified. To resolve it against a concurrent
+// partial update, readers compare each field of the put with the content that the put's client had read. A put written
+// by release 0.4.0 does not record what it had seen, so this file estimates that content, as that release did.
 
 import type { FieldEntry } from '../entries/crdt-entry.ts';
 import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
 import { isObject } from '../values/json-members.ts';
 
-/** The digest of the content that a 0.4.0 put has in this field if it has left the field unchanged. */
+/**
+ * Given a concurrent change (CRDT entry) of a field, returns the digest of the content that a 0.4.0 put has there if it
+ * left the field unchanged. That is normally `was`, the digest of the field before the change. For a repeat (see
+ * below), it is the last different digest among the field's `earlier` changes. A change without an `incarnation` was
+ * itself written by 0.4.0, and its `was` is used as it is.
+ */
 export function estimatedReadDigest({ incarnation, was, value, earlier }: FieldEntry): number {
   if (!incarnation || !isRepeat(was, value)) return was;
   return earlier.findLast((one) => one.was !== was)?.was ?? was;
@@ -18,6 +24,6 @@ export function estimatedReadDigest({ incarnation, was, value, earlier }: FieldE
  * - It creates a new object in place of a removed field. Otherwise the new object would be merged with
  * the old object, if a concurrent put has that.
  */
-function isRepeat(found: number, value: FieldEntry['value']): boolean {
-  return found === NO_DIGEST ? !value || isObject(value) : found === digestOfJson(value ?? undefined);
+function isRepeat(digestBefore: number, value: FieldEntry['value']): boolean {
+  return digestBefore === NO_DIGEST ? !value || isObject(value) : digestBefore === digestOfJson(value ?? undefined);
 }

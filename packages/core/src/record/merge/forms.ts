@@ -1,3 +1,6 @@
+// Replicas can hold different bytes for the same write (the same dot). These variants are called *forms*. This file
+// orders them, so that a merge keeps the same form on every replica.
+
 import { ByteWriter, compareBytes } from '../../base/bytes.ts';
 import { writeCausalMetadata } from '../causality/causal-metadata-codec.ts';
 import type { Sibling } from '../entries/record.ts';
@@ -7,13 +10,15 @@ import { plainBytesOf } from '../values/compressed-value.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Orders the forms (stored variants) of one write, preferred form first, so that all replicas keep the
- * same form. Returns 0 only for equal forms. Forms differ for these reasons:
- * - A write folds changes into a value that it keeps. The later form is preferred.
+ * Orders the forms of one write, preferred form first. Returns 0 only for equal forms. Forms differ for these reasons:
+ * - A later write has *folded* partial updates into the value: stored it with them applied, under its old dot. The form
+ *   folded later is preferred.
  * - An import has lost the causal metadata of a value. The form with causal metadata is preferred.
- * - An edit blanks the fields that it removes from a value. The shorter form is preferred.
+ * - A partial update that removes fields also erases their content from the stored value. The shorter form is
+ *   preferred.
  * - An import supplies an uncompressed value that other replicas hold compressed. The compressed form is preferred.
- * - Two stores move a value to the ledger, each with the changes and the TTL that it knows. Either form is acceptable.
+ * - Two stores move a value to the ledger, each with the partial updates and the TTL that it knows. Either form is
+ *   acceptable.
  */
 export function compareForms(one: Sibling, other: Sibling): number {
   if (one === other) return 0;

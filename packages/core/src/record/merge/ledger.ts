@@ -70,8 +70,8 @@ export function ledgerOf(entries: readonly LedgerEntry[], lastTimeMs: number | u
 }
 
 /**
- * Chooses between two ledger entries for the same write. The earlier entry is kept, because a later
- * version of an object may lack a field in which this write lost.
+ * Chooses between two ledger entries for the same write. The entry that was made first is kept: partial updates may
+ * since have changed the object, so the later entry may lack the very field in which this write lost.
  */
 function preferredEntry(one: LedgerEntry, other: LedgerEntry): LedgerEntry {
   const order =

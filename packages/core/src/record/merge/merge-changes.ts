@@ -17,6 +17,7 @@ export interface MergedChanges {
   readonly changes: CrdtTable | undefined;
   /** Whether the result equals the local changes. */
   readonly isLocal: boolean;
+  /** Whether the result equals the incoming changes. */
   readonly isIncoming: boolean;
   /** Whether the merge combined conflicting changes, which set one field to different values. */
   readonly hasRivals: boolean;
@@ -56,6 +57,7 @@ interface Difference {
   readonly theirs: CrdtPage[];
 }
 
+/** Splits two tables, in path order, into the pages that both have and the differing runs between those pages. */
 function alignedPages(own: readonly CrdtPage[], theirs: readonly CrdtPage[]): readonly (CrdtPage | Difference)[] {
   const stretches: (CrdtPage | Difference)[] = [];
   let open: Difference | undefined;

@@ -1,4 +1,6 @@
-// Merges two replicas' records of an eventual key.
+// Merges two replicas' records of an eventual key: their siblings, ledgers and *changes* (the CRDT entries of partial
+// updates). Replicas can hold different bytes for one sibling, called *forms*, and the merge picks the same form on
+// each.
 
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VectorLookup } from '../causality/version-vector.ts';
@@ -75,8 +77,9 @@ function mergeEntries(
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
-  // A write to a dead (deleted or expired) record keeps the record's marks, and an edit also keeps its
-  // tombstones. Neither is visible, so a store that has already removed that record accepts them again with the
+  // A write to a deleted or expired record keeps the record's *marks* (the replaced amounts of counters), and a partial
+  // update also keeps its tombstones. A store that has already garbage-collected that record would normally discard
+  // both, because its claims cover them. Neither is visible to readers, so the store accepts them again with the new
   // write. Otherwise the replicas would hold different bytes under the same vector.
   const takesTombstones = !local && hasChanges && !descends(applied, incoming.vector);
   const taken = incoming.siblings.filter(
@@ -120,8 +123,9 @@ function mergedChangesOf(
 type CompareForms = (one: Sibling, other: Sibling) => number;
 
 /**
- * Without changes, two forms of a value with the same causal metadata can differ only in their compression: after an import, one replica
- * may hold it uncompressed. The compressed form wins, so that all replicas end up with the same bytes.
+ * Orders the forms of a value in a record without changes. Unless a write has stored the value with changes applied
+ * (`foldedMs`), forms can differ only in their compression: after an import, one replica may hold the value
+ * uncompressed. The compressed form wins, so that all replicas end up with the same bytes.
  */
 function compareCompression(one: Sibling, other: Sibling): number {
   if (one.causal?.foldedMs || one.causal?.foldedMs !== other.causal?.foldedMs) return compareForms(one, other);

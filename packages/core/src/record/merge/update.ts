@@ -1,4 +1,6 @@
 // Applies a put or a delete to a record: decides which siblings the write replaces, keeps or moves to the ledger.
+//
+// A *winner* is the sibling that readers see under last-writer-wins. *Changes* are the CRDT entries of partial updates.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -23,7 +25,7 @@ export interface WriteStamp {
   readonly dot: Dot;
   readonly wallMs: number;
   readonly session: VersionVector;
-  /** The incarnation of the key that the write belongs to. */
+  /** The lifetime of the key that the write belongs to. A new one starts whenever a write finds the key absent. */
   readonly incarnation: Incarnation;
 }
 
@@ -156,12 +158,14 @@ export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context
   const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
   const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
-  // Replacing one unchanged sibling adds no conflict. So other siblings are no reason to reject the
-  // write: the client's own writes may have created them.
+  // With `BY_DOT`, the client replaces only the sibling `own`. If that sibling is still stored unmodified, replacing it
+  // adds no conflict. Other siblings are then no reason to reject the write: the client's own writes may have created
+  // them.
   const isIntact = (one: Sibling): boolean => own !== undefined && sameDot(one.dot, own) && !one.causal?.foldedMs;
   if (shownAs === BY_DOT && record.siblings.some(isIntact)) return false;
   if (vector.size > 0) return unseen.length > 0;
-  // The context of a single value does not show which other values its client has read.
+  // A context without a vector names a single value, and does not show which other values its client has read. So
+  // unseen values count only if that value has been replaced.
   if (own) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, own));
   return shownAs === undefined && unseen.some((one) => isLive(one, wallMs));
 }
