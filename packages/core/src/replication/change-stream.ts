@@ -26,6 +26,7 @@ export interface StreamPosition {
 
 export const START_POSITION: StreamPosition = { cursor: 0 as Sequence, applied: 0 as Sequence, isFilled: false };
 
+/** The range of the origin's index that one batch covers: the sequences above `from`, up to `upTo`. */
 export interface StreamBatch {
   readonly from: Sequence;
   readonly upTo: Sequence;

@@ -44,10 +44,14 @@ export function afterClockWentBack(before: ExpiryPromise, pastMs: number, claims
 export function timeOfEdit(record: VersionedRecord, wallMs: number, { pastMs, ahead }: ExpiryPromise): number {
   if (wallMs >= pastMs && wallMs >= ahead.pastMs) return wallMs;
   const byPromise = lastEndBy(record, pastMs);
-  return Math.max(wallMs, byPromise, wallMs >= ahead.pastMs ? 0 : lastEndBy(within(record, ahead.seen), ahead.pastMs));
+  return Math.max(
+    wallMs,
+    byPromise,
+    wallMs >= ahead.pastMs ? 0 : lastEndBy(restrictedTo(record, ahead.seen), ahead.pastMs),
+  );
 }
 
-function within(record: VersionedRecord, seen: VersionVector): VersionedRecord {
+function restrictedTo(record: VersionedRecord, seen: VersionVector): VersionedRecord {
   const siblings = record.siblings.filter(({ dot }) => covers(seen, dot));
   const changes = record.changes?.filter(({ dot }) => covers(seen, dot));
   return withChanges({ ...record, siblings }, changes);

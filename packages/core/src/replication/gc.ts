@@ -79,8 +79,8 @@ export function recordBefore(removed: VersionVector | undefined): VersionedRecor
  */
 export function withoutRemoved(record: VersionedRecord, claims: VersionVector): VersionedRecord | undefined {
   if (descends(claims, record.vector)) return undefined;
-  // Marks, and tombstones in a record with changes, are kept: the peer accepts them again together with
-  // the writes that it lacks (see `mergeRecords`).
+  // Marks (which record how much of a counter was overwritten) are kept, and so are the tombstones of a record that
+  // still has changes (CRDT entries). The peer accepts both again with the writes that it lacks (see `mergeRecords`).
   const changes = record.changes?.filter(({ dot, kind }) => !covers(claims, dot) || kind === 'mark');
   const siblings = record.siblings.filter(({ dot, body }) => !covers(claims, dot) || (changes && body === null));
   if (siblings.length === record.siblings.length && changes === record.changes) return record;

@@ -16,16 +16,16 @@ interface Source {
  * A group of this store's keys that have the same placement and the same `holders`. The holders are the peers that are replicas of these
  * keys, among those from which this store has copied records.
  */
-interface Share {
+interface KeyGroup {
   readonly placement: Placement;
   readonly holders: readonly Source[];
 }
 
 /**
- * The claims that a store may adopt after it has copied the records of the peers `origins`, in a bootstrap or an anti-entropy comparison.
- * A peer's claim about a store X holds only for the keys that the peer has. So for each key here that X may have written,
- * take the highest claim among the peers that have the key. The lowest of these values holds for all keys, and is the
- * result. Keys that none of the peers has are ignored, because no peer could send them.
+ * The claims that a store may adopt after it has copied the records of the peers `origins`, in a bootstrap or an
+ * anti-entropy repair. A peer's claim about a store X holds only for the keys that the peer has. So for each key here
+ * that X may have written, take the highest claim among the peers that have the key. The lowest of these values holds
+ * for all keys, and is the result. Keys that none of the peers has are ignored, because no peer could send them.
  */
 export function inheritedClaims(
   self: StoreName,
@@ -33,14 +33,14 @@ export function inheritedClaims(
   placements: readonly Placement[],
   table: PlacementTable,
 ): VersionVector {
-  const most = origins.reduce((claims, origin) => join(claims, origin.claims), EMPTY_VECTOR);
-  if (most.size === 0) return most;
-  const shares = sharesOf(self, origins, placements, table);
+  const highestClaims = origins.reduce((claims, origin) => join(claims, origin.claims), EMPTY_VECTOR);
+  if (highestClaims.size === 0) return highestClaims;
+  const groups = keyGroupsOf(self, origins, placements, table);
   const inherited = new Map<StoreId, Sequence>();
-  for (const [id, highest] of most) {
+  for (const [id, highest] of highestClaims) {
     const region = table.regionOfStore(storeNameOf(id));
     let least = highest;
-    for (const { placement, holders } of shares) {
+    for (const { placement, holders } of groups) {
       // For this store's own former ids, keep the highest claim of any peer. This store's claims on those ids must match its
       // peers' claims, and no stream would raise them later, because those ids make no further writes.
       if (storeNameOf(id) === self || !mayHold(placement, region)) continue;
@@ -60,13 +60,13 @@ function mayHold(placement: Placement, region: RegionName | undefined): boolean 
   return placement === 'all' || region === undefined || (placement[region] ?? 0) > 0;
 }
 
-function sharesOf(
+function keyGroupsOf(
   self: StoreName,
   origins: readonly Source[],
   placements: readonly Placement[],
   table: PlacementTable,
-): readonly Share[] {
-  const shares = new Map<string, Share>();
+): readonly KeyGroup[] {
+  const groups = new Map<string, KeyGroup>();
   for (const placement of new Map(placements.map((one) => [JSON.stringify(one), one])).values()) {
     for (let partition = 0; partition < PARTITIONS; partition++) {
       // `hosts` also includes the keys that this store is receiving in a layout change, and does not serve yet.
@@ -74,8 +74,8 @@ function sharesOf(
       const replicas = new Set(table.replicas(placement, partition as Partition).map(({ store }) => store));
       const holders = origins.filter(({ store }) => replicas.has(store));
       if (holders.length === 0) continue;
-      shares.set(JSON.stringify([placement, holders.map(({ store }) => store)]), { placement, holders });
+      groups.set(JSON.stringify([placement, holders.map(({ store }) => store)]), { placement, holders });
     }
   }
-  return [...shares.values()];
+  return [...groups.values()];
 }

@@ -5,11 +5,12 @@ import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
 import { join, type VersionVector } from '../record/causality/version-vector.ts';
 
 /**
- * Summarizes the writes of the records that a store has removed from one namespace. A new record
- * starts from this summary (`recordBefore`).
- * Invariant: `removedIn(summary, partition)` covers the version vector of every record that was removed from that partition.
- * The scope records the partitions in which each store id has actually occurred. Filtering by the key's replicas would be
- * simpler, but would miss the writes of former replicas and of imported records, and so resurrect deleted values.
+ * Summarizes the writes of the records that a store has garbage-collected from one namespace. The version vector of a
+ * new record starts from this summary (`recordBefore`), so that it supersedes tombstones that other replicas still
+ * have. Invariant: `removedIn(summary, partition)` covers the version vector of every record that was removed from that
+ * partition. To keep new vectors small, the *scope* records the partitions in which each store id has actually
+ * occurred, and a new record gets only the ids of its partition. Filtering by the key's replicas would be simpler, but
+ * would miss the writes of former replicas and of imported records, and so resurrect deleted values.
  */
 export interface RemovedWrites {
   /** The join of the version vectors of all removed records. */
@@ -19,7 +20,7 @@ export interface RemovedWrites {
 }
 
 export interface RemovalScope {
-  /** How the partitions were computed. */
+  /** The method by which keys were mapped to partitions. */
   readonly by: PartitionBy;
   /** Per store id, a bitmap of the partitions in which the id has occurred. An id without an entry applies to every partition. */
   readonly partitions: ReadonlyMap<StoreId, bigint>;

@@ -44,7 +44,7 @@ export function isReadable(bytes: Uint8Array): boolean {
  * live, so that nothing removes them.
  */
 export function unseenFromMs(bytes: Uint8Array): number | undefined {
-  return ofReadable(bytes, isRegisterBytes(bytes) ? registerDeadFromMs : recordDeadFromMs);
+  return measureIfReadable(bytes, isRegisterBytes(bytes) ? registerDeadFromMs : recordDeadFromMs);
 }
 
 /**
@@ -52,7 +52,7 @@ export function unseenFromMs(bytes: Uint8Array): number | undefined {
  * deleted register is needed for as long as it remembers idempotency keys.
  */
 export function deadFromMs(bytes: Uint8Array): number | undefined {
-  return ofReadable(bytes, isRegisterBytes(bytes) ? registerNeededUntilMs : recordDeadFromMs);
+  return measureIfReadable(bytes, isRegisterBytes(bytes) ? registerNeededUntilMs : recordDeadFromMs);
 }
 
 /**
@@ -65,7 +65,7 @@ export function countedUntilMs(key: RecordKey, bytes: Uint8Array): number {
 
 /** The length that a stored row would have if none of its values were compressed. */
 export function plainLengthOf(bytes: Uint8Array): number {
-  return bytes.length + (ofReadable(bytes, bytesSavedIn) ?? 0);
+  return bytes.length + (measureIfReadable(bytes, bytesSavedIn) ?? 0);
 }
 
 function bytesSavedIn(bytes: Uint8Array): number {
@@ -73,11 +73,11 @@ function bytesSavedIn(bytes: Uint8Array): number {
 }
 
 /**
- * For a key that has been in a transaction, the length that its row will have once its intents are resolved. Until then the row holds the value up to
- * four times. `undefined` for all other rows.
+ * For a key that has been in a transaction, the length that its row will have once its intents (pending transactional
+ * writes) are resolved. Until then the row holds the value up to four times. `undefined` for all other rows.
  */
 export function transactedLengthOf(bytes: Uint8Array): number | undefined {
-  return isRegisterBytes(bytes) ? ofReadable(bytes, resolvedRegisterLength) : undefined;
+  return isRegisterBytes(bytes) ? measureIfReadable(bytes, resolvedRegisterLength) : undefined;
 }
 
 /**
@@ -94,7 +94,7 @@ function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentTy
   return [...siblings.map(plainOf), ...ledger.map(({ sibling }) => sibling)];
 }
 
-function ofReadable(bytes: Uint8Array, measure: (bytes: Uint8Array) => number | undefined): number | undefined {
+function measureIfReadable(bytes: Uint8Array, measure: (bytes: Uint8Array) => number | undefined): number | undefined {
   try {
     return measure(bytes);
   } catch (error) {

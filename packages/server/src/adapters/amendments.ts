@@ -19,6 +19,7 @@ export function withRenewedId(former: StoreId, id: StoreId): Amendment<void> {
   };
 }
 
+/** Forgets how far the store has merged the writes of every other store. */
 export function withoutPositions(draft: CommitDraft): void {
   if (draft.positions.size > 0) draft.positions = new Map();
 }

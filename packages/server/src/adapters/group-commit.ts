@@ -37,6 +37,7 @@ export interface GroupCommitOptions {
 }
 
 interface Request extends BatchedUpdate {
+  /** Whether the request goes to the front of the queue, and runs even while the queue is paused. */
   readonly isFirst: boolean;
   /** Whether this is a removal that is being retried, because it shared a commit that failed on a full disk. */
   isSecondAttempt: boolean;
@@ -108,7 +109,9 @@ export class GroupCommit implements UpdateQueue {
     return this.#enqueue(NO_KEYS, decide, undefined, true);
   }
 
-  /** Queues a change of metadata. Resolves with the amendment's result once the change is durable. */
+  /**
+   * Queues an *amendment*, a function that changes the store's metadata. Resolves with its result once it is durable.
+   */
   amend<Result>(amendment: Amendment<Result>): Promise<Result> {
     return this.#enqueue(NO_KEYS, undefined, amendment);
   }
@@ -204,6 +207,9 @@ export class GroupCommit implements UpdateQueue {
     );
   }
 
+  /**
+   * Runs queued requests in `batch` until it is full or one is not ready. Retried removals get a batch of their own.
+   */
   #take(batch: CommitBatch): Request[] {
     let requests: Request[] = [];
     const queue = this.#queue;
@@ -220,7 +226,7 @@ export class GroupCommit implements UpdateQueue {
 
   #finish(requests: readonly Request[], changes: CommitChanges | undefined, failure: unknown): void {
     if (this.#isHalted) return;
-    if (failure instanceof StoreFullError) requests = this.#withoutRemovals(requests);
+    if (failure instanceof StoreFullError) requests = this.#requeueRemovals(requests);
     if (changes && !failure) this.#state = changes.after;
     // Start the next commit before settling this commit's requests, so that the disk works in the meantime.
     const next = this.#hasReady ? this.#begin() : undefined;
@@ -246,7 +252,7 @@ export class GroupCommit implements UpdateQueue {
    * After a commit has failed on a full disk, requeues its removals for a commit of their own, which can succeed because it frees space.
    * Returns the remaining requests, which fail.
    */
-  #withoutRemovals(requests: readonly Request[]): readonly Request[] {
+  #requeueRemovals(requests: readonly Request[]): readonly Request[] {
     const removals = requests.filter(({ onlyRemoves, isSecondAttempt }) => onlyRemoves && !isSecondAttempt);
     if (removals.length === 0 || removals.length === requests.length) return requests;
     for (const removal of removals) removal.isSecondAttempt = true;

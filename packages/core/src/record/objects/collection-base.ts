@@ -1,5 +1,6 @@
 import { memoLimits } from '../../base/memo-limits.ts';
-// Parses the hashes and sets that are stored as whole values: in strong namespaces, after a restore or a rename, and by release 0.3.0.
+// Parses a hash or set (a *collection*) that is stored as one value rather than as CRDT entries: in strong namespaces,
+// after a restore or a rename, and by release 0.3.0. The result is the *base* to which field changes are applied.
 
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textIfUtf8 } from '../../base/texts.ts';
@@ -47,22 +48,22 @@ export function collectionBaseOf(
   decompress: Decompress,
 ): MembersBase | Unreadable {
   const plainBytes = versions.reduce((sum, version) => sum + plainBytesOf(version), 0);
-  if (plainBytes < memoLimits.collectionsFromBytes) return parsed(versions, decompress);
+  if (plainBytes < memoLimits.collectionsFromBytes) return parseCollection(versions, decompress);
   const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
   const bodies = versions.map(({ body }) => body);
   return parsedCache.get(label, bodies, () =>
-    parsed(
+    parseCollection(
       versions.map((version) => ({ ...version, body: new Uint8Array(version.body) })),
       decompress,
     ),
   );
 }
 
-function parsed(versions: readonly StoredCollection[], decompress: Decompress): MembersBase | Unreadable {
+function parseCollection(versions: readonly StoredCollection[], decompress: Decompress): MembersBase | Unreadable {
   const first = versions[0] as StoredCollection;
-  const released = legacyCollectionOf(typeOfValue(first));
+  const legacyType = legacyCollectionOf(typeOfValue(first));
   try {
-    if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, decompress)));
+    if (legacyType) return new MembersBase(membersOfFieldMap(legacyType, fieldMapOf(versions, decompress)));
     const { body } = decompressed(first, decompress);
     const isLarge = body.length >= memoLimits.collectionsFromBytes && textIfUtf8(body) !== undefined;
     return isLarge ? new IndexedBase(body) : new MembersBase(membersOfCollection(body));
@@ -114,7 +115,8 @@ class IndexedBase extends MembersBase {
   }
 
   override with(changes: MemberChanges): Uint8Array {
-    // Callers recognize an empty collection by its exact bytes, which only the map-based implementation guarantees.
+    // If the changes could remove every member, use the map-based implementation. Only it returns exactly `{}`, the
+    // bytes by which callers recognize an empty collection.
     return changes.size < this.size ? new JsonBase(this.json).with(changes) : super.with(changes);
   }
 }

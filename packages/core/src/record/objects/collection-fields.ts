@@ -28,7 +28,10 @@ export class CollectionFields {
     return hasMoreThan(this.#object, count);
   }
 
-  /** The uncompressed size in a store. At least the length of `whole`, except for collections in the format of release 0.3.0. */
+  /**
+   * The uncompressed size of the stored values and changes. It is an upper bound on the length of `whole()`, except
+   * for collections in the format of release 0.3.0.
+   */
   get storedBytes(): number {
     return this.#versions.reduce((sum, version) => sum + plainBytesOf(version), this.#object.changes.bytes);
   }

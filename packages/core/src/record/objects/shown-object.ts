@@ -1,5 +1,9 @@
 // Computes the object that readers see: a stored base value with the field changes (CRDT entries)
-// applied and per-field conflicts resolved.
+// applied and per-field conflicts resolved. "The put" is the write that stored the base. A change sets or removes a
+// field, or is a *count* (one store's sum of increments) or a *mark* (how much of a count a later write has replaced).
+// A put does not say which fields its client modified. So each change records a digest of the field's previous content
+// (`was`), which reveals what the client of a concurrent put had read. If fields conflict, readers get several
+// *versions* of the object: one with all the winning values, and others with the losing values.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -36,15 +40,15 @@ export type FieldValue = Uint8Array | ObjectNode | undefined;
 export interface Rival {
   readonly value: FieldValue;
   /**
-   * Rivals with the same party are shown together in one version of the object. The party identifies the
-   * put, or the store that made a change.
+   * Who wrote this value: `PUT_PARTY` for the put, or the id of the store that made the change. The losing values of
+   * one party are shown together in one version of the object.
    */
   readonly party: string;
   readonly writer: StoreId;
   readonly timeMs: number;
   /**
-   * The dot of a change that is part of the conflict. For the put, this is the competing change's dot,
-   * because the put's own dot identifies the winning version.
+   * The dot that identifies a version in which this rival is shown as a loser. A change uses its own dot. The put
+   * borrows the dot of the change that it competes with, because its own dot already identifies the winning version.
    */
   readonly dot: Dot;
 }
@@ -71,8 +75,8 @@ export class ShownObject {
   readonly root: ObjectNode;
   readonly changes: CrdtTable;
   /**
-   * Whether the table may still contain changes that the put's client had seen, either directly or
-   * through a value that the put replaced, even an expired value.
+   * Whether `changes` may still contain changes that the put supersedes. Those are the changes that the put's client
+   * had read, or that the writer of a value which the put replaced had read, even if that value had expired.
    */
   readonly mayHaveSeenChanges: boolean;
   readonly #put: BaseWrite | undefined;
@@ -88,12 +92,12 @@ export class ShownObject {
 
   /** The visible values of the named members of an object. */
   members(object: ObjectNode, names: readonly QuotedName[]): readonly FieldValue[] {
-    const held = object.base.find(names);
+    const baseMembers = object.base.find(names);
     return names.map((name) => {
       const path = object.path + name;
       return this.#field(
         path,
-        held.get(name),
+        baseMembers.get(name),
         this.changes.at(path),
         this.type === 'json' ? new ChangesBelow(this.changes, path) : NONE,
         WINNER,
@@ -121,7 +125,7 @@ export class ShownObject {
     return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value, lost);
   }
 
-  /** Serializes the object. `lost` collects the removals that lost, because their fields are still in the result. */
+  /** Serializes the object. `lost` collects the removals that lost a conflict: their fields are still in the result. */
   json(choose = WINNER, object = this.root, lost?: Removal[]): Uint8Array {
     return object.base.with(this.changedMembers(object, choose, lost));
   }
@@ -132,10 +136,10 @@ export class ShownObject {
     const members = [...byMember(path, below)].sort((one, other) => one.place - other.place);
     const changed = new Map<QuotedName, Uint8Array | undefined>();
     if (members.length === 0) return changed;
-    const held = base.find(members.map(({ name }) => name));
+    const baseMembers = base.find(members.map(({ name }) => name));
     for (const member of members) {
       const { name, here, deeper } = member;
-      const before = held.get(name);
+      const before = baseMembers.get(name);
       const value = this.jsonOf(this.#field(path + name, before, here, deeper ?? NONE, choose), choose, lost);
       if (lost && value) this.#addLostRemovals(lost, object, member, before);
       if (value !== before) changed.set(name, value);
@@ -147,15 +151,16 @@ export class ShownObject {
    * Adds to `lost` the removals of a field that is still visible. An increment of the field does not
    * defeat a removal, because the increment is applied on top of the removal.
    */
-  #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, held: Uint8Array | undefined): void {
+  #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, baseValue: Uint8Array | undefined): void {
     const { name, here, deeper = NONE } = member;
-    const put = held || parent.base === MembersBase.EMPTY ? undefined : this.#put;
-    const isLeftOut = put?.causal && this.#wasThereBeforePut(here, deeper);
-    if (!isLeftOut && !here.some(isRemoval)) return;
+    const put = baseValue || parent.base === MembersBase.EMPTY ? undefined : this.#put;
+    // A put that omits a field which its client had read counts as a removal of that field.
+    const isRemovedByPut = put?.causal && this.#wasThereBeforePut(here, deeper);
+    if (!isRemovedByPut && !here.some(isRemoval)) return;
     const path = parent.path + name;
-    if (this.#withoutCounts(path, held, here, deeper, WINNER) === undefined) return;
+    if (this.#withoutCounts(path, baseValue, here, deeper, WINNER) === undefined) return;
     const removals = here.filter((one) => isRemoval(one) && !this.#isSeenByPut(one));
-    for (const { dot, timeMs } of isLeftOut ? [...removals, put] : removals) lost.push({ path, dot, timeMs });
+    for (const { dot, timeMs } of isRemovedByPut ? [...removals, put] : removals) lost.push({ path, dot, timeMs });
   }
 
   /** Whether concurrent changes prove that a field existed when the client of the put read the key. */
@@ -167,7 +172,8 @@ export class ShownObject {
       const read = this.#isConcurrentWithPut(one) ? this.#readByPut(one) : NO_DIGEST;
       if (read !== NO_DIGEST && read !== UNKNOWN_DIGEST) return true;
     }
-    // An edit that finds no parent object for its field creates one.
+    // An edit creates the parent object of its field if that is missing. So a concurrent change below this field, with
+    // no change of the field itself, proves that the field already existed.
     return !isWritten && below.some((one) => one.kind === 'field' && this.#isConcurrentWithPut(one));
   }
 
@@ -176,27 +182,27 @@ export class ShownObject {
   }
 
   /**
-   * Resolves one field. `held` is the base's value for the field, `here` are the changes at its path,
+   * Resolves one field. `baseValue` is the base's value for the field, `here` are the changes at its path,
    * and `below` are the changes at deeper paths.
    */
   #field(
     path: Path,
-    held: Uint8Array | undefined,
+    baseValue: Uint8Array | undefined,
     here: readonly CrdtEntry[],
     below: Iterable<CrdtEntry>,
     choose: Choose,
   ): FieldValue {
     const [only] = here;
     // Most fields have one change and no rival, or no change at all.
-    if (below === NONE && !only) return held;
+    if (below === NONE && !only) return baseValue;
     if (
       below === NONE &&
       here.length === 1 &&
       only?.kind === 'field' &&
-      (held ? this.#hasSeenPut(only) : !this.#isSeenByPut(only))
+      (baseValue ? this.#hasSeenPut(only) : !this.#isSeenByPut(only))
     )
       return only.value ?? undefined;
-    const value = this.#withoutCounts(path, held, here, below, choose);
+    const value = this.#withoutCounts(path, baseValue, here, below, choose);
     const counts = liveCounts(here);
     const [latest] = counts;
     if (!latest) return value;
@@ -204,13 +210,15 @@ export class ShownObject {
     const start = this.#amountOf(value);
     if (start !== undefined) {
       const total = fieldOfAmount(this.type, start + sum);
+      // If a write replaced an unknown part of a count, the sum may be wrong. That count is then shown as a conflict.
       const inexact = choose === WINNER ? [] : counts.filter((count) => isMarkedInexactly(count, here));
       if (inexact.length === 0) return total;
       const alone = inexact.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
       return this.#chosen(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...alone], choose);
     }
-    // Counts that were added to the winner have not lost, and must not displace a value that has lost.
-    if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, held, here, below, WINNER)) !== undefined)
+    // The chosen value is not a number, so the counts compete with it. The exception is a losing version of a field
+    // whose winner is a number: the counts were added to that winner, so this version shows its losing value.
+    if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, baseValue, here, below, WINNER)) !== undefined)
       return value;
     const counted = rivalOf(latest, fieldOfAmount(this.type, sum));
     return choose(path, [{ ...counted, party: PUT_PARTY, value }, counted]).value;
@@ -222,22 +230,24 @@ export class ShownObject {
     return value instanceof Uint8Array ? amountInField(this.type, value) : undefined;
   }
 
+  /** Resolves a field as if it had no counts. */
   #withoutCounts(
     path: Path,
-    held: Uint8Array | undefined,
+    baseValue: Uint8Array | undefined,
     here: readonly CrdtEntry[],
     below: Iterable<CrdtEntry>,
     choose: Choose,
   ): FieldValue {
     const fields = here.filter((change) => change.kind === 'field');
-    const rivals = this.#rivals(path, held, fields, below);
+    const rivals = this.#rivals(path, baseValue, fields, below);
     if (!this.mayHaveSeenChanges) return this.#chosen(path, rivals, choose);
     return this.#chosen(path, [...rivals, ...this.#replacedRivals(path, fields, below, rivals)], choose);
   }
 
   /**
-   * A store cannot replace changes that it lacks, even if a put's client has read them. Such changes never win when they
-   * arrive. But they are kept as losers, because that client may have read a version in which they had lost.
+   * The rivals for the changes that the put has seen, but that are still in the record. A put may reach a store before
+   * changes that its client had read elsewhere, and then cannot remove them. When they arrive, they never win. But they
+   * are kept as losers, because the client may have read a version in which they had lost, and not seen their values.
    */
   #replacedRivals(
     path: Path,
@@ -249,40 +259,44 @@ export class ShownObject {
       this.#isSeenByPut(one) && !(one.value && isObject(one.value)) ? rivalOf(one, one.value ?? undefined) : [],
     );
     const hasObject = others.some(({ value }) => value && !(value instanceof Uint8Array));
-    const makesObject = !hasObject && latestWithValue(below, true);
-    return makesObject ? [...rivals, rivalOf(makesObject, { path, base: MembersBase.EMPTY, below })] : rivals;
+    const objectCreator = !hasObject && latestWithValue(below, true);
+    return objectCreator ? [...rivals, rivalOf(objectCreator, { path, base: MembersBase.EMPTY, below })] : rivals;
   }
 
   /** Lists the writes that compete for a field, winner first. */
   #rivals(
     path: Path,
-    held: Uint8Array | undefined,
+    baseValue: Uint8Array | undefined,
     all: readonly FieldEntry[],
     below: Iterable<CrdtEntry>,
   ): readonly Rival[] {
     const fields = this.mayHaveSeenChanges ? all.filter((one) => !this.#isSeenByPut(one)) : all;
-    const heldObject = held && isObject(held) ? { path, base: new JsonBase(held), below } : undefined;
-    if (fields.length === 0 && heldObject) return [alone(heldObject)];
-    const hasRival = fields.length > 0 || held !== undefined;
+    const baseObject = baseValue && isObject(baseValue) ? { path, base: new JsonBase(baseValue), below } : undefined;
+    if (fields.length === 0 && baseObject) return [alone(baseObject)];
+    const hasRival = fields.length > 0 || baseValue !== undefined;
     const unseenBelow = this.mayHaveSeenChanges ? [...below].filter((one) => !this.#isSeenByPut(one)) : below;
-    const makesObject = fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(unseenBelow, hasRival);
-    const latest = fields[0] ?? makesObject;
-    if (!latest) return [alone(held)];
+    const objectCreator =
+      fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(unseenBelow, hasRival);
+    const latest = fields[0] ?? objectCreator;
+    if (!latest) return [alone(baseValue)];
     invariant(latest.timeMs >= (fields[1]?.timeMs ?? 0), 'rule 7 of merging: the latest change of a field comes first');
 
+    // The put competes only if no change has overwritten its value, and if its client modified the field.
     const putDigest =
-      held && !fields.some((field) => this.#hasSeenPut(field)) ? this.#digestOfPut(held, heldObject) : undefined;
+      baseValue && !fields.some((field) => this.#hasSeenPut(field))
+        ? this.#digestOfPut(baseValue, baseObject)
+        : undefined;
     const isPutChanged = putDigest !== undefined && !fields.some((field) => this.#agreesWithPut(field, putDigest));
     // A merge and a put that each created an object where there was none do not conflict: the object has the members of both.
     const isShared =
       isPutChanged &&
-      heldObject &&
+      baseObject &&
       fields.some((one) => one.value && isObject(one.value) && this.#readByPut(one) === NO_DIGEST);
     const rivals = fields.flatMap((field) =>
       field.value && !isObject(field.value) ? rivalOf(field, field.value) : [],
     );
-    if (makesObject)
-      rivals.unshift(rivalOf(makesObject, isShared ? heldObject : { path, base: MembersBase.EMPTY, below }));
+    if (objectCreator)
+      rivals.unshift(rivalOf(objectCreator, isShared ? baseObject : { path, base: MembersBase.EMPTY, below }));
     if (rivals.length === 0) rivals.push(rivalOf(latest, undefined));
     invariant(
       rivals[0]?.value !== undefined || fields.every(({ value }) => value === null),
@@ -290,7 +304,7 @@ export class ShownObject {
     );
     if (isPutChanged && !isShared) {
       const { dot, timeMs, causal } = this.#put as BaseWrite;
-      const put = { value: heldObject ?? held, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
+      const put = { value: baseObject ?? baseValue, party: PUT_PARTY, writer: dot.store, timeMs, dot: latest.dot };
       // A put that has missed several changes of the field does not win, however late its timestamp. Without
       // causal metadata, this is inferred from the put's content.
       const isStale = fields.some(({ earlier }) =>
@@ -298,9 +312,13 @@ export class ShownObject {
       );
       const mayHaveWon = (against: Dot) => (win: number) =>
         win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, against);
-      const isCarried = fields.some(({ earlier }) => earlier.some((one) => causal?.wins.some(mayHaveWon(one.dot))));
+      // An earlier put may have won this field against a predecessor of one of the changes. If this put merely wrote
+      // that value back, it has in effect missed several changes too, and loses.
+      const isInheritedWin = fields.some(({ earlier }) =>
+        earlier.some((one) => causal?.wins.some(mayHaveWon(one.dot))),
+      );
       const isLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
-      const putWins = !isStale && !isCarried && isLater;
+      const putWins = !isStale && !isInheritedWin && isLater;
       rivals.splice(putWins ? 0 : rivals.length, 0, put);
     }
     return rivals;
@@ -321,10 +339,12 @@ export class ShownObject {
     return seen ? firstUnseen(change, seen)?.was : estimatedReadDigest(change);
   }
 
-  #digestOfPut(held: Uint8Array, heldObject: ObjectNode | undefined): number {
-    // Changes that had seen the put may have blanked members of its object, on some replicas only. Applying them makes all forms equal.
-    const after = heldObject && [...heldObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
-    return digestOfJson(after ? this.json(WINNER, { ...heldObject, below: after }) : held);
+  #digestOfPut(baseValue: Uint8Array, baseObject: ObjectNode | undefined): number {
+    // A change that overwrites a member of the put's object may *blank* it: replace its stored content with a
+    // placeholder. Only some replicas may have done so. Applying those changes first gives all replicas the same
+    // digest.
+    const after = baseObject && [...baseObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
+    return digestOfJson(after ? this.json(WINNER, { ...baseObject, below: after }) : baseValue);
   }
 
   #isSeenByPut({ kind, dot }: CrdtEntry): boolean {
@@ -335,6 +355,7 @@ export class ShownObject {
     return over.some((dot) => this.#put && sameDot(dot, this.#put.dot));
   }
 
+  /** The value that `choose` selects. Rivals with equal content count as one, because they do not conflict. */
   #chosen(path: Path, rivals: readonly Rival[], choose: Choose): FieldValue {
     if (rivals.length === 1 || choose === WINNER) return rivals[0]?.value;
     const digests = rivals.map(({ value, party }) =>
@@ -373,6 +394,7 @@ function isRemoval(change: CrdtEntry): boolean {
   return change.kind === 'field' && change.value === null;
 }
 
+/** Whether a write has replaced part of this count without knowing exactly how much of it the client had read. */
 function isMarkedInexactly({ dot, start }: Count, here: readonly CrdtEntry[]): boolean {
   const mark = lastMarkOf(dot.store, here);
   return mark?.isInexact === true && mark.upTo >= start;
@@ -403,8 +425,10 @@ function latestWithValue(changes: Iterable<CrdtEntry>, isExact: boolean): CrdtEn
 
 interface MemberGroup {
   readonly name: QuotedName;
+  /** The changes at the member's path. `deeper` has the changes below that path. */
   readonly here: CrdtEntry[];
   deeper: CrdtEntry[] | undefined;
+  /** The member's position in insertion order, or 0 if no change has one. */
   place: number;
 }
 

@@ -14,13 +14,13 @@ export const AMOUNT_LENGTH_MAX = 64;
 
 const ONE = 10n ** BigInt(AMOUNT_PLACES);
 const LIMIT = ONE * 10n ** BigInt(AMOUNT_DIGITS_MAX);
-const WHOLE = /^-?(?:0|[1-9][0-9]*)$/;
+const INTEGER = /^-?(?:0|[1-9][0-9]*)$/;
 const JSON_NUMBER = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:e([-+]?[0-9]{1,3}))?$/i;
 
 /** Parses a JSON number, and rounds it to `AMOUNT_PLACES`. Returns `undefined` for any other text. */
 export function amountOf(text: string): Amount | undefined {
   if (text.length > AMOUNT_LENGTH_MAX) return undefined;
-  if (WHOLE.test(text)) return BigInt(text) * ONE;
+  if (INTEGER.test(text)) return BigInt(text) * ONE;
   const [isNumber, sign, whole, fraction = '', exponent = '0'] = JSON_NUMBER.exec(text) ?? [];
   return isNumber ? amountOfDigits(sign === '-', `${whole}${fraction}`, Number(exponent) - fraction.length) : undefined;
 }
@@ -60,7 +60,7 @@ export function amountIn(body: Uint8Array): Amount | undefined {
 
 /** Like `amountIn`, but only for a number that is written without a point or an exponent. */
 export function wholeAmountIn(body: Uint8Array): Amount | undefined {
-  return body.length <= AMOUNT_DIGITS_MAX && WHOLE.test(textOf(body)) ? amountIn(body) : undefined;
+  return body.length <= AMOUNT_DIGITS_MAX && INTEGER.test(textOf(body)) ? amountIn(body) : undefined;
 }
 
 export function bodyOfAmount(amount: Amount): Uint8Array {

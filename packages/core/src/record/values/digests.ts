@@ -6,7 +6,10 @@ import { utf8BytesOf } from '../../base/texts.ts';
 
 /** The digest that a change records as the previous content of a missing field. No value has this digest. */
 export const NO_DIGEST = 0;
-/** Represents earlier contents of a field that the field's change has not retained. No value has this digest. */
+/**
+ * A change keeps the digests of only a limited number of its field's earlier contents. This digest stands for those
+ * that it has dropped. No value has this digest.
+ */
 export const UNKNOWN_DIGEST = 2 ** 42;
 
 const QUOTE = 0x22;

@@ -69,8 +69,8 @@ export class MembersBase implements ObjectBase {
   }
 
   *entriesWith(changes: MemberChanges): Generator<readonly [QuotedName, Uint8Array]> {
-    for (const [name, held] of this.members) {
-      const value = changes.has(name) ? changes.get(name) : held;
+    for (const [name, baseValue] of this.members) {
+      const value = changes.has(name) ? changes.get(name) : baseValue;
       if (value) yield [name, value];
     }
     for (const [name, value] of changes) if (value && !this.members.has(name)) yield [name, value];

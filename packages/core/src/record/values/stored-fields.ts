@@ -1,4 +1,6 @@
 // Reads and blanks the fields of an object as it is stored, without the changes (CRDT entries) that apply on top of it.
+// Once a change has overwritten or removed a field, no reader sees the field's stored content. *Blanking* replaces that
+// content with a one-byte placeholder, to free its space or to erase it.
 
 import { isObject } from './json-members.ts';
 import { JsonBase, type ObjectBase } from './object-base.ts';
@@ -56,11 +58,13 @@ function withStored({ root }: Rooted, fields: ReadonlyMap<Path, Uint8Array | und
 interface MemberAlong {
   readonly name: QuotedName;
   readonly path: Path;
+  /** The member's stored JSON. */
   readonly held: Uint8Array;
   /** The paths that lead to or through this member. */
   readonly deeper: readonly Path[];
 }
 
+/** The stored members of the object at `parent` that are on one of `paths`. */
 function membersAlong(base: ObjectBase, parent: Path, paths: readonly Path[]): readonly MemberAlong[] {
   const byName = Map.groupBy(paths, (path) => nameBelow(parent, path));
   const members = base.find(byName.keys());

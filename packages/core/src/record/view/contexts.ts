@@ -1,4 +1,8 @@
-// Builds the causal contexts that clients receive along with the values that they read.
+// Builds the causal contexts that clients receive along with the values that they read. The client's next write
+// replaces what its context covers. For counters, a version vector is not enough: each store keeps its sum of
+// increments in a *count*, and a *mark* records how much of a count was replaced. So a context also carries the
+// *totals* of the counts and marks (together, *tallies*) that its client saw. It also names the key's *incarnation*
+// (one lifetime, from creation to deletion or expiry), and the *inherited* writes: those that the values' writers saw.
 
 import type { StoreId } from '../../base/ids.ts';
 import {
@@ -81,7 +85,7 @@ function incarnationIn(record: VersionedRecord): SeenIncarnation | undefined {
   return { firstMs: incarnation.firstMs, endMs: Math.max(0, ...ends) };
 }
 
-/** The union of the writes seen by every sibling that has seen more than `vector`. */
+/** Joins the vectors of what the siblings' writers had seen. Skips each vector that `vector` already covers. */
 export function inheritedIn(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
   for (const { causal } of record.siblings)
@@ -91,32 +95,36 @@ export function inheritedIn(record: VersionedRecord, vector = record.vector): Co
 
 /** The context of a client that was shown one of several values. A write with it replaces that value and keeps the others. */
 export function contextOfValue(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
-  const [context, incarnation] = [contextNaming(record, value, decompress), incarnationIn(record)];
+  const [context, incarnation] = [contextIdentifying(record, value, decompress), incarnationIn(record)];
   return incarnation ? { ...context, incarnation } : context;
 }
 
-function contextNaming(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
+/**
+ * A context that identifies `value`: by its dot where possible, and otherwise by a digest of its bytes (`shownAs`).
+ * The record has *stamps* if fields were edited: each represents the last edit of one object type.
+ */
+function contextIdentifying(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
   const { dot: own, causal } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
-  // Another store may still have the changes that were folded into an object. The object's dot alone
-  // would not replace them, so they would apply twice.
+  // A *folded* object was stored again with its field changes applied. Another store may still have those changes.
+  // A context with only the object's dot would not replace them, so they would apply twice.
   const isFolded = Boolean(causal?.foldedMs) && isObject(decompressed(value, decompress).body);
   if (!isFolded && isPlainRecord(record))
     return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp || isFolded) {
-    const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
+    const isIdentifiedByDot = own !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
     // A value in a format of release 0.3.0 can be identified only by its digest.
     if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
     const { body, contentType } = decompressed(value, decompress);
     const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
     const isOfSibling = (count: Dot): boolean =>
-      hasName &&
+      isIdentifiedByDot &&
       !(causal && covers(causal.seen, count)) &&
       record.siblings.some((other) => other.causal && covers(other.causal.seen, count));
     const fieldTotals =
       record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, { root, isOfSibling }) : undefined;
-    if (hasName && isObject(body))
+    if (isIdentifiedByDot && isObject(body))
       return {
         vector: record.vector,
         own,
@@ -124,8 +132,8 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
         fieldTotals,
         shownAs: BY_DOT,
         version: value.version?.digest,
-        // The causal metadata of a folded value also covers changes that a sibling had taken over earlier, and
-        // that the folded value therefore lacks.
+        // Normally this omits what the value's own writer had seen. For a folded value it omits nothing, because its
+        // `causal.seen` also covers changes that a sibling's put had replaced earlier, which the value lacks.
         inherited: inheritedIn(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
       };
     return {
@@ -172,13 +180,17 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
 
 type FieldTotals = ReadonlyMap<number, Totals>;
 
-function withAmountsOf(known: FieldTotals, bare: FieldTotals): FieldTotals {
+/** Fills in the amounts that `withoutAmounts` omits, wherever the client has sent a total for the same sequence. */
+function withAmountsOf(sentTotals: FieldTotals, withoutAmounts: FieldTotals): FieldTotals {
   const withSentAmount = (digest: number, store: StoreId, total: Total): readonly [StoreId, Total] => {
-    const sent = known.get(digest)?.get(store);
+    const sent = sentTotals.get(digest)?.get(store);
     return [store, sent?.sequence === total.sequence ? sent : total];
   };
   return new Map(
-    [...bare].map(([digest, totals]) => [digest, new Map([...totals].map((one) => withSentAmount(digest, ...one)))]),
+    [...withoutAmounts].map(([digest, totals]) => [
+      digest,
+      new Map([...totals].map((one) => withSentAmount(digest, ...one))),
+    ]),
   );
 }
 
@@ -226,6 +238,8 @@ function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, only?: OneObjec
     const isOfOtherType = only && group.some(({ path }) => !path.startsWith(only.root) && !isEarlyPath(path));
     const isOfOther = ([store, { sequence }]: readonly [StoreId, Total]) =>
       isOfOtherType || (only?.isOfSibling({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
+    // Totals that belong to another of the key's values get a flagged digest, so that the client's write does not
+    // mark them as replaced at a store that lacks their counts.
     for (const [name, some] of Map.groupBy(totals, (total) => (isOfOther(total) ? digest + OF_OTHER_VALUE : digest)))
       byDigest.set(name, new Map(some));
   }

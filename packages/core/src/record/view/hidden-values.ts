@@ -1,4 +1,7 @@
 // Finds hidden values: values that have lost a conflict under last-writer-wins, and that no write has moved to the ledger yet.
+// There are three kinds: losing siblings, losing *versions* of an object (the object with one writer's losing values in
+// its conflicting fields), and values produced by *late changes* (field changes that arrived after the write that
+// replaced them).
 
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
@@ -29,13 +32,13 @@ export function lateValues(key: ShownKey): readonly WholeValue[] {
   const values = [...changedWinner(key, all), ...all].filter(({ dot }) =>
     late.some((change) => sameDot(change.dot, dot)),
   );
-  // The ledger keeps one value per dot. That value must be the loser, which no client has read.
+  // The ledger keeps one value per dot. Of values that share a dot, keep the last: the loser, which no client has read.
   return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
 }
 
 /**
- * The stored winner with the late changes applied, under the dot of one such change. If those changes
- * had lost a conflict, it is possible that no client has read them.
+ * The winning value as it would be with the late changes applied, under the dot of one such change. Empty if they make
+ * no difference. The ledger needs this value because the changes may have lost a conflict before any client read them.
  */
 function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly WholeValue[]): readonly WholeValue[] {
   const changed = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
@@ -53,8 +56,9 @@ export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly Whol
 }
 
 /**
- * The ledger keeps one value per dot. So a version needs a new dot if other content can share its dot: a
- * put borrows the dot of the competing change, and a losing object has members from several writes.
+ * Whether a losing version needs a new dot to enter the ledger, which keeps one value per dot. It does if other content
+ * can have the same dot: a put's losing version borrows the dot of the change that it lost to, and a losing nested
+ * object has members from several writes.
  * Releases up to 0.5.0 may also have stored a put under the dot of a merge.
  */
 export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
@@ -69,7 +73,10 @@ function isInLedger(key: ShownKey, loser: WholeValue, all: readonly WholeValue[]
   return !hasOnlyCopy(key, loser, winner, winner.conflicts);
 }
 
-/** Whether a loser has content in these fields that is neither in the winner nor in one of the loser's earlier forms in the ledger. */
+/**
+ * Whether `loser` has the only copy of some content in these fields: the content is neither in the winner, nor in a
+ * ledger entry that an earlier write made for the same loser.
+ */
 export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
   const [won, lost] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
   const forms = [

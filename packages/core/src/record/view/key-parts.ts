@@ -1,5 +1,8 @@
 // Splits a record into values and key-level changes (CRDT entries), and computes when each of them ends, that is, expires (rules
 // 6 and 9 of docs/internals/changes.md). Nothing here inspects a value's content, so stores can use it to index their rows.
+// Key-level changes are *counts* (one store's sum of increments), *marks* (how much of a count was replaced), TTLs, and
+// *stamps* (the last edit of an object's fields). A *creation* is a stamp that makes an object exist without a value.
+// An *incarnation* is one lifetime of the key: a write that finds the key absent starts a new one.
 
 import {
   EARLIEST_INCARNATION,
@@ -70,21 +73,28 @@ export class KeyParts {
    * of this class except `incarnation` exclude them.
    */
   readonly late: readonly CrdtEntry[];
-  /** The marks that `table` has in addition to the record's own marks (`early-marks.ts`). */
+  /**
+   * The marks in `table` that are derived rather than stored: from a mark written before its count arrived, or, under
+   * last-writer-wins, from a put or delete that has seen a count (`early-marks.ts`).
+   */
   readonly resolvedMarks: readonly Mark[];
   /** Values and tombstones of incarnations before this time are not part of the key. */
   readonly #sinceMs: number;
   readonly #beforeMs: number;
   /** The TTLs that clients have set explicitly. */
   readonly #ttls: readonly TtlEntry[];
-  /** If there are only implied TTLs: the time of the last edit that created the key. Only edits of release 0.4.0 need it. */
+  /**
+   * The time of the last edit that created the key. Set only if release 0.4.0, which had no incarnations, wrote that
+   * edit, and all TTLs are *implied*: written by default, because the edit that created the key specified none.
+   */
   readonly #createdAtMs: number | undefined;
   /** The expiry time of the longest applicable TTL, if there is one. */
   readonly #ttlEndMs: number | undefined;
 
   /**
-   * With `isLww`, writes imply marks (`impliedMarks`), and late changes are excluded unless `hidesLate` is false. `span`
-   * is for the constructor's internal use, to compute when some of the key's incarnations end.
+   * With `isLww` (last-writer-wins), a put or delete replaces the counts that it has seen even without a stored mark,
+   * and late changes are excluded unless `hidesLate` is false.
+   * `span` is for the constructor's internal use, to compute when some of the key's incarnations end.
    */
   constructor(record: VersionedRecord, isLww = false, span?: Span, hidesLate = isLww) {
     let table = record.changes ?? CrdtTable.EMPTY;
@@ -98,12 +108,13 @@ export class KeyParts {
     // Without changes, one incarnation cannot affect another, and each value expires at its own time.
     this.#sinceMs = span || record.changes ? this.incarnation.firstMs : 0;
     this.#beforeMs = span?.beforeMs ?? NEVER;
-    if (span) [siblings, changes] = [siblings.filter((one) => this.#isPresent(one)), this.#presentOf(changes)];
+    if (span)
+      [siblings, changes] = [siblings.filter((one) => this.#isInIncarnation(one)), this.#changesInIncarnation(changes)];
     else if (incarnations.some(({ lastMs }) => lastMs < this.#sinceMs)) {
       this.former = [...changes, ...changesIn(table.pagesOfFields())].filter(
-        (one) => one.kind !== 'mark' && !this.#isPresent(one),
+        (one) => one.kind !== 'mark' && !this.#isInIncarnation(one),
       );
-      [table, changes] = [table.with(new Set(this.former), NONE), this.#presentOf(changes)];
+      [table, changes] = [table.with(new Set(this.former), NONE), this.#changesInIncarnation(changes)];
     }
     const resolved = resolvedMarks(table);
     if (resolved.length > 0) table = table.with(new Set(), resolved);
@@ -135,11 +146,11 @@ export class KeyParts {
    * is a tombstone. A value that had expired before a concurrent edit created the key is not part of the key.
    */
   values(isLww: boolean): readonly Sibling[] {
-    const counts = (one: Sibling): boolean =>
+    const isPartOfKey = (one: Sibling): boolean =>
       one.body !== null &&
-      this.#isPresent(one) &&
+      this.#isInIncarnation(one) &&
       (this.#createdAtMs === undefined || endOfExpiry(one.expiresAtMs) > this.#createdAtMs);
-    return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(counts);
+    return (isLww ? this.siblings.slice(0, 1) : this.siblings).filter(isPartOfKey);
   }
 
   endOfValue({ dot, expiresAtMs }: Sibling): number {
@@ -158,7 +169,7 @@ export class KeyParts {
     if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
     if (this.#ttlEndMs !== undefined) return this.#ttlEndMs;
     const deletedEnds = this.siblings.flatMap((one) =>
-      one.body || !this.#isPresent(one) ? [] : (one.expiresAtMs ?? []),
+      one.body || !this.#isInIncarnation(one) ? [] : (one.expiresAtMs ?? []),
     );
     return deletedEnds.length > 0 ? Math.max(...deletedEnds) : lastEnd(changes);
   }
@@ -167,7 +178,7 @@ export class KeyParts {
   get creations(): readonly Stamp[] {
     const hasEntry = (page: CrdtPage): boolean =>
       page.summary.names > 0 &&
-      (this.#beforeMs === NEVER || [...byPath(this.#presentOf(page.changes))].some(givesValue));
+      (this.#beforeMs === NEVER || [...byPath(this.#changesInIncarnation(page.changes))].some(givesValue));
     const hasEntries = ({ type }: Stamp): boolean =>
       type === 'json' || this.table.pagesOfFields(rootOf(type)).some(hasEntry);
     return this.stamps.filter((stamp) => stamp.kind === 'creation' && hasEntries(stamp));
@@ -185,15 +196,16 @@ export class KeyParts {
     return ends;
   }
 
-  #isPresent(written: Sibling | CrdtEntry): boolean {
+  #isInIncarnation(written: Sibling | CrdtEntry): boolean {
     const { firstMs, lastMs } = incarnationOf(written);
     return lastMs >= this.#sinceMs && firstMs < this.#beforeMs;
   }
 
-  #presentOf(changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
-    return changes.filter((change) => change.kind === 'mark' || this.#isPresent(change));
+  #changesInIncarnation(changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
+    return changes.filter((change) => change.kind === 'mark' || this.#isInIncarnation(change));
   }
 
+  /** When a value or count expires: with the key's TTL if a TTL's writer had seen it, else at the later of the two. */
   #withTtl(name: Dot, ownEndMs: number): number {
     if (this.#ttlEndMs === undefined || this.#ttls.length === 0) return ownEndMs;
     const isSeen = this.#ttls.some(({ over }) => over.some((dot) => sameDot(dot, name)));

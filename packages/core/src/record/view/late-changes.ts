@@ -1,7 +1,8 @@
-// Finds *late changes*: changes that arrive after the write that replaced them. Under last-writer-wins, a put replaces
-// only what its store has, because no other store could keep the losers for the ledger. So changes that the put's client
-// had read elsewhere can arrive after the put was deleted. The tombstone lists them as seen, and readers ignore them. The
-// same applies if the put has lost to a write that has not seen those changes.
+// Finds *late changes*: field changes (CRDT entries) that arrive after the write that replaced them.
+// Under last-writer-wins, a put removes only the changes that its own store has, because that store must first move any
+// losing values among them to the ledger. Changes that the put's client had read elsewhere arrive later, and the put
+// hides them. If the put has meanwhile been deleted, or has lost to a write that has not seen those changes, they would
+// become visible. So readers ignore the changes that a tombstone or a losing value lists as seen.
 
 import { incarnationOf } from '../causality/causal-metadata.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
@@ -20,8 +21,8 @@ const NONE: readonly never[] = [];
  */
 const pageSearchCache = new Memo<boolean>(4 * 1024 * 1024, () => 0);
 /**
- * Per table, the label of the last search that found nothing. One read splits its record several
- * times, and `pageSearchCache` compares all bytes each time.
+ * Per table of changes, the vector (as text) for which the last search found nothing. One read searches its record
+ * several times, and even a hit in `pageSearchCache` compares all bytes of the page.
  */
 const emptySearches = new WeakMap<CrdtTable, string>();
 
@@ -56,16 +57,18 @@ function recordedAsSeen(sibling: Sibling | undefined): VersionVector {
   return sibling?.causal?.seen ?? EMPTY_VECTOR;
 }
 
+/** Joins the vectors of the writes that the tombstones and the losing values have seen. */
 function seenByDeletesAndLosers(siblings: readonly Sibling[], ofKey: readonly CrdtEntry[]): VersionVector {
   const [winner] = siblings;
   let seen = EMPTY_VECTOR;
   for (const { body, causal, timeMs } of siblings) {
-    // A value written with a fast clock can win against a write that has seen it. The value then still
-    // needs its changes, which hide its blanked fields.
+    // Skip a sibling that has seen the winner, and lost only because the winner's clock was fast. The winner still
+    // needs its changes: the fields that they overwrote may be stored as mere placeholders.
     if (!causal || (winner?.body && covers(causal.seen, winner.dot))) continue;
     // The winner already hides the changes that it has seen.
     if (body && descends(recordedAsSeen(winner), causal.seen)) continue;
-    // This avoids searching the pages of a key that was simply deleted and created again.
+    // Skip a sibling if all key-level changes belong to a later lifetime (incarnation) of the key. This avoids
+    // searching the pages of a key that was simply deleted and created again.
     const laterFromMs = Math.max(timeMs, causal.incarnation.lastMs + 1);
     const isOfDeletedKey = (one: CrdtEntry): boolean =>
       one.kind !== 'mark' && (incarnationOf(one).firstMs < laterFromMs || covers(causal.seen, one.dot));

@@ -1,7 +1,10 @@
+// If concurrent writes conflict in fields of an object, readers get the winning object and additional losing
+// *versions* of it. Each shows the losing values of one *party*: the put that stored the object, or an editing store.
+
 /**
- * Identifies a losing version of an object by the party (put or store) whose losing field values it shows. A store has one
- * version, unless it has lost a field and also a field inside the object that won there. One version cannot show both, so the
- * inner loser gets a separate version. So does a loser inside an object that has lost as a whole.
+ * Identifies a losing version. A party normally has one. But suppose that a store's value for `a` lost to an object,
+ * and that the store also lost `a.x` inside that object. One version cannot show both values, so the value of `a.x`
+ * gets a separate version. So does a losing value inside a nested object that has itself lost.
  */
 export interface LosingParty {
   /** The put or the store, as in `Rival.party`. */

@@ -14,6 +14,8 @@ export function isNewConflict(
   nowMs: number,
   decompress: Decompress,
 ): boolean {
+  // CRDT entries can form values without any sibling: a counter, and one object per type. Together with the siblings,
+  // that bounds the number of values, so most records need no closer inspection.
   const kinds = new Set<string>();
   for (const one of after.changes?.ofKey ?? [])
     if ('type' in one || one.kind === 'count') kinds.add('type' in one ? one.type : 'number');

@@ -1,4 +1,7 @@
 // Serializes an object with field changes: the winning version, and one version per party that lost a field conflict.
+// A *party* is the put that stored the object, or a store that edited it. A *rival* is one of the values that compete
+// for a field. A party that has lost both a field and a field nested inside it gets a further version for the inner
+// loss, because one version cannot show both. Its *outermost* version shows the losses that are not nested.
 
 import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
@@ -19,7 +22,7 @@ export interface ObjectVersions {
   readonly conflicts: readonly (readonly string[])[];
   /** The removals that lost: the winner still has their fields. */
   readonly lostRemovals: readonly Removal[];
-  /** `Version.digest` of the winner. */
+  /** A digest of the conflicting fields and the winner's values in them. Contexts identify a version by it. */
   readonly digest: number;
   /** One additional version of the object per losing party, with that party's values in the fields that it lost. Latest first. */
   readonly losers: readonly {
@@ -73,10 +76,13 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const chooseWinner: Choose = (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
     // A store can lose a field twice: if it has set `a` to a number and then set `a.x`, both the number and the object can lose.
-    const isSecond = (loser: Rival) =>
-      isNode(loser) && others.some((one) => one !== loser && one.party === loser.party);
-    for (const loser of others) losses.add(path, loser, isSecond(loser) ? path : undefined);
-    const lostObject = isNode(first) ? undefined : others.find((one) => one.party !== PUT_PARTY && isNode(one));
+    const isSecondLossOfParty = (loser: Rival) =>
+      isEditedObject(loser) && others.some((one) => one !== loser && one.party === loser.party);
+    for (const loser of others) losses.add(path, loser, isSecondLossOfParty(loser) ? path : undefined);
+    // If an edited object has lost this field, serialize it only to collect the conflicts inside it.
+    const lostObject = isEditedObject(first)
+      ? undefined
+      : others.find((one) => one.party !== PUT_PARTY && isEditedObject(one));
     object.jsonOf(lostObject?.value, (inner, rivals) => {
       for (const loser of rivals.slice(1)) losses.add(inner, loser, path);
       return rivals[0] as Rival;
@@ -90,10 +96,10 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
       const { loser, hasLostObject } = loss;
       const { dot, timeMs, writer } = loss.latest;
       // A put and a merge can each lose a field to the other. Their versions must still have different dots.
-      const isTaken =
+      const isDotTaken =
         isOutermostOf(PUT_PARTY, loser) && dot.sequence === losses.outermostOf(dot.store)?.latest.dot.sequence;
       const version = versionOf(object, losses.choiceOf(loss));
-      return { ...version, dot: isTaken && put ? put : dot, timeMs, writer, loser, hasLostObject };
+      return { ...version, dot: isDotTaken && put ? put : dot, timeMs, writer, loser, hasLostObject };
     });
   return { winner, conflicts: [...paths].sort().map(namesIn), lostRemovals, digest, losers };
 }
@@ -121,7 +127,7 @@ class Losses {
     const isInLostObject = Boolean(within);
     const loss = this.#lossOf(rival, isInLostObject, this.#descend(rival.party, path, isInLostObject));
     if (!isOutermostOf(rival.party, loss.loser) && within !== path) this.#inner.set(`${rival.party} ${path}`, loss);
-    if (isNode(rival)) loss.hasLostObject = true;
+    if (isEditedObject(rival)) loss.hasLostObject = true;
     if (within) loss.within = (loss.within ?? new Set<Path>()).add(within);
     if (rival.timeMs >= loss.latest.timeMs) loss.latest = rival;
   }
@@ -130,10 +136,11 @@ class Losses {
     return this.#find(party, false, 0);
   }
 
+  /** Chooses the values of one losing version: its own rival, else a lost object that contains one, else the winner. */
   choiceOf(loss: Loss): Choose {
     return (path, rivals) =>
       rivals.findLast(({ party }) => (this.#inner.get(`${party} ${path}`) ?? this.outermostOf(party)) === loss) ??
-      rivals.find((one) => isNode(one) && loss.within?.has(path)) ??
+      rivals.find((one) => isEditedObject(one) && loss.within?.has(path)) ??
       (rivals[0] as Rival);
   }
 
@@ -164,7 +171,8 @@ class Losses {
   }
 }
 
-function isNode(rival: Rival | undefined): boolean {
+/** Whether the rival's value is an object to which changes still have to be applied, rather than finished JSON. */
+function isEditedObject(rival: Rival | undefined): boolean {
   return rival?.value !== undefined && !(rival.value instanceof Uint8Array);
 }
 

@@ -12,12 +12,13 @@ import type { WholeValue } from './whole-values.ts';
 
 const NONE: readonly never[] = [];
 
-/** The deletes, followed by the field removals, despite which a key shows `winner`. `winner` is the first of the key's `shownValues`. */
+/** Lists the deletes that lost a conflict, then the field removals that did. `winner` is the first visible value. */
 export function overruledIn(record: VersionedRecord, winner: WholeValue, viewOptions: ViewOptions): readonly Removal[] {
   const { siblings } = record;
   const { lostRemovals = NONE } = winner;
   if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
-  // If there are concurrent values, a put may lack a field simply because only the other value has ever had it.
+  // A put that omits a field normally counts as removing it. That does not hold if there are concurrent values: the
+  // put may lack the field simply because only another value has ever had it.
   const hasRivalValues = siblings.filter((one) => !isTombstone(one)).length > 1;
   const removals = hasRivalValues ? lostRemovals.filter(({ dot }) => !sameDot(dot, winner.dot)) : lostRemovals;
   const deletes = lostDeletes(record, viewOptions).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
@@ -25,8 +26,9 @@ export function overruledIn(record: VersionedRecord, winner: WholeValue, viewOpt
 }
 
 /**
- * A put drops the tombstones that it finds, so a tombstone alongside a value has lost. An edit keeps
- * tombstones, even if it re-creates the key.
+ * The tombstones that lost. A put drops the tombstones that it finds, so a tombstone alongside a stored value is
+ * concurrent with it, and has lost. An edit (partial update) keeps tombstones, even if it re-creates the key. So
+ * without a stored value, a tombstone has lost only if a visible edit was made without knowledge of the delete.
  */
 function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonly Sibling[] {
   const tombstones = record.siblings.filter(isTombstone);
@@ -39,8 +41,9 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
 }
 
 /**
- * An edit that found the key deleted has a later timestamp than the tombstone (rule 3 of
- * docs/internals/changes.md), and starts a later incarnation (rule 9).
+ * Whether a change was made to the key that the tombstone deleted, rather than to a re-created key. An edit that found
+ * the key deleted has a later timestamp than the tombstone (rule 3 of docs/internals/changes.md), and starts a later
+ * incarnation, that is, a new lifetime of the key (rule 9).
  */
 function isOfDeletedKey({ kind, timeMs, incarnation }: CrdtEntry, { timeMs: deletedMs, causal }: Sibling): boolean {
   if (kind === 'mark') return false;

@@ -1,3 +1,7 @@
+// Computes what readers see of an eventual key, from its stored values and its changes (CRDT entries). Besides field
+// changes and TTLs, those are *counts* (one store's sum of increments) and *stamps* (the last edit of an object's
+// fields). A *creation* is a stamp that makes the object exist without a stored value. An *end* is an expiry time.
+
 import type { StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
 import { type Incarnation, incarnationOf } from '../causality/causal-metadata.ts';
@@ -63,10 +67,10 @@ export class ShownKey {
     this.viewOptions = viewOptions;
     this.parts = parts;
     this.counts = this.parts.counts.filter((count) => this.parts.endOfCount(count, isLww) > nowMs);
-    const held = this.#held();
+    const storedValues = this.#storedValues();
     const isLive = ({ expiresAtMs }: ShownValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
-    const live = held.filter((value) => isLive(value) && !this.#isEmptied(value));
-    const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(held, live).filter(isLive)];
+    const live = storedValues.filter((value) => isLive(value) && !this.#isEmptyCollection(value));
+    const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(storedValues, live).filter(isLive)];
     this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
   }
 
@@ -83,8 +87,8 @@ export class ShownKey {
   }
 
   /**
-   * The incarnation that a write continues. It includes every visible value, even if a node with a
-   * faster clock considered that value expired.
+   * The incarnation (lifetime of the key) that a write continues. It includes every visible value, even if a node
+   * with a faster clock considered that value expired, and started a new incarnation.
    */
   get incarnation(): Incarnation {
     const { incarnation } = this.parts;
@@ -131,14 +135,14 @@ export class ShownKey {
   }
 
   /** The stored values that are part of the key, expired or not, with their field changes. */
-  #held(): readonly ShownValue[] {
+  #storedValues(): readonly ShownValue[] {
     const { parts } = this;
     const merged = new Set<Sibling>();
     return (parts.values(this.viewOptions.isLww) as readonly StoredValue[]).flatMap((stored) => {
       if (merged.has(stored)) return [];
       const contentType = typeOfValue(stored);
       const isLegacy = legacyCollectionOf(contentType) !== undefined;
-      const sources = isLegacy ? this.#versionsBeside(stored) : [stored];
+      const sources = isLegacy ? this.#legacyVersionsOf(stored) : [stored];
       for (const source of sources) merged.add(source);
       const value = {
         ...stored,
@@ -147,7 +151,7 @@ export class ShownKey {
         sources,
       };
       const type = collectionOf(contentType) ?? 'json';
-      const object = isLegacy || this.#isChanged(type) ? this.objectOf(value) : undefined;
+      const object = isLegacy || this.#hasFieldEdits(type) ? this.objectOf(value) : undefined;
       if (typeof object !== 'object') return value;
       const stamp = parts.stamps.find((one) => one.type === type && one.timeMs > stored.timeMs) ?? stored;
       return { ...value, object, timeMs: stamp.timeMs, writer: stamp.dot.store };
@@ -155,7 +159,7 @@ export class ShownKey {
   }
 
   /** Release 0.3.0 shows all live versions of a hash or set as one value, even under last-writer-wins. */
-  #versionsBeside(version: StoredValue): readonly StoredValue[] {
+  #legacyVersionsOf(version: StoredValue): readonly StoredValue[] {
     const { parts } = this;
     const isLive = (value: Sibling): boolean => parts.endOfValue(value) > this.viewOptions.nowMs;
     if (!isLive(version)) return [version];
@@ -163,11 +167,11 @@ export class ShownKey {
     return values.filter((other) => typeOfValue(other) === typeOfValue(version) && isLive(other));
   }
 
-  #isChanged(type: ObjectType): boolean {
+  #hasFieldEdits(type: ObjectType): boolean {
     return this.parts.stamps.some((stamp) => stamp.type === type);
   }
 
-  #isEmptied({ object }: ShownValue): boolean {
+  #isEmptyCollection({ object }: ShownValue): boolean {
     return object !== undefined && object.type !== 'json' && !hasMoreThan(object, 0);
   }
 
@@ -188,32 +192,38 @@ export class ShownKey {
       const expiresAtMs = isLegacy ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
       return { ...value, body: bodyOfAmount(amount + sum), timeMs: Math.max(value.timeMs, latest.timeMs), expiresAtMs };
     });
-    return isAdded ? counted : [...counted, madeBy(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
+    return isAdded ? counted : [...counted, valueOfChange(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
   }
 
   /**
-   * The objects whose changes match none of the stored values. Such an object needs a creation, or else
-   * a live value that has kept the key alive.
+   * The objects that consist only of field changes, because no stored value has their type. Such an object is visible
+   * only if it has a creation, or if the key has another live value.
    */
-  #objectsWithoutValue(held: readonly ShownValue[], live: readonly ShownValue[]): readonly ShownValue[] {
+  #objectsWithoutValue(storedValues: readonly ShownValue[], live: readonly ShownValue[]): readonly ShownValue[] {
     const { parts } = this;
     if (parts.stamps.length === 0) return [];
     const { creations, table } = parts;
     return OBJECT_TYPES.flatMap((type) => {
       const stamp = parts.stamps.find((one) => one.type === type);
-      if (!stamp || held.some(({ object }) => object?.type === type)) return [];
-      const own = creations.filter((creation) => creation.type === type);
+      if (!stamp || storedValues.some(({ object }) => object?.type === type)) return [];
+      const creationsOfType = creations.filter((creation) => creation.type === type);
       const hasFields = (): boolean => table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
-      if (own.length === 0 && !(live.length > 0 && hasFields())) return [];
+      if (creationsOfType.length === 0 && !(live.length > 0 && hasFields())) return [];
       // Without a creation, the object gets the earliest timestamp, so that it never wins over the value that has replaced it.
-      const written = own.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
-      const value = madeBy(written, EMPTY_OBJECT, mediaOf(type), parts.endOfChanges(own, this.viewOptions.isLww));
+      const written = creationsOfType.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
+      const value = valueOfChange(
+        written,
+        EMPTY_OBJECT,
+        mediaOf(type),
+        parts.endOfChanges(creationsOfType, this.viewOptions.isLww),
+      );
       return { ...value, object: new ShownObject(type, MembersBase.EMPTY, undefined, table) };
     });
   }
 }
 
-function madeBy(
+/** A value that consists only of changes. It has the dot and the time of the given change. */
+function valueOfChange(
   { dot, timeMs }: { readonly dot: Dot; readonly timeMs: number },
   body: Uint8Array,
   contentType: string,

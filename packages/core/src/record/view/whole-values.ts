@@ -1,4 +1,6 @@
 // Serializes the visible values of a key in full, for every reader that does not select single fields.
+// If concurrent writes conflict in fields of an object, the object appears in several *versions*: the winner, and one
+// for each losing *party* (the put that stored the object, or a store that edited it).
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
@@ -30,7 +32,7 @@ export interface WholeValue extends StoredValue {
   readonly version?: Version | undefined;
   /** The fields in which concurrent writes disagree. Only the winning version of an object has them. */
   readonly conflicts?: readonly (readonly string[])[] | undefined;
-  /** `ObjectVersions.lostRemovals`. Only the winning version of an object has them. */
+  /** The field removals that lost a conflict. Only the winning version of an object has them. */
   readonly lostRemovals?: readonly Removal[] | undefined;
 }
 
@@ -57,13 +59,14 @@ export function isShown(record: VersionedRecord | undefined, viewOptions: ViewOp
 export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
   const objects = values.filter(({ object, sources }) => object && sources.length > 0);
   return values.flatMap((value) => {
-    // An edit changes all concurrent objects at once. They keep the timestamp and the writer of their puts, which distinguish them.
+    // An edit applies to all sibling objects, which would then all report the edit's timestamp and writer. So if there
+    // are several, each reports those of its own put, by which clients can tell them apart.
     const source = objects.length > 1 && objects.includes(value) ? value.sources[0] : undefined;
     return versionsOf(source ? { ...value, timeMs: source.timeMs, writer: source.dot.store } : value);
   });
 }
 
-/** A value with the changes applied, except in the fields that its put has changed too. */
+/** A value with the field changes applied. Where a change conflicts with the value's put, the put's content is used. */
 export function ownVersionOf(value: ShownValue): WholeValue {
   return withBody(value, value.object?.json(AS_PUT) ?? value.body);
 }

@@ -18,7 +18,8 @@ const EARLIER_TOTALS_MAX = 8;
 /**
  * Adds to the writing store's count at a path, or starts a new count. The record must have that store's last count: otherwise the
  * new count starts at zero, and replaces the earlier increments on other replicas. With `keepsEarlier`, the count keeps its last
- * totals. It continues to do so when the object has fewer counts again, because clients may still hold contexts without totals.
+ * totals, for objects with more counts than a context can carry totals for. Once a count keeps them, it does so even
+ * without `keepsEarlier`, because clients may still hold contexts without totals.
  */
 export function addCount(
   draft: Draft,
@@ -28,27 +29,28 @@ export function addCount(
   keepsEarlier = false,
 ): void {
   const { dot, incarnation } = draft.writing;
-  const own = liveCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLegacyChange(count));
-  // A mark identifies a total by its sequence, so two totals of one count must never share a sequence.
+  const ownCount = liveCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLegacyChange(count));
+  // A write that overwrites a count records the replaced total by its sequence number. So two totals of one count
+  // must never share a sequence number.
   invariant(
-    !own || own.dot.sequence < dot.sequence,
+    !ownCount || ownCount.dot.sequence < dot.sequence,
     'rule 4 of merging: a store replaces its count only by one with a later dot',
   );
-  if (own) draft.drop([own]);
+  if (ownCount) draft.drop([ownCount]);
   draft.add({
     kind: 'count',
     path,
     dot,
     timeMs: draft.timeMs,
     incarnation,
-    start: own?.start ?? dot.sequence,
-    total: (own?.total ?? 0n) + by,
+    start: ownCount?.start ?? dot.sequence,
+    total: (ownCount?.total ?? 0n) + by,
     earlier:
-      own && (keepsEarlier || own.earlier.length > 0)
-        ? [...own.earlier, { sequence: own.dot.sequence, total: own.total }].slice(-EARLIER_TOTALS_MAX)
+      ownCount && (keepsEarlier || ownCount.earlier.length > 0)
+        ? [...ownCount.earlier, { sequence: ownCount.dot.sequence, total: ownCount.total }].slice(-EARLIER_TOTALS_MAX)
         : [],
     place: rest.place,
     endMs: rest.endMs,
-    session: own ? join(own.session, rest.session) : rest.session,
+    session: ownCount ? join(ownCount.session, rest.session) : rest.session,
   });
 }

@@ -1,4 +1,7 @@
 // The mutable builder from which one write produces the next record of an eventual key.
+// Besides siblings, a record has *changes* (CRDT entries). A *count* is one store's sum of increments. Only that store
+// can reset it, and it may still be incrementing. So a write that replaces another store's count leaves a *mark*: the
+// replaced total, which readers subtract.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -63,10 +66,12 @@ export class Draft {
 
   /** `losers` go to the ledger. Losers that need a new dot take the first dots, and the write gets the next dot. */
   constructor(key: ShownKey, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
-    let taken = 0;
-    const hidden = losers.map((one) => (needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, taken++) } : one));
+    let dotsUsed = 0;
+    const hidden = losers.map((one) =>
+      needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, dotsUsed++) } : one,
+    );
     this.key = key;
-    this.writing = taken === 0 ? writing : { ...writing, dot: dotAfter(writing.dot, taken) };
+    this.writing = dotsUsed === 0 ? writing : { ...writing, dot: dotAfter(writing.dot, dotsUsed) };
     this.rules = rules;
     this.timeMs = nextTimeMs(writing.wallMs, key.record);
     invariant(
@@ -75,7 +80,8 @@ export class Draft {
     );
     this.#ofKey = key.parts.changes;
     this.siblings = key.record.siblings;
-    // Resolved marks are not in the stored record, and replicas that have seen the early mark would treat them as replaced.
+    // Resolved marks are derived on reading, for example from a mark that was written before its count arrived. Store
+    // them with this write's dot: a replica that has already seen their old dot would treat them as replaced.
     this.renewMarks(key.parts.resolvedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
@@ -176,20 +182,22 @@ export class Draft {
   result(seen: VersionVector = EMPTY_VECTOR): VersionedRecord {
     const { record, parts } = this.key;
     const { dot } = this.writing;
-    // The next write derives its timestamp from these two entries, and does not inspect field changes.
+    // The next write derives its timestamp only from the latest sibling and the latest key-level change.
     invariant(
       this.siblings[0]?.timeMs === this.timeMs || this.#ofKey[0]?.timeMs === this.timeMs,
       'rule 3 of merging: a write leaves its time in a value or in a change of the key itself',
     );
     // A mark of release 0.3.0 is part of a sibling. If that sibling is dropped, the mark must be rewritten.
     for (const change of this.#ofKey)
-      if (change.kind === 'mark' && isLegacyChange(change) && !this.#holds(change.dot)) {
+      if (change.kind === 'mark' && isLegacyChange(change) && !this.#keepsSibling(change.dot)) {
         this.#remove(change);
         this.mark(KEY_PATH, change.of, { sequence: change.upTo, total: change.total });
       }
     for (const mark of this.#marks.values()) this.add(mark);
     for (const change of finishedBy(dot.store, this.#ofKey)) this.#remove(change);
 
+    // Release 0.3.0 stored counts (*subtotals*) as siblings. Keep the siblings of those that this write has not
+    // dropped.
     const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLegacyChange(change));
     const kept =
       subtotals.length === 0
@@ -216,7 +224,7 @@ export class Draft {
     );
   }
 
-  #holds(dot: Dot): boolean {
+  #keepsSibling(dot: Dot): boolean {
     return this.siblings.some((sibling) => sameDot(sibling.dot, dot));
   }
 
@@ -225,6 +233,7 @@ export class Draft {
     else this.#droppedFields.add(change);
   }
 
+  /** Drops expired and losing values. A loser stays while changes that its writer had seen have yet to arrive. */
   #dropEndedValues(): void {
     const { key } = this;
     if (this.siblings.length === 0) return;
@@ -240,6 +249,10 @@ export class Draft {
     );
   }
 
+  /**
+   * Drops the changes that readers no longer see: those of earlier lifetimes of the key (`former`), those that arrived
+   * after the write that replaced them (`late`), expired counts, and those of a key or object that is gone.
+   */
   #dropEndedChanges(): void {
     const { values, counts, parts } = this.key;
     this.drop(parts.former);
@@ -262,6 +275,7 @@ export function storedFormOf(shown: Content, { compress }: Compression): Content
   return { body, contentType };
 }
 
+/** Drops the field counts of `store` that are fully replaced, and their marks. `store` never increments them again. */
 function withoutFinished(changes: CrdtTable, store: StoreId): CrdtTable {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.finished.includes(store));
   if (pages.length === 0) return changes;

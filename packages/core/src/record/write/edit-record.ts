@@ -1,5 +1,6 @@
 // Applies an edit (partial update) to a key of an eventual namespace, by adding CRDT entries (changes) to its record.
-
+// Every field edit also writes a *stamp*, a key-level change with the edit's time and session token. An edit that may
+// create the key writes a *creation* instead: a stamp that makes the object exist even without a stored value.
 import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
 import type { EditRejection } from '../edits/edit-rejections.ts';
@@ -35,7 +36,7 @@ const CHANGE_OVERHEAD_BYTES_MIN = 12;
 /** A record after an edit, with the result for the client. */
 export interface EditedRecord extends WrittenRecord {
   readonly expiresAtMs: number | null;
-  /** See `Edited.counter`. */
+  /** The result of an increment, as text. For a field increment, the results of its steps, separated by commas. */
   readonly counter?: string | undefined;
 }
 
@@ -114,7 +115,10 @@ function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): 
   draft.add({ ...stamp, ...draft.writtenAt(KEY_PATH), session });
 }
 
-/** Writes a TTL if the edit specifies one, or an implied TTL if the edit creates the key. Returns the resulting expiry time of `edited`. */
+/**
+ * Writes a TTL if the edit specifies one. An edit that creates the key without one writes an *implied* TTL: a default,
+ * which any explicit TTL overrides. Returns the resulting expiry time of `edited`.
+ */
 function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): number | null {
   const { key, writing } = draft;
   const isExplicit = explicitExpiryOf(edit, !edited, writing.wallMs) !== undefined;
@@ -122,6 +126,7 @@ function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): num
   if (edited && !isExplicit) return expiresAtMs;
   draft.drop(draft.ofKey.filter(({ kind }) => kind === 'ttl'));
   draft.siblings = draft.siblings.filter(({ contentType }) => contentType !== LIFETIME);
+  // The values and legacy counts that this edit has seen. They expire with the new TTL, even if their own is longer.
   const over = [
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
     ...key.counts.filter(isLegacyChange).map(firstDotOf),
@@ -139,8 +144,8 @@ function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): num
 }
 
 /**
- * Whether an object exceeds the size limit for merges, or its changes take too much space. Few objects
- * have to be serialized to decide that.
+ * Whether an object exceeds the size limit for merges, or its changes take too much space. Upper bounds
+ * on the size are checked first, so that few objects have to be serialized.
  */
 function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
   const { siblings, changes = CrdtTable.EMPTY } = after;

@@ -1,4 +1,6 @@
-// Supports the erasure of replaced data from a record that is kept: what can be removed from the record, and what must remain in it.
+// Erases overwritten data from the record of a key that still exists. An edit of a field adds a change (CRDT entry)
+// that hides the field's old content, but that content can remain in the stored value. This file *blanks* such fields,
+// that is, replaces their content with a placeholder. It also reports whether data remains that it cannot erase.
 
 import { sameDot } from '../causality/dot.ts';
 import type { FieldEntry } from '../entries/crdt-entry.ts';
@@ -28,8 +30,9 @@ export function withoutReplaced(key: ShownKey, { compress }: Compression): Versi
 }
 
 /**
- * A folded value must not be blanked. It wins over its other forms regardless of length, even over a
- * form whose fold has replaced the changes that hide the blanks.
+ * A *folded* value, which was stored again with its changes applied, must not be blanked. Among copies with the same
+ * dot, the one folded last wins a merge, regardless of length. So a blanked copy could win over a copy whose fold has
+ * removed the changes that hide the blanks, and readers would see the placeholders.
  */
 function mayBeBlanked(stored: Sibling): boolean {
   return isPlain(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);

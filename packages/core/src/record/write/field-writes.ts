@@ -1,4 +1,8 @@
 // Turns the steps of an edit into field changes (CRDT entries), and keeps their number bounded (docs/internals/changes.md, "Size").
+// A change hides the field's content in the stored values that it lists in `over`. If that content was removed or is
+// large, the write also *blanks* it: replaces it with a placeholder in the stored value, to free its space.
+// An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count was
+// replaced.
 
 import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
@@ -59,12 +63,12 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   });
   const objects = [object, ...others.map((other) => other.object)];
   const sets = steps.filter((step): step is SetStep => step.kind === 'set');
-  const hiding = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
-  const stored = objects.map((one) => storedAt(one, hiding));
+  const pathsToBlank = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
+  const stored = objects.map((one) => storedAt(one, pathsToBlank));
   const over = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
 
   const pages = key.parts.table.pagesOfFields();
-  const hasManyTallies = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
+  const hasManyCountsAndMarks = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
   const earlierMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
   let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
@@ -78,23 +82,27 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     const here = draft.at(path);
     const place = step.kind === 'set' && !step.value ? 0 : (placeAmong(here) ?? ++lastPlace);
     if (step.kind === 'count') {
-      addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR }, hasManyTallies);
+      addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR }, hasManyCountsAndMarks);
       continue;
     }
     // A field that is already missing may still be in conflict, if a removal won that conflict.
-    const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
-    // Every field that is blanked in the stored value must be hidden by a change.
-    if (!step.value && isUnknown && (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced)))
+    const isPlainlyAbsent =
+      step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
+    // Skip the removal of such an absent field, unless the stored value still has the field and no change of an
+    // enclosing object hides it. The field is about to be blanked, and every blanked field must be hidden by a change.
+    if (!step.value && isPlainlyAbsent && (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced)))
       continue;
     written.add(path);
     draft.drop(here);
-    // The winner has no object in this field, but another value may. That object must keep its members, so the change ignores that value.
-    const keeping = step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
+    // A step with `EMPTY_OBJECT` makes the winner's field an object. A sibling value may already have an object there.
+    // That object must keep its members, so the change does not list that sibling in `over`.
+    const valuesWithObject =
+      step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
     // An object created in a missing field may merge with the object of a concurrent put. So earlier removals of its members must stay.
     const isNewObject = step.value === EMPTY_OBJECT && step.before === undefined;
     const stays = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
     const below =
-      object.type === 'json' && keeping.length === 0
+      object.type === 'json' && valuesWithObject.length === 0
         ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !stays(one))
         : [];
     draft.drop(below);
@@ -107,11 +115,11 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       incarnation,
       value: step.value,
       place,
-      was: keeping.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
+      was: valuesWithObject.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
       earlier: earlierOf(here, below, earlierMax),
       over:
-        keeping.length > 0
-          ? over.filter((dot) => wasReplaced(dot, here) || !keeping.some((other) => sameDot(other.dot, dot)))
+        valuesWithObject.length > 0
+          ? over.filter((dot) => wasReplaced(dot, here) || !valuesWithObject.some((other) => sameDot(other.dot, dot)))
           : over,
       isSpare,
     };
@@ -144,7 +152,7 @@ function isLarge(before: SetStep['before']): boolean {
 }
 
 /**
- * Builds the `earlier` list of a new change. It retains the previous content (`was`) for `countMax` changes,
+ * Builds the `earlier` list of a new change. It retains the previous content's digest (`was`) for `countMax` changes,
  * always including the first change, which saw the content of the stored value. Of all other changes it keeps
  * only the last dot per store, which reveals whether a put has missed any.
  */
@@ -169,8 +177,8 @@ function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
 }
 
 /**
- * The losing versions that go to the ledger, because these steps resolve one of their conflicts, or
- * overwrite a member of a losing object.
+ * Under last-writer-wins, the losing versions of the object (the object with the losing values of conflicting fields)
+ * that must go to the ledger, because these steps overwrite a conflicting field, or a member of a losing nested object.
  */
 export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
@@ -184,7 +192,8 @@ export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly F
 }
 
 /**
- * Drops the oldest spare removals. A removal that hides a field of a value that has arrived since is kept, or that field would reappear.
+ * Drops the oldest spare removals. A value that has the removed field may have arrived after the removal was written.
+ * Such a removal is kept, or the field would reappear.
  */
 function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added: number): void {
   const { type, root } = objects[0] as ShownObject;

@@ -1,6 +1,9 @@
 // Preserves the other values of a key when a write replaces only one of them (rule 8 of docs/internals/changes.md). All values
 // of a key share its changes (CRDT entries). So a write that replaces changes, but not all values, must preserve the effect of
-// those changes on the other values, by folding the changes into them or rewriting them.
+// those changes on the other values. It either *folds* the changes into a value (stores the value with the changes
+// applied, under the same dot), or *rewrites* the value under a new dot.
+// Changes set fields, or are *counts* (one store's sum of increments) or *marks* (how much of a count was replaced).
+// An object with conflicting fields is read as several *versions*. A *root* is the path prefix of a value's changes.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
@@ -51,24 +54,25 @@ export function canFold({ record, viewOptions }: ShownKey): boolean {
 /** Computes the other values for a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
 export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
-  const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
-  const named = shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(isNamed);
-  const owner = named && key.values.find((value) => versions.get(value)?.includes(named));
+  const hasDigest = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
+  const replacedValue =
+    shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(hasDigest);
+  const owner = replacedValue && key.values.find((value) => versions.get(value)?.includes(replacedValue));
   const others = key.values.filter((value) => value !== owner);
   const kept = mayFold ? keepingDots(key, others, new Set()) : [];
   return {
     context: undefined,
-    isFound: named !== undefined,
+    isFound: replacedValue !== undefined,
     ...savedValues(
       kept,
-      [...versions].flatMap(([value, all]) => (kept.includes(value) ? [] : all.filter((one) => one !== named))),
+      [...versions].flatMap(([value, all]) => (kept.includes(value) ? [] : all.filter((one) => one !== replacedValue))),
     ),
   };
 }
 
 /**
- * Computes the other values for a write whose context is `BY_DOT`. The write replaces the changes that
- * the client has seen, and the remaining changes still apply to all values.
+ * Computes the other values for a write whose context identifies its value by a dot (`BY_DOT`). The write replaces
+ * the changes that the client has seen, and the remaining changes still apply to all values.
  */
 export function othersByDot(present: ShownKey, context: Context, isPut: boolean): OtherValues {
   const key = withoutUnseenRivals(present, context);
@@ -77,32 +81,36 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   );
   const found = matching.length === 1 ? matching[0] : undefined;
   const versions = found && !mayShowMore(key, found, context) ? otherVersions(present, key, found, context) : undefined;
-  const named = versions && found;
+  const replacedValue = versions && found;
 
-  // `key` has only counts that the write replaces. The vector does not cover those that the client knows from an early mark.
+  // The write replaces every count that is left in `key`. The context's vector is no test for counts: the client may
+  // know a count only from a mark that reached its store before the count did.
   const replaced = changesIn(key.record.changes?.pages ?? []).filter(
     ({ dot, kind }) => kind === 'count' || (kind === 'field' && covers(context.vector, dot)),
   );
   const isUntouched = (value: ShownValue): boolean =>
     !replaced.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
-  const saved = [...key.values.filter(isUntouched), ...(named && (isPut || versions.length > 0) ? [named] : [])];
+  const saved = [
+    ...key.values.filter(isUntouched),
+    ...(replacedValue && (isPut || versions.length > 0) ? [replacedValue] : []),
+  ];
   // A value that consists only of unseen changes survives without being rewritten.
   const others = key.values.filter(
-    (one) => one !== named && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
+    (one) => one !== replacedValue && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
   );
   const roots = saved.filter((value) => showsAllChanges(key, value)).map((value) => rootOfChanges(key, value));
   const kept = keepingDots(key, others, new Set(roots));
   return {
     context,
-    isFound: named !== undefined,
-    isInDoubt: found !== named,
+    isFound: replacedValue !== undefined,
+    isInDoubt: found !== replacedValue,
     ...savedValues(kept, [...(versions ?? []), ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)]),
   };
 }
 
 /**
- * One version of a hash or set may have lost all its entries. That version is omitted, because an
- * empty collection is absent, but would be visible if stored as a whole value.
+ * Builds the lists of folded and rewritten values. A version of a hash or set that has lost all its entries is omitted:
+ * an empty collection counts as absent, but would be visible if it were stored as a value.
  */
 function savedValues(
   kept: readonly ShownValue[],
@@ -134,7 +142,10 @@ function keepingDots(
   });
 }
 
-/** A change that a put's client had read elsewhere can only lose against the put's value, and may not be visible in that value at all. */
+/**
+ * Whether a value reflects all field changes under its root. It may not if the client that put the value had already
+ * read one of those changes at another store: the put supersedes that change.
+ */
 function showsAllChanges({ parts }: ShownKey, { object, sources: [source] }: ShownValue): boolean {
   const seen = source?.causal?.seen;
   if (!object || !seen?.size) return true;
@@ -160,17 +171,17 @@ function foldedOf(value: ShownValue): Folded {
  */
 function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vector, inherited }: Context): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
-  const isTaken = (dot: Dot): boolean => covers(inherited, dot) && covers(vector, dot);
-  const isPartlyTaken = ({ dot: { store }, start }: Count, group: readonly CrdtEntry[]): boolean => {
+  const isMovedToSibling = (dot: Dot): boolean => covers(inherited, dot) && covers(vector, dot);
+  const isPartlyMovedToSibling = ({ dot: { store }, start }: Count, group: readonly CrdtEntry[]): boolean => {
     const markedUpTo = lastMarkOf(store, group)?.upTo ?? 0;
-    if (markedUpTo < start) return isTaken({ store, sequence: start });
+    if (markedUpTo < start) return isMovedToSibling({ store, sequence: start });
     const seenHere = record.siblings.map(({ causal }) => causal?.seen.get(store) ?? 0);
     return (inherited.get(store) ?? 0) > Math.max(markedUpTo, ...seenHere);
   };
   return [...byPath(parts.table.below(object.root.path))].some(
     (group) =>
-      group.some(({ kind, dot }) => kind === 'field' && isTaken(dot)) ||
-      liveCounts(group).some((count) => isTaken(count.dot) || isPartlyTaken(count, group)),
+      group.some(({ kind, dot }) => kind === 'field' && isMovedToSibling(dot)) ||
+      liveCounts(group).some((count) => isMovedToSibling(count.dot) || isPartlyMovedToSibling(count, group)),
   );
 }
 
@@ -191,23 +202,24 @@ function otherVersions(
   const read = versionsIn(new ShownKey(withChanges(record, seenChanges), viewOptions), value).flatMap(
     (one) => one.version ?? [],
   );
-  const own = read.find(({ digest }) => digest === version);
+  const clientVersion = read.find(({ digest }) => digest === version);
   const all = versionsOf(value);
-  if (own?.loser !== undefined) return all.filter((one) => !sameLoser(one.version?.loser, own.loser));
-  if (own) {
+  if (clientVersion?.loser !== undefined)
+    return all.filter((one) => !sameLoser(one.version?.loser, clientVersion.loser));
+  if (clientVersion) {
     const losers = all.slice(1).filter((one) => read.some(({ loser }) => sameLoser(loser, one.version?.loser)));
     // An unseen change can reverse a conflict: a party that had lost now wins, and the client's version has become a loser.
     const isReversed = losers.length < Math.min(read.length, all.length) - 1;
     return isReversed ? [all[0] as WholeValue, ...losers] : losers;
   }
-  return isSettled(present, key, value, vector) ? [] : undefined;
+  return isConflictResolved(present, key, value, vector) ? [] : undefined;
 }
 
 /**
  * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a
  * removal replaces only one of the rivals. The visible version may then be one that the client has not chosen.
  */
-function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
+function isConflictResolved(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
   const { vector, siblings } = key.record;
   if (!descends(vector, read) || siblings.some(({ dot }) => !covers(read, dot)) || value.sources[0]?.causal?.foldedMs)
     return false;
@@ -243,7 +255,7 @@ function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
 /**
  * The key without the increments that the client has not seen, and without unseen changes that conflict with changes that
  * it has seen. Other unseen changes are kept, because the content that they replaced is no longer known. A conflicting
- * change is also kept if it alone hides the field of a stored value, which may be blanked.
+ * change is also kept if it alone hides the field of a stored value, because that field may hold only a placeholder.
  */
 function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: Context): ShownKey {
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);

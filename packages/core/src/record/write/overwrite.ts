@@ -1,4 +1,8 @@
 // Applies puts and deletes to keys that have changes (CRDT entries). The simpler case of keys without changes is in merge/update.ts.
+// A *count* is one store's sum of increments. That store may still be incrementing, so a write that replaces a count
+// leaves a *mark*: the total that its client had read, which readers subtract. An *early mark* is written for a count
+// that has not arrived yet. A *folded* value is a sibling that the write keeps, with the replaced changes applied to
+// it.
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, NO_PATHS } from '../causality/causal-metadata.ts';
@@ -45,8 +49,8 @@ export function overwrite(
 
   const ofFields = changesIn(key.parts.table.pagesOfFields());
   const all = [...draft.ofKey, ...ofFields];
-  // The client may have seen a write elsewhere that has replaced these marks with its own. A later merge would then drop both sets, and
-  // the increments would count twice.
+  // The client may have read, at another store, a write that replaced this record's marks with its own. When that write
+  // arrives, the merge would drop both sets of marks, and the increments would count twice. So the marks get a new dot.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
   if (readBefore) draft.drop(all.filter((one) => covers(readBefore, one.dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
@@ -86,14 +90,15 @@ function foldedSibling(
   return { ...sibling, ...storedFormOf(shown, rules.compression), expiresAtMs, causal };
 }
 
+/** Drops the changes at one path that the client has seen, and marks the parts of counts that it has seen. */
 function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen: Context): void {
   const isReplaced = (change: CrdtEntry): boolean =>
     covers(seen.vector, change.dot) || (change.kind === 'count' && isFullyReplaced(change, seen));
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of totalsAt(path, seen) ?? []) {
-    // If the store lacks a count, a field-level count gets an early mark instead. A key-level count is not
-    // part of the object that `BY_DOT` identifies.
+    // In two cases, a total is marked here only if this store has the count. A field's missing count gets an early
+    // mark instead. And if the context identifies one object (`BY_DOT`), a key-level count is not part of that object.
     const needsCount = path !== KEY_PATH || seen.shownAs === BY_DOT;
     if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.mark(path, store, total);
   }
@@ -127,7 +132,8 @@ function formerExpiryOf({ parts, values }: ShownKey): number | null {
 }
 
 /**
- * A touch of a deleted key stores its expiry time for the edits that survive the delete
+ * The expiry time of the key's *implied* TTLs (fallbacks that any explicit TTL overrides), if it has no other TTL.
+ * Setting the TTL of a deleted key stores such a TTL, for concurrent edits that survive the delete
  * (`touch-deleted.ts`). A further delete must carry that time forward.
  */
 function impliedExpiryIn(changes: readonly CrdtEntry[]): number | null {

@@ -1,4 +1,7 @@
 // The entry point for applying a client's puts, deletes and edits to the record of an eventual key.
+// An edit (partial update) adds *changes* (CRDT entries). Among them are *counts*, one store's sum of increments. A put
+// or delete replaces the totals that its client had read, and records them in *marks*, which readers subtract.
+// An *incarnation* is one lifetime of the key. A context with `shownAs` replaces only one of the key's values.
 
 import { invariant } from '../../base/invariant.ts';
 import {
@@ -53,16 +56,16 @@ export class RecordWriter {
   #record: VersionedRecord | undefined;
   #key: ShownKey | undefined;
   #steps = 0;
-  readonly #setting: WriteParameters;
+  readonly #parameters: WriteParameters;
   readonly #viewOptions: ViewOptions;
 
-  constructor(current: VersionedRecord | undefined, setting: WriteParameters) {
+  constructor(current: VersionedRecord | undefined, parameters: WriteParameters) {
     this.#record = current;
-    this.#setting = setting;
+    this.#parameters = parameters;
     this.#viewOptions = {
-      nowMs: setting.wallMs,
-      isLww: setting.ledgerPolicy !== undefined,
-      decompress: setting.compression.decompress,
+      nowMs: parameters.wallMs,
+      isLww: parameters.ledgerPolicy !== undefined,
+      decompress: parameters.compression.decompress,
     };
   }
 
@@ -88,11 +91,12 @@ export class RecordWriter {
    */
   overwrite(sent: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
-    const { firstDot, wallMs } = this.#setting;
+    const { firstDot, wallMs } = this.#parameters;
     const context = sent && withoutHiddenTotals(sent, record.vector);
     if (context && rejectsOverlap) {
-      if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
-      if (this.#isShortenedAfter(context, value)) return 'overtaken';
+      if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isRecreatedSince(context))
+        return 'overtaken';
+      if (this.#hasShorterTtlSince(context, value)) return 'overtaken';
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
     const table = context && record.changes && this.#shown.parts.table;
@@ -103,6 +107,7 @@ export class RecordWriter {
       return undefined;
     }
 
+    // The write replaces at most one value. The others stay, if possible with the changes folded (applied) into them.
     const mayFold = canFold(this.#shown);
     const others =
       context.shownAs === BY_DOT && mayFold && !isUnknown
@@ -110,22 +115,26 @@ export class RecordWriter {
         : othersByDigest(this.#shown, context.shownAs, mayFold);
     if (others.isInDoubt && (rejectsOverlap || !value.body)) return 'overtaken';
     if (rejectsOverlap && !others.isFound && !others.context) return 'overtaken';
-    // Otherwise everything that this store has is replaced, and the counts that the client has seen elsewhere still need their marks.
+    // `othersByDigest` returns no context, which replaces everything that this store has. But counts that the client
+    // has read at another store need marks too. So build a context that covers everything, and carries those totals.
     const { vector, totals, fieldTotals, shownAs } = context;
     const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
-    const all = (isUnknown || (isByDigest && hasTotals(context))) && {
+    const fullContext = (isUnknown || (isByDigest && hasTotals(context))) && {
       vector: join(record.vector, vector),
       totals: isByDigest ? totals : undefined,
       fieldTotals,
     };
     if (value.body || others.isFound)
-      this.#writeKeepingOthers(all ? { ...others, context: all } : others, value, context.incarnation);
+      this.#writeKeepingOthers(fullContext ? { ...others, context: fullContext } : others, value, context.incarnation);
     return undefined;
   }
 
-  /** Whether a write has arrived since the client's read that must make this write fail (`RejectedOverlap`). */
+  /**
+   * Whether a write has arrived since the client's read that must make this write fail. With `region`, only this
+   * store's puts, deletes and field changes count. With `all`, any write that has reached this store does.
+   */
   hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
-    const [record, { firstDot, wallMs }] = [this.#record, this.#setting];
+    const [record, { firstDot, wallMs }] = [this.#record, this.#parameters];
     const sawNothing = context.vector.size === 0 && !context.own && context.shownAs === undefined;
     // If the read found nothing, a value that has since been created and removed again does not matter.
     if (!record || (!this.hasValue && (sawNothing || record.siblings.length === 0))) return false;
@@ -134,21 +143,21 @@ export class RecordWriter {
     return (
       hasNewerWriteAt(store, record, context, wallMs) ||
       hasUnseenFieldOf(store, record, context) ||
-      this.#isNewKeyAfter(context)
+      this.#isRecreatedSince(context)
     );
   }
 
   edit(edit: Edit): EditedRecord | EditRejection {
-    const edited = editRecord(this.#shown, edit, this.#nextWriting(this.#incarnationOf(true)), this.#setting);
+    const edited = editRecord(this.#shown, edit, this.#nextWriting(this.#incarnationOf(true)), this.#parameters);
     if (typeof edited === 'string') return edited;
     this.#advance(edited);
     return edited;
   }
 
-  /** Handles an edit that needs a value but has found none. Only a touch may write something in that case: see `touch-deleted.ts`. */
+  /** Handles an edit that needs a value but has found none. Only a TTL change may then write (`touch-deleted.ts`). */
   touchDeleted(edit: Edit): EditedRecord | undefined {
     if (!this.#record) return undefined;
-    const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#incarnationOf(false)), this.#setting);
+    const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#incarnationOf(false)), this.#parameters);
     if (edited) this.#advance(edited);
     return edited;
   }
@@ -159,8 +168,9 @@ export class RecordWriter {
   }
 
   /** Whether the key that the client read has expired, and was created again. Its old content would mix with the changes of the new key. */
-  #isNewKeyAfter({ incarnation }: Context): boolean {
-    const hasExpired = incarnation !== undefined && incarnation.endMs > 0 && incarnation.endMs <= this.#setting.wallMs;
+  #isRecreatedSince({ incarnation }: Context): boolean {
+    const hasExpired =
+      incarnation !== undefined && incarnation.endMs > 0 && incarnation.endMs <= this.#parameters.wallMs;
     return hasExpired && this.hasValue && this.#incarnationOf(false).firstMs > incarnation.firstMs;
   }
 
@@ -168,9 +178,9 @@ export class RecordWriter {
    * Whether, since the client's read, this store has given the key an earlier expiry time than `value`
    * has. The later expiry time would win.
    */
-  #isShortenedAfter({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
+  #hasShorterTtlSince({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
     const isUnseen = ({ dot }: CrdtEntry): boolean =>
-      dot.store === this.#setting.firstDot.store && !covers(vector, dot);
+      dot.store === this.#parameters.firstDot.store && !covers(vector, dot);
     const isShorter = (change: CrdtEntry): boolean =>
       change.kind === 'ttl' && !change.isImplied && change.endMs < endOfExpiry(expiresAtMs);
     // The context of a single value does not show which TTLs its client has seen.
@@ -180,7 +190,7 @@ export class RecordWriter {
 
   #replace(context: Context | undefined, given: NewValue, causal: CausalMetadata, folded?: readonly Folded[]): void {
     const record = this.#record;
-    const rules = this.#setting;
+    const rules = this.#parameters;
     const writing = this.#nextWriting(causal.incarnation);
     const { body, contentType, expiresAtMs, session } = given;
     const value = { body, contentType, expiresAtMs, session, causal };
@@ -196,7 +206,7 @@ export class RecordWriter {
     value: NewValue,
     read: SeenIncarnation | undefined,
   ): void {
-    const { compression, session } = this.#setting;
+    const { compression, session } = this.#parameters;
     const causal = this.#causalMetadataOf(context, value, read);
     // The other values lack the writes that the client has read but this store does not have, so those
     // writes must still apply to them on arrival.
@@ -219,12 +229,12 @@ export class RecordWriter {
     const incarnation = this.#incarnationOf(body !== null);
     const isBehind = body && context && !descends(record.vector, coveringVector(context));
     const { isLww } = this.#viewOptions;
-    // Even unseen siblings lose to this write and leave the record. Only their causal metadata records
-    // which writes were replaced before they arrived.
+    // Under last-writer-wins, even unseen siblings lose to this write and leave the record. Only their causal metadata
+    // records which writes they had replaced before those writes arrived here, so this write inherits that metadata.
     const inherited = isLww ? inheritedIn(record) : undefined;
     const seen = join(seenBy(record, context, body !== null), inherited ?? EMPTY_VECTOR);
     return {
-      incarnation: isBehind ? incarnationWith(incarnation, this.#setting.wallMs, read) : incarnation,
+      incarnation: isBehind ? incarnationWith(incarnation, this.#parameters.wallMs, read) : incarnation,
       seen,
       disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
       wins: body && context ? winsBefore(record, context, isLww ? seen : EMPTY_VECTOR, () => this.#shown) : NO_PATHS,
@@ -239,7 +249,7 @@ export class RecordWriter {
     const incarnation =
       changes || siblings.length > 1 ? this.#shown.incarnation : only ? incarnationOf(only) : EARLIEST_INCARNATION;
     if (!creates || this.hasValue) return incarnation;
-    const next = incarnationAfter(incarnation, this.#setting.wallMs);
+    const next = incarnationAfter(incarnation, this.#parameters.wallMs);
     invariant(
       next.firstMs > incarnation.lastMs ||
         incarnation.lastMs === EARLIEST_INCARNATION.lastMs ||
@@ -250,14 +260,14 @@ export class RecordWriter {
   }
 
   #nextWriting(incarnation: Incarnation): WriteStamp {
-    const { firstDot, wallMs, session } = this.#setting;
+    const { firstDot, wallMs, session } = this.#parameters;
     return { dot: dotAfter(firstDot, this.#steps), wallMs, session, incarnation };
   }
 
   #advance({ record, dot }: WrittenRecord): void {
     this.#record = record;
     this.#key = undefined;
-    this.#steps = dot.sequence - this.#setting.firstDot.sequence + 1;
+    this.#steps = dot.sequence - this.#parameters.firstDot.sequence + 1;
   }
 }
 

@@ -13,8 +13,8 @@ import type { EditedRecord } from './edit-record.ts';
 
 /**
  * Stores the TTL of a touch alongside the tombstones of a key that had changes and no expiry. Returns
- * `undefined` for any other edit or key, so a delete is followed by at most one such write. The TTL is
- * implied, so it extends no value's life, and any other TTL overrides it.
+ * `undefined` for any other edit or key, so a delete is followed by at most one such write. The TTL is flagged as
+ * *implied*, a mere fallback: it extends no value's life, and any other TTL overrides it.
  */
 export function touchDeleted(
   key: ShownKey,
@@ -36,6 +36,10 @@ export function touchDeleted(
   return { record: draft.result(), dot: draft.writing.dot, expiresAtMs: endMs };
 }
 
+/**
+ * Whether the key once had changes (only then does a tombstone record what it has `seen`), and now has only tombstones
+ * without an expiry time. Marks and stamps may remain: they are bookkeeping of earlier edits, and show no value.
+ */
 function isDeletedWithoutExpiry({ record, parts }: ShownKey): boolean {
   const isEndless = ({ body, expiresAtMs }: Sibling): boolean => body === null && expiresAtMs === null;
   return (

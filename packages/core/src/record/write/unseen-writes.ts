@@ -34,9 +34,10 @@ export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, contex
 }
 
 /**
- * Makes a merge concurrent with the fields that other stores have set since its client's read, as if those
- * changes had arrived a moment later. Without this, an edit replaces everything that its store has. Returns
- * `undefined` if only a full write can replace exactly what the client has read.
+ * A merge (a partial update of fields) replaces all changes that its store has for those fields, even changes that its
+ * client has not read. Given the records `before` and `after` a merge, this restores those unread changes. They are
+ * then concurrent with the merge, as if they had arrived a moment later. Returns `undefined` if the record has an
+ * unread value, or the merge replaced unread increments: only a put can then replace exactly what the client has read.
  */
 export function keepUnseenChanges(
   before: VersionedRecord,
@@ -53,6 +54,7 @@ export function keepUnseenChanges(
   return changes && dropped.length > 0 ? { ...after, changes: changes.with(new Set(), dropped) } : after;
 }
 
+/** Whether the merge dropped an unread count (one store's sum of increments), or marked it as replaced. */
 function replacesUnseenCount(before: VersionedRecord, after: VersionedRecord, context: Context): boolean {
   const isKept = (entries: readonly CrdtEntry[], dot: Dot): boolean =>
     entries.some((one) => one.kind === 'count' && sameDot(one.dot, dot)) &&

@@ -1,4 +1,9 @@
-// Computes the causal metadata of a write (causality/causal-metadata.ts).
+// Computes the causal metadata of a write (causality/causal-metadata.ts): what its client knew, for later merges.
+// - the *incarnation*: the lifetime of the key, from its creation to its deletion or expiry, that the write belongs to;
+// - `seen`: the writes that the client had seen;
+// - `disputed`: fields that count as modified by a put, even if they look unchanged to a concurrent field change;
+// - `wins`: conflicts that earlier puts won against field changes. A put that merely writes such a winning value back
+//   loses to the successors of that change. `UNKNOWN_DIGEST` among them means that any field may be such a win.
 
 import { type Incarnation, NO_PATHS } from '../causality/causal-metadata.ts';
 import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
@@ -42,8 +47,9 @@ export function incarnationWith(
 }
 
 /**
- * Computes `CausalMetadata.seen`. A client has also seen everything that the values it read had seen.
- * The context of a single value does not include that.
+ * Computes `CausalMetadata.seen`. A client counts as having seen everything that the writers of the values it read had
+ * seen, which the context of a single value does not include. The result is empty if the key has certainly never had
+ * changes (CRDT entries), because only changes are compared with it.
  */
 export function seenBy(record: VersionedRecord, context: Context | undefined, isPut: boolean): VersionVector {
   const read = context ?? record;
@@ -59,7 +65,10 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
   return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
 }
 
-/** Computes `CausalMetadata.disputed`. */
+/**
+ * The path digests of the fields that the replaced value had modified, in conflict with a change that the client has
+ * not seen. If the new put sets such a field back to its earlier content, that must still count as a modification.
+ */
 export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
   const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
@@ -97,14 +106,15 @@ export function winsBefore(
   hidden: VersionVector,
   shown: () => ShownKey,
 ): readonly number[] {
-  const known = changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
+  const identifiedWins =
+    changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
   // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are this put's wins.
   const { own, shownAs } = context;
   const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
   const isKnown = descends(vector, coveringVector(context)) && !previous?.causal?.wins.includes(UNKNOWN_DIGEST);
   // The context of a single value does not show what else its client has read.
   const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hidden);
-  return isKnown && hasReadHidden ? known : [...known, UNKNOWN_DIGEST];
+  return isKnown && hasReadHidden ? identifiedWins : [...identifiedWins, UNKNOWN_DIGEST];
 }
 
 function knownWins(key: ShownKey, context: Context): readonly number[] {

@@ -35,6 +35,7 @@ export function emptyChunk(upTo: RecordKey, scannedAtMs: number): Chunk {
   };
 }
 
+/** A chunk, with where its range starts and whether it is up to date. */
 export interface PlacedChunk {
   readonly chunk: Chunk;
   /** The last key of the previous chunk. This chunk has the keys above it. */
@@ -101,10 +102,10 @@ export class ChunkList {
     return (this.#chunks[this.#chunks.length - 1] as Chunk).scannedAtMs !== Number.NEGATIVE_INFINITY;
   }
 
-  at(place: number): PlacedChunk | undefined {
-    const chunk = this.#chunks[place];
+  at(index: number): PlacedChunk | undefined {
+    const chunk = this.#chunks[index];
     if (!chunk) return undefined;
-    return { chunk, after: this.#chunks[place - 1]?.upTo ?? this.#start, isStale: this.#stale.has(chunk) };
+    return { chunk, after: this.#chunks[index - 1]?.upTo ?? this.#start, isStale: this.#stale.has(chunk) };
   }
 
   /** The index of the chunk whose range contains this key. */
@@ -163,8 +164,8 @@ export class ChunkList {
   /** Flags as stale every chunk that has keys above `after` and up to `upTo`. */
   scanAgain(after: RecordKey, upTo: RecordKey): void {
     const last = this.placeOf(upTo);
-    for (let place = this.placeOf(`${after}\0` as RecordKey); place <= last; place++)
-      this.#stale.add(this.#chunks[place] as Chunk);
+    for (let index = this.placeOf(`${after}\0` as RecordKey); index <= last; index++)
+      this.#stale.add(this.#chunks[index] as Chunk);
   }
 
   /**
@@ -176,7 +177,7 @@ export class ChunkList {
     let to = from;
     while (to < this.#chunks.length && compareKeys((this.#chunks[to] as Chunk).upTo, scanned.upTo) <= 0) to++;
     const replaced = this.#chunks.splice(from, to - from, scanned);
-    const before = this.#bytes + this.#grownBytes;
+    const bytesBefore = this.#bytes + this.#grownBytes;
     for (const chunk of replaced) {
       this.#stale.delete(chunk);
       this.#setGrown(chunk, 0);
@@ -188,7 +189,7 @@ export class ChunkList {
     // If `scanned` ends inside the next chunk, the stats of that chunk still include keys that now belong to `scanned`.
     if (next && replaced.at(-1)?.upTo !== scanned.upTo) {
       this.#stale.add(next);
-      this.#subtractScanned(next, this.#bytes + this.#grownBytes - before);
+      this.#subtractScanned(next, this.#bytes + this.#grownBytes - bytesBefore);
     }
   }
 

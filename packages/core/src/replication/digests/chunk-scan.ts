@@ -49,12 +49,14 @@ export function countRow(
   { hashes, replicas, digests }: ScanRules,
   wallMs: number,
 ): void {
+  // Only the part of a row on which all replicas must agree is digested. A register without a value has no such part.
   const agreed = agreedBytes(record);
   if (!agreed) return;
   const digest = rowDigest(keyHash, agreed, hashes);
   digests.add(chunk, replicas(key), sign > 0 ? digest : -digest);
 
-  // The stats include exactly the values that expire at `expiresAtMs` or later.
+  // The stats include exactly the values that expire at `chunk.expiresAtMs` or later. So a row that expires earlier is
+  // not subtracted, because it was never counted. It is added only if it is still live, which lowers that time.
   const untilMs = countedUntilMs(key, record);
   if (untilMs < chunk.expiresAtMs && (sign < 0 || untilMs <= wallMs)) return;
   chunk.expiresAtMs = Math.min(chunk.expiresAtMs, untilMs);

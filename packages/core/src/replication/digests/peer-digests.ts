@@ -4,12 +4,13 @@ import type { Chunk } from './chunk-list.ts';
 type Holders = readonly { readonly store: StoreName }[];
 
 /**
- * Reads and adjusts the digests of one store's chunks. A chunk has one digest per peer: the sum over the rows whose keys both stores hold.
+ * Reads and adjusts the digests of one store's chunks: the ranges of adjacent keys that anti-entropy repair compares.
+ * A chunk has one digest per peer: the sum of the digests of the rows whose keys both stores hold.
  * That takes eight bytes per peer, however many different lists of replicas the keys have.
  */
 export class PeerDigests {
   readonly self: StoreName;
-  /** Each peer's index in `Chunk.digests`. It never changes, because a comparison may still use chunks from before a layout change. */
+  /** Each peer's index in `Chunk.digests`. It is fixed, since a repair may use chunks from before a layout change. */
   readonly #slots = new Map<StoreName, number>();
 
   constructor(self: StoreName) {
@@ -17,7 +18,7 @@ export class PeerDigests {
   }
 
   /**
-   * Adds the digest of rows that `holders` have. A negative digest subtracts them. Rows that have moved
+   * Adds the digest of rows whose replicas are `holders`. A negative digest subtracts them. Rows that have moved
    * away from this store count for no peer.
    */
   add(chunk: Chunk, holders: Holders, digest: bigint): void {

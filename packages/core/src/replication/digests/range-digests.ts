@@ -1,6 +1,7 @@
 // The first step of anti-entropy repair. One store sends the digests of ranges of its keys, and the
 // other compares them with its own chunks to find the ranges in which they may differ. A digest is a
-// sum over rows, so the digests of adjacent ranges can be added.
+// sum over rows, so the digests of adjacent ranges can be added. A *chunk* is the smallest range for which a store
+// keeps a digest. The hashes of the keys determine where chunks end.
 
 import { MalformedBytes } from '../../base/bytes.ts';
 import { compareKeys, type RecordKey } from '../../base/ids.ts';
@@ -49,33 +50,34 @@ export interface DigestRange {
 /**
  * Returns the ranges of keys in which this store and a peer may differ. Equal digests are taken to mean equal rows.
  *
- * This store's `chunks` and the peer's ranges, `theirs`, may be cut at different keys. So the digests are summed between the boundaries
- * that both have, and the sums are compared. Both lists must cover all keys from `after` up to `upTo`.
+ * This store's `chunks` and the peer's ranges, `peerRanges`, may end at different keys. So the digests are summed
+ * between the boundaries that both have, and the sums are compared. Both lists must cover all keys from `after` up to
+ * `upTo`.
  */
 export function differingRanges(
   { after, upTo }: DigestRange,
   chunks: readonly Chunk[],
-  theirs: readonly RangeDigest[],
+  peerRanges: readonly RangeDigest[],
   pair: StorePair,
 ): readonly DigestRange[] {
-  const places = new Map(theirs.map(({ end }, at) => [end, at]));
+  const indexByEnd = new Map(peerRanges.map(({ end }, at) => [end, at]));
   const differing: DigestRange[] = [];
-  let begun = after;
+  let rangeStart = after;
   let digest = 0n;
   let next = 0;
   for (const chunk of chunks) {
     digest += pair.digestOf(chunk);
-    const place = places.get(pair.hash(chunk.upTo));
-    if (place === undefined || place < next) continue;
-    let their = 0n;
-    for (; next <= place; next++) their += (theirs[next] as RangeDigest).digest;
-    if (BigInt.asUintN(64, digest - their) !== 0n) differing.push({ after: begun, upTo: chunk.upTo });
-    begun = chunk.upTo;
+    const peerIndex = indexByEnd.get(pair.hash(chunk.upTo));
+    if (peerIndex === undefined || peerIndex < next) continue;
+    let peerDigest = 0n;
+    for (; next <= peerIndex; next++) peerDigest += (peerRanges[next] as RangeDigest).digest;
+    if (BigInt.asUintN(64, digest - peerDigest) !== 0n) differing.push({ after: rangeStart, upTo: chunk.upTo });
+    rangeStart = chunk.upTo;
     digest = 0n;
   }
   // The keys after the last common boundary cannot be compared, so report them as differing. This happens if the other store
   // sent no ranges, or if its last range ends at a key that is not a chunk boundary in this store.
-  if (compareKeys(begun, upTo) < 0) differing.push({ after: begun, upTo });
+  if (compareKeys(rangeStart, upTo) < 0) differing.push({ after: rangeStart, upTo });
   return differing;
 }
 

@@ -20,10 +20,12 @@ export function agreedBytes(stored: Uint8Array): Uint8Array | undefined {
     const value = decodeRegister(stored).accepted?.value;
     return value ? encodeRegisterValue(value) : undefined;
   }
+  // Decoded only to detect corruption.
   decodeInFull(stored);
   return stored;
 }
 
+/** A reused buffer for both hashes that a row's digest combines: that of the key, and that of the content. */
 const both = new DataView(new ArrayBuffer(16));
 const bytesOfBoth = new Uint8Array(both.buffer);
 

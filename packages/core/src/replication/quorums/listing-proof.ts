@@ -63,13 +63,15 @@ function registerIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | unde
     if (committed && (!chosen || compareBallots(committed.ballot, chosen.ballot) > 0)) chosen = committed;
   if (!chosen) return undefined;
   const { ballot, value } = chosen;
-  // A row with only a promise proves nothing: it may have replaced a later tombstone that was removed.
+  // A row with only a Paxos promise does not count. Its replica may have accepted a later tombstone, garbage-collected
+  // that row, and then created this one.
   const notAbove = states.filter(({ accepted }) => accepted && compareBallots(accepted.ballot, ballot) <= 0);
   if (!isEnough(quorum, new Set(notAbove.map(({ store }) => store)))) return undefined;
   // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has
   // expired, and listing responses do not include those clocks.
   if (value && value.body !== null && value.expiresAtMs !== null) return undefined;
-  // Only a read can determine whether an intent has committed.
+  // The value carries an intent, the pending write of a transaction. Only a read can determine whether it has
+  // committed.
   if (value?.markers?.intent?.next) return undefined;
   return { record: registerRecord(chosen) };
 }

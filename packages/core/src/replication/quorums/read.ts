@@ -23,10 +23,10 @@ export function startRead(replicas: readonly StoreName[], quorum: Quorum): Quoru
 /** Adds a replica's reply, and merges its record into the result. Each store counts once, with its first reply. */
 export function addReply(read: QuorumRead, store: StoreName, record: VersionedRecord | undefined): QuorumRead {
   if (!read.replicas.includes(store) || read.replies.has(store)) return read;
-  const isNews = record !== undefined && record !== read.merged;
-  const merged = isNews && read.merged ? mergeRecords(read.merged, record).record : (read.merged ?? record);
+  const needsMerge = record !== undefined && record !== read.merged;
+  const merged = needsMerge && read.merged ? mergeRecords(read.merged, record).record : (read.merged ?? record);
   const replies = new Map<StoreName, VersionedRecord | undefined>();
-  for (const [other, its] of read.replies) replies.set(other, its);
+  for (const [other, reply] of read.replies) replies.set(other, reply);
   replies.set(store, record);
   const failed = read.failed.has(store) ? new Set([...read.failed].filter((other) => other !== store)) : read.failed;
   return { replicas: read.replicas, quorum: read.quorum, replies, failed, merged };

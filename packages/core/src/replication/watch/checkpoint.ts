@@ -1,4 +1,7 @@
 // The contents of a watch cursor, and how a watcher resumes from it at any node. docs/internals/watch.md explains the rules.
+// A watcher reads each key from one replica, its *source*, and has an *offset* (read position) in each source. If its
+// sources are unchanged, it *stays* at those offsets. Otherwise it *moves*: it starts in each new source at its
+// *watermark*, the sequence up to which it already has that store's data. If that is impossible too, it is *reset*.
 
 import {
   type NamespaceId,
@@ -11,7 +14,7 @@ import {
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import type { SourceOffset } from './offset.ts';
 
-/** The reasons why a watcher is reset and receives the full state. */
+/** Why a watcher is reset and receives the full state. `no-cut` means that it had to move, but had no watermark. */
 export const RESET_REASONS = ['start', 'cursor', 'removed', 'namespace', 'disk', 'layout', 'no-cut', 'clock'] as const;
 export type ResetReason = (typeof RESET_REASONS)[number];
 
@@ -44,8 +47,8 @@ export interface Checkpoint extends Basis {
   readonly offsets: ReadonlyMap<StoreId, SourceOffset>;
   readonly watermark: Watermark | undefined;
   /**
-   * Until this time, a key that the watcher holds may partially expire, while the rest of the key
-   * remains. Cursors of release 0.4.0 lack this field.
+   * Until this time, part of a key that the watcher has received, such as one sibling, may expire while the rest of
+   * the key remains. Cursors of release 0.4.0 lack this field.
    */
   readonly partsUntilMs?: number | undefined;
 }
@@ -54,9 +57,15 @@ export interface Checkpoint extends Basis {
 export interface View extends Basis {
   /** The stores that the node reads from. Each key has one of them as its source. */
   readonly sources: readonly StoreId[];
-  /** Since this epoch, the layout has changed at most once. So a source that has the same keys as in that epoch has had them throughout. */
+  /**
+   * The oldest layout epoch whose cursors may stay at their offsets. Since then, the layout has changed at most once.
+   * So a source that has the same keys as in that epoch has had them throughout.
+   */
   readonly staysFromEpoch: number;
-  /** Since this epoch, the stores that currently serve have received all writes of their keys. */
+  /**
+   * The oldest layout epoch whose watermarks allow a move. Since then, the stores that currently serve have received
+   * all writes of their keys.
+   */
   readonly movesFromEpoch: number;
   /** Whether the store is retired, or has left the layout and no longer counts. */
   readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
@@ -82,8 +91,12 @@ export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focu
   const replicas = checkpoint.epoch === view.epoch ? focus?.replicas : undefined;
   const heldItsKeys = (id: StoreId): boolean => replicas?.includes(storeNameOf(id)) ?? true;
   if (checkpoint.ids.some((id) => isLost(id, view) && heldItsKeys(id))) return reset('disk');
-  const known = checkpoint.ids.filter((id) => view.standingOf(id) === 'present' && !isLost(id, view));
-  const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: checkpoint.partsUntilMs };
+  const remainingIds = checkpoint.ids.filter((id) => view.standingOf(id) === 'present' && !isLost(id, view));
+  const basis = {
+    ...basisOf(view),
+    ids: [...new Set([...view.ids, ...remainingIds])],
+    partsUntilMs: checkpoint.partsUntilMs,
+  };
   const { offsets, watermark } = checkpoint;
   const isAssignedAlike = checkpoint.assignment === view.assignment || checkpoint.assignment === focus?.wholeAssignment;
   const hasSameSources = isAssignedAlike && view.sources.every((id) => offsets.has(id));
@@ -122,6 +135,7 @@ export function basisOf({ namespace, isLww, file, epoch, assignment, ids }: Basi
   return { namespace, isLww, file, epoch, assignment, ids };
 }
 
+/** Whether the watcher is still scanning the existing keys, to get the full state after a reset. */
 export function isWalking({ offsets }: Checkpoint): boolean {
   return [...offsets.values()].some(({ walkFrom }) => walkFrom !== null);
 }

@@ -1,7 +1,11 @@
 import { plainKeyOf, type RecordKey, type Sequence } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 
-/** A watcher's read position in one store. The watcher reads three lists of rows there: written, expired and existing rows. */
+/**
+ * A watcher's read position in one store. The watcher reads three lists of rows there, in *pages* (batches): written
+ * rows in the order of their sequences, expired rows in the order of their expiry times, and, while it fetches the
+ * initial state, all existing rows in key order.
+ */
 export interface SourceOffset {
   /** The watcher has read the change index up to this sequence. */
   readonly sequence: Sequence;
@@ -9,8 +13,8 @@ export interface SourceOffset {
   readonly timeMs: number;
   readonly expiredUpTo: Sequence;
   /**
-   * A number that changes whenever the store removes a value without leaving a row that records the
-   * removal. `null` if the store is new to the watcher.
+   * A number that changes whenever the store removes a value without leaving a row that records the removal. A watcher
+   * would miss such a removal, so a change of this number resets it. `null` if the store is new to the watcher.
    */
   readonly untraced: number | null;
   /** The key at which the scan of existing rows continues. `null` once the watcher has the whole state. */

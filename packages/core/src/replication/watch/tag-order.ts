@@ -7,6 +7,7 @@ import { storesIn } from '../../record/causality/version-vector.ts';
 
 /** A tag identifies a store by this many characters from the end of the store id, which are random. */
 const ID_LENGTH = 4;
+/** The tag of a strong key. Its version numbers (first group) are comparable only if the second group is equal. */
 const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 
 /** The first part of a record's tag: the last write per store that the client has seen, each followed by `~`. */
@@ -27,11 +28,11 @@ function writeText(store: StoreId, sequence: number): string {
  * case. Returns `false` for tags that cannot be compared.
  */
 export function lacksWriteOf(tag: string, other: string): boolean {
-  const [register, itsRegister] = [REGISTER_TAG.exec(tag), REGISTER_TAG.exec(other)];
-  if (register) return register[2] === itsRegister?.[2] && Number(register[1]) < Number(itsRegister?.[1]);
+  const [register, otherRegister] = [REGISTER_TAG.exec(tag), REGISTER_TAG.exec(other)];
+  if (register) return register[2] === otherRegister?.[2] && Number(register[1]) < Number(otherRegister?.[1]);
   const writes = writesOf(tag);
   return writesOf(other).some(
-    ([store, sequence]) => !writes.some(([its, itsSequence]) => its === store && itsSequence >= sequence),
+    ([store, sequence]) => !writes.some(([tagStore, tagSequence]) => tagStore === store && tagSequence >= sequence),
   );
 }
 

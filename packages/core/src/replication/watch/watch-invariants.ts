@@ -1,5 +1,8 @@
 // Assertions for the watch rules. A watcher that violated a rule would silently miss changes. The rule
 // numbers refer to docs/internals/watch.md.
+// A watcher reads *pages* of rows from its *sources* (one replica per key), and has an *offset* in each. When it
+// *moves* to other sources, it starts at its *watermark*: per store, the sequence up to which it already has that
+// store's data.
 
 import { invariant } from '../../base/invariant.ts';
 import type { Checkpoint, CursorAction, View } from './checkpoint.ts';
@@ -18,7 +21,7 @@ export function assertInOrder(rows: readonly RowOffset[], from: SourceOffset): v
   }
 }
 
-/** Checks a step in which a watcher at `before` continues without a reset. */
+/** Checks the decision to let a watcher resume from `before`, rather than sending it the full state again. */
 export function assertValidContinuation(
   before: Checkpoint,
   { kind, checkpoint }: Exclude<CursorAction, { kind: 'reset' }>,

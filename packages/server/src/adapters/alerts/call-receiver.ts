@@ -30,14 +30,14 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
     await response.body?.cancel();
     return response.status;
   } catch (error) {
-    // Error messages from `fetch` can contain the URL or its host.
+    // Report only a fixed text or an error code. Messages from `fetch` can contain the URL, which may be a secret.
     const { name, cause } = error as Error & { readonly cause?: { readonly code?: string } };
     const reason = name === 'TimeoutError' ? 'no response in time' : (cause?.code ?? 'it cannot be reached');
     throw new Error(reason, { cause: undefined });
   }
 }
 
-/** `fetch` rejects URLs with a user name and password. */
+/** Moves a URL's user name and password into a Basic authorization header, because `fetch` rejects such URLs. */
 function withoutCredentials(text: string): { readonly href: string; readonly authorization: string | undefined } {
   const url = new URL(text);
   // `decodeURIComponent` would throw if a password has a plain percent sign.

@@ -33,6 +33,7 @@ export async function newHeader(publicKey: string): Promise<AgeHeader> {
   let fileKey = new Uint8Array();
   const encrypter = new Encrypter();
   encrypter.addRecipient(publicKey);
+  // The library does not return the file key. This extra recipient captures it, and adds nothing to the header.
   encrypter.addRecipient({
     wrapFileKey: (key) => {
       fileKey = key.slice();
@@ -75,7 +76,7 @@ export function decrypterOf(identities: readonly string[]): Decrypter {
 
 /** @throws if the file was not encrypted for any of the secret keys, or its header is corrupt */
 export async function openHeader(bytes: Uint8Array, decrypter: Decrypter): Promise<AgeHeader> {
-  // Copied so that the header does not keep the file in memory, which may be part of a large pack.
+  // Copied, because a view would keep the file's buffer in memory, and that buffer may hold many backup files.
   const header = new Uint8Array(headerOf(bytes));
   return { header, fileKey: await decrypter.decryptHeader(header) };
 }

@@ -38,23 +38,24 @@ const NO_EXPIRATION_CACHE_MS = 5_000;
  * @throws BackupTargetError INVALID, which contains no secret
  */
 export function awsCredentials(
-  { credentials, credentialsCommand, credentialsFile, profile: named }: AwsCredentialSources,
+  { credentials, credentialsCommand, credentialsFile, profile: configuredProfile }: AwsCredentialSources,
   environment: NodeJS.ProcessEnv,
 ): () => Promise<AwsCredentials> {
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_PROFILE } = environment;
-  const profile = named ?? (AWS_PROFILE || 'default');
+  const profile = configuredProfile ?? (AWS_PROFILE || 'default');
   if (credentials === 'aws') return fromLibrary();
   if (credentialsCommand !== undefined) return fromCommand(credentialsCommand);
   if (credentialsFile !== undefined) return () => fromFile(credentialsFile, profile);
   if (AWS_PROFILE && !AWS_ACCESS_KEY_ID)
     return () => fromFile(environment.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'), profile);
   const source = 'The environment (AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)';
-  return async () => checked(source, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN);
+  return async () => validCredentials(source, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN);
 }
 
 /**
- * The AWS SDK reads the process environment, and renews credentials before they expire. It would cache
- * credentials without an expiration forever, although their file may be rewritten.
+ * Gets credentials from the AWS SDK, which reads the process environment, and renews credentials before they expire.
+ * The SDK would cache credentials without an expiration forever, although their file may be rewritten. So for those,
+ * a new provider is created after `NO_EXPIRATION_CACHE_MS`.
  */
 function fromLibrary(): () => Promise<AwsCredentials> {
   let provider: Promise<() => Promise<AwsCredentials & { readonly expiration?: Date }>> | undefined;
@@ -69,10 +70,10 @@ function fromLibrary(): () => Promise<AwsCredentials> {
     const found = await (await provider)().catch(({ name }: Error) => {
       // The error's message may quote a response, which may contain a secret.
       const places = 'the environment, the profile AWS_PROFILE in ~/.aws, and the roles of EKS, ECS and EC2';
-      throw new BackupTargetError('DENIED', `AWS's library has found no credentials (${name}). It looks at ${places}.`);
+      throw new BackupTargetError('DENIED', `The AWS SDK found no credentials (${name}). It searches ${places}.`);
     });
     if (found.expiration) untilMs = Number.POSITIVE_INFINITY;
-    return checked("AWS's library", found.accessKeyId, found.secretAccessKey, found.sessionToken);
+    return validCredentials('The AWS SDK', found.accessKeyId, found.secretAccessKey, found.sessionToken);
   };
 }
 
@@ -91,7 +92,7 @@ async function fromFile(path: string, profile: string): Promise<AwsCredentials> 
   const [id, secret, token] = ['aws_access_key_id', 'aws_secret_access_key', 'aws_session_token'].map((key) =>
     values.get(key),
   );
-  return checked(source, id, secret, token);
+  return validCredentials(source, id, secret, token);
 }
 
 function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
@@ -102,11 +103,11 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
   const run = async (): Promise<AwsCredentials> => {
     let untilMs = 0;
     try {
-      const output = parsed(await outputOf(program, args));
+      const output = parseJsonObject(await outputOf(program, args));
       if (output.Version !== 1)
         throw new BackupTargetError('INVALID', 'The credentials command did not print JSON with "Version": 1.');
       const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = output;
-      const credentials = checked('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
+      const credentials = validCredentials('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
       const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
       untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + CACHED_MS_MAX);
       return credentials;
@@ -127,17 +128,17 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
   } catch (error) {
     // Only the error code is shown, because the rest of the error contains the output and the arguments, which may be secret.
     const { killed, code } = error as ExecFileException;
-    const reason = killed ? `no end after ${COMMAND_MS_MAX / 1_000} seconds` : `code ${code}`;
+    const reason = killed ? `timed out after ${COMMAND_MS_MAX / 1_000} seconds` : `code ${code}`;
     throw new BackupTargetError('INVALID', `The credentials command failed (${reason}).`);
   }
 }
 
-function parsed(json: string): Readonly<Record<string, unknown>> {
+function parseJsonObject(json: string): Readonly<Record<string, unknown>> {
   return orUndefined(() => Object(JSON.parse(json))) ?? {};
 }
 
 /** Rejects characters that are invalid in an HTTP header, because the invalid-header error would reveal the secret. */
-function checked(source: string, id: unknown, secret: unknown, token: unknown): AwsCredentials {
+function validCredentials(source: string, id: unknown, secret: unknown, token: unknown): AwsCredentials {
   const isUsable = (value: unknown): value is string => typeof value === 'string' && /^[\x21-\x7e]+$/.test(value);
   if (!isUsable(id) || !isUsable(secret) || !(token === undefined || token === '' || isUsable(token)))
     throw new BackupTargetError('INVALID', `${source} has no usable access key and secret key.`);

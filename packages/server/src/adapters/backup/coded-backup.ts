@@ -1,3 +1,6 @@
+// Encodes the *segments* of a backup (its objects, each a batch of one store's records), and decodes them again.
+// Encryption uses the format of the `age` program: a file starts with a header that holds its encrypted *file key*.
+
 import { type Backup, type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import {
   type AgeHeader,
@@ -32,15 +35,15 @@ export class CodedBackup implements Backup {
   readonly target: BackupTarget;
   readonly #keys: BackupKeys;
   #decrypter: ReturnType<typeof decrypterOf> | undefined;
-  #writing: { readonly header: AgeHeader; readonly untilMs: number; left: number } | undefined;
-  #lastOpened: AgeHeader | undefined;
+  #currentHeader: { readonly header: AgeHeader; readonly untilMs: number; left: number } | undefined;
+  #lastDecryptedHeader: AgeHeader | undefined;
 
   /** @throws BackupTargetError if the public key is invalid */
   constructor(target: BackupTarget, keys: BackupKeys) {
     if (keys.publicKey !== undefined && !isPublicKey(keys.publicKey))
       throw new BackupTargetError(
         'INVALID',
-        'The public key is wrong. It begins with age1, and "meridian backup key" prints it.',
+        'The public key is invalid. A valid key begins with age1, and "meridian backup key" prints one.',
       );
     this.target = target;
     this.#keys = keys;
@@ -53,12 +56,12 @@ export class CodedBackup implements Backup {
   }
 
   async #headerFor(publicKey: string): Promise<AgeHeader> {
-    if (!this.#writing || this.#writing.left <= 0 || performance.now() >= this.#writing.untilMs) {
+    if (!this.#currentHeader || this.#currentHeader.left <= 0 || performance.now() >= this.#currentHeader.untilMs) {
       const header = await newHeader(publicKey);
-      this.#writing = { header, untilMs: performance.now() + SHARED_MS_MAX, left: SHARED_SEGMENTS_MAX };
+      this.#currentHeader = { header, untilMs: performance.now() + SHARED_MS_MAX, left: SHARED_SEGMENTS_MAX };
     }
-    this.#writing.left -= 1;
-    return this.#writing.header;
+    this.#currentHeader.left -= 1;
+    return this.#currentHeader.header;
   }
 
   async decode(name: string, stored: Uint8Array): Promise<Uint8Array> {
@@ -76,13 +79,13 @@ export class CodedBackup implements Backup {
       );
     try {
       this.#decrypter ??= decrypterOf(identities);
-      if (!this.#lastOpened || !hasHeader(bytes, this.#lastOpened))
-        this.#lastOpened = await openHeader(bytes, this.#decrypter);
-      return decryptAge(bytes, this.#lastOpened);
+      if (!this.#lastDecryptedHeader || !hasHeader(bytes, this.#lastDecryptedHeader))
+        this.#lastDecryptedHeader = await openHeader(bytes, this.#decrypter);
+      return decryptAge(bytes, this.#lastDecryptedHeader);
     } catch (cause) {
       const isOtherKey = /identit/i.test((cause as Error).message);
       throw isOtherKey
-        ? new BackupTargetError('LOCKED', `The backup was encrypted for another key, at least ${name}.`, { cause })
+        ? new BackupTargetError('LOCKED', `The backup object ${name} was encrypted for another key.`, { cause })
         : new BackupTargetError('DAMAGED', `The backup is damaged: ${name} cannot be decrypted.`, { cause });
     }
   }

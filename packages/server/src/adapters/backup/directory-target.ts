@@ -161,7 +161,10 @@ class DirectoryTarget implements BackupTarget {
     }
   }
 
-  /** Runs only once: if the directory for partial objects is missing later, the disk has been unmounted, and writes must fail. */
+  /**
+   * Creates the directory for partial objects, and removes abandoned files from it. Runs only once: if that directory
+   * is missing later, the disk has been unmounted, and writes must fail.
+   */
   async #prepare(): Promise<void> {
     await mkdir(this.#partials, this.#directoryMode).catch(ignoreCode('EEXIST'));
     for (const file of await readdir(this.#partials)) {
@@ -173,7 +176,10 @@ class DirectoryTarget implements BackupTarget {
     this.#isPrepared = true;
   }
 
-  /** `directory` is empty or ends with a slash. Directory names also get a trailing slash, so that entries sort by full object name. */
+  /**
+   * Lists the objects below `directory` whose names start with `prefix`. `directory` is empty or ends with a slash.
+   * Subdirectory names also get a trailing slash, so that entries sort by full object name.
+   */
   async *#walk(directory: string, prefix: string): AsyncGenerator<BackupObject> {
     // Skips `lost+found`, for example, which only root may read.
     const entries = (await this.#run(() => readdir(join(this.#root, directory), { withFileTypes: true }))).filter(
@@ -206,7 +212,7 @@ function ignoreCode(code: string): (error: NodeJS.ErrnoException) => undefined {
 function failure(root: string, error: unknown): BackupTargetError {
   if (error instanceof BackupTargetError) return error;
   const { code = 'unknown error', path } = error as NodeJS.ErrnoException;
-  const [problem, reason] = PROBLEMS[code] ?? ['UNREACHABLE', `its disk fails (${code})`];
+  const [problem, reason] = PROBLEMS[code] ?? ['UNREACHABLE', `its disk reported an error (${code})`];
   const where = problem === 'INVALID' && path !== undefined && path !== root ? ` (${path})` : '';
   return new BackupTargetError(problem, `Cannot use the backup directory ${root}: ${reason}${where}.`, {
     cause: error,

@@ -31,7 +31,10 @@ export function decompressObject(bytes: Uint8Array): Uint8Array | undefined {
   return typeof content === 'string' ? undefined : content;
 }
 
-/** fzstd ignores the checksum that ends a frame: the low four bytes of the XXH64 of its content (RFC 8878, 3.1.1). */
+/**
+ * Decompresses zstd where Node cannot. fzstd ignores the checksum that ends a frame, so this function verifies it: the
+ * low four bytes of the XXH64 of the content (RFC 8878, 3.1.1).
+ */
 function decompressInJavaScript(frame: Uint8Array): Uint8Array | undefined {
   const parts: Uint8Array[] = [];
   let bytes = 0;

@@ -27,7 +27,7 @@ export interface PlaceRules {
   readonly places: readonly string[] | undefined;
 }
 
-/** A prefix is empty or ends with a slash. */
+/** A parsed backup location: a directory, or an S3 bucket with a prefix that is empty or ends with a slash. */
 type Place = { readonly folder: string } | { readonly bucket: string; readonly prefix: string };
 
 const NOT_LISTED =
@@ -70,18 +70,20 @@ export async function ensureAllowed(url: string, { stores, places }: PlaceRules)
   if (await isInAny(place, stores)) throw new BackupTargetError('INVALID', IN_STORE);
 }
 
+/** Whether a location is at or below one of these URLs or paths. */
 async function isInAny(place: Place, urls: readonly string[]): Promise<boolean> {
-  const outers = urls.map(placeOf);
+  const candidates = urls.map(placeOf);
   if ('bucket' in place) {
     // Some object stores resolve `..` as a file system does.
     if (place.prefix.split(/[/\\]/).includes('..')) return false;
-    return outers.some(
-      (outer) => 'bucket' in outer && outer.bucket === place.bucket && place.prefix.startsWith(outer.prefix),
+    return candidates.some(
+      (candidate) =>
+        'bucket' in candidate && candidate.bucket === place.bucket && place.prefix.startsWith(candidate.prefix),
     );
   }
-  const inner = join(await withoutLinks(place.folder), sep);
-  for (const outer of outers)
-    if ('folder' in outer && inner.startsWith(join(await withoutLinks(outer.folder), sep))) return true;
+  const resolvedPath = join(await withoutLinks(place.folder), sep);
+  for (const candidate of candidates)
+    if ('folder' in candidate && resolvedPath.startsWith(join(await withoutLinks(candidate.folder), sep))) return true;
   return false;
 }
 

@@ -75,9 +75,10 @@ export class S3Bucket {
       const outcome = await this.#attempt(request, region).catch((error: Error) => error);
       if (outcome instanceof BackupTargetError) throw outcome;
       if (!(outcome instanceof Error) && isGood(outcome)) return outcome;
-      const named = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
-      if (tries === ATTEMPTS_MAX || (named === region && !isTransient(outcome))) throw this.#failure(request, outcome);
-      if (named !== region) this.#region = named;
+      const bucketRegion = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
+      if (tries === ATTEMPTS_MAX || (bucketRegion === region && !isTransient(outcome)))
+        throw this.#failure(request, outcome);
+      if (bucketRegion !== region) this.#region = bucketRegion;
       else await sleep(jitteredBackoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX, systemRandom));
     }
   }
@@ -94,16 +95,16 @@ export class S3Bucket {
     const url = `${urlOf(this.#place, region)}${key}?${search.join('&')}`;
     const signer = new AwsV4Signer({ method, url, headers, service: 's3', region, ...(await credentials()) });
     const signed = await signer.sign();
-    // `fetch` would copy the body several times, and delay live requests meanwhile.
+    // Uses `node:http`, because `fetch` would copy the body several times, and delay live requests meanwhile.
     const send = signed.url.protocol === 'http:' ? http.request : https.request;
     const request = send(signed.url, { method, headers: Object.fromEntries(signed.headers) });
     // The server may close the connection after an early response.
     request.on('error', () => undefined);
-    let isLate = false;
+    let hasTimedOut = false;
     const stopAfter = (bytes: number) =>
       setTimeout(
         () => {
-          isLate = true;
+          hasTimedOut = true;
           request.destroy();
         },
         responseMsMax + Math.min(bytes, RESPONSE_BYTES_MAX) / BYTES_PER_MS_MIN,
@@ -123,7 +124,7 @@ export class S3Bucket {
       }
       return { status: response!.statusCode!, headers: response!.headers, bytes: Buffer.concat(pieces) };
     } catch (error) {
-      throw isLate ? new Error('no response in time') : error;
+      throw hasTimedOut ? new Error('no response in time') : error;
     } finally {
       clearTimeout(timer);
       if (!request.writableFinished) request.destroy();
@@ -136,8 +137,8 @@ export class S3Bucket {
       return new BackupTargetError('UNREACHABLE', `Cannot reach ${this.#label} (${reason}).`, { cause: outcome });
     }
     const [problem, text] = meaningOf(outcome, name);
-    const said = `${outcome.status} ${errorCode(outcome)}`.trim();
-    return new BackupTargetError(problem, `${this.#label} ${text} (${said}).`);
+    const statusAndCode = `${outcome.status} ${errorCode(outcome)}`.trim();
+    return new BackupTargetError(problem, `${this.#label} ${text} (${statusAndCode}).`);
   }
 }
 
@@ -161,8 +162,8 @@ export const REGION = /^[\w-]{1,64}$/;
 
 /** The bucket's region, if an error response names it. */
 function regionIn({ headers, bytes }: S3Response): string | undefined {
-  const named = headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(bytes.toString('latin1', 0, 4_096))?.[1];
-  return typeof named === 'string' && REGION.test(named) ? named : undefined;
+  const region = headers['x-amz-bucket-region'] ?? /<Region>([^<]*)</.exec(bytes.toString('latin1', 0, 4_096))?.[1];
+  return typeof region === 'string' && REGION.test(region) ? region : undefined;
 }
 
 function meaningOf(response: S3Response, name: string | undefined): readonly [BackupTargetProblem, string] {
@@ -175,7 +176,7 @@ function meaningOf(response: S3Response, name: string | undefined): readonly [Ba
   if (code === 'RequestTimeTooSkewed') return ['DENIED', 'rejects requests because the clock of this machine is wrong'];
   if (status === 401 || status === 403 || /Token/.test(code))
     return ['DENIED', 'rejects the credentials, or they lack permission'];
-  return isTransient(response) ? ['UNREACHABLE', 'fails'] : ['INVALID', 'rejects the request'];
+  return isTransient(response) ? ['UNREACHABLE', 'keeps responding with an error'] : ['INVALID', 'rejects the request'];
 }
 
 const isTransient = (outcome: S3Response | Error): boolean =>

@@ -64,7 +64,7 @@ it('gives up after five tries, also with a server that is silent or stalls durin
     if (name === 'stopping') response.write('begin');
   });
   const expected = {
-    slow: 'fails (503 SlowDown).',
+    slow: 'keeps responding with an error (503 SlowDown).',
     silent: '(no response in time).',
     stopping: '(no response in time).',
   };

@@ -48,7 +48,7 @@ export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'
 }
 
 /**
- * A cache lookup in progress. It is cleared on completion, because V8 can keep removed `Map` entries
+ * A cache lookup in progress. `answer` is cleared on completion, because V8 can keep removed `Map` entries
  * alive until the next major garbage collection.
  */
 interface Lookup {
@@ -81,7 +81,7 @@ export class CachedStore implements Store {
   readonly #changed: ChangedKeys;
   readonly #lookups = new Map<RecordKey, Lookup>();
   /** The store id of these lookups. Reads under another id must not join them. */
-  #lookupsOf: StoreId | undefined;
+  #lookupsStoreId: StoreId | undefined;
   readonly #reads = new Map<RecordKey, StoreRead>();
   /** How many commits are being written to the cache. */
   #writing = 0;
@@ -114,7 +114,7 @@ export class CachedStore implements Store {
 
   async #readLatestChanges(): Promise<void> {
     const from = Math.max(NO_SEQUENCE, this.#store.sequence - CHANGES_AT_START) as Sequence;
-    // Twice the number, because other nodes may write meanwhile.
+    // Allow twice as many rows as expected, because other nodes may write meanwhile.
     const limits = { rowsMax: 2 * CHANGES_AT_START, bytesMax: CHANGES_AT_START_BYTES_MAX };
     const { rows, isComplete } = await this.#store.changes(from, limits);
     for (const { key, sequence } of rows) this.#changed.recordChange(key, sequence);
@@ -131,6 +131,9 @@ export class CachedStore implements Store {
     return this.#cache.problem;
   }
 
+  /**
+   * Reads a record that may be slightly stale. `isEnough` decides whether a result with these claims is recent enough.
+   */
   async getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): Promise<RecentRecord> {
     const { id } = this.#store;
     if (this.#isClosed || id === this.#lostId || !this.#cache.breaker.isClosed || this.#isBehind) {
@@ -155,6 +158,7 @@ export class CachedStore implements Store {
     return this.shared !== undefined && this.#isOld(this.shared.caughtUpAsOfMs);
   }
 
+  /** Whether a monotonic time is too long ago to rely on, or precedes the last suspension of this process. */
   #isOld(atMs: number): boolean {
     return (
       this.#clock.monotonicMs() - atMs > BEHIND_MS_MAX || atMs <= (this.shared?.wokeAtMs ?? Number.NEGATIVE_INFINITY)
@@ -163,9 +167,9 @@ export class CachedStore implements Store {
 
   /** Concurrent callers for the same key share one lookup. */
   #lookUp(id: StoreId, key: RecordKey): Lookup {
-    if (id !== this.#lookupsOf) {
+    if (id !== this.#lookupsStoreId) {
       this.#lookups.clear();
-      this.#lookupsOf = id;
+      this.#lookupsStoreId = id;
     }
     const current = this.#lookups.get(key);
     if (current) return current;
@@ -238,6 +242,10 @@ export class CachedStore implements Store {
     return claims;
   }
 
+  /**
+   * Caches the row that was read after a miss or a stale entry. After a miss, only the reader to which the cache has
+   * given a *lease* may fill the entry.
+   */
   #fill(
     key: RecordKey,
     { store, claims, atMs }: StoreRead,
@@ -296,6 +304,7 @@ export class CachedStore implements Store {
     );
   }
 
+  /** Records the update's keys as changed, and stops later reads from joining those that began before the update. */
   #forgetReads({ writes, nextSequence }: CommittedUpdate): void {
     let next: number = nextSequence;
     for (const { key, record } of writes) {

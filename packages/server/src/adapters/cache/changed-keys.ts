@@ -38,11 +38,14 @@ export class ChangedKeys {
   }
 
   #recordAt(key: RecordKey, at: number): void {
-    const place = slotOf(key);
-    if (at > (this.#changedAt[place] as number)) this.#changedAt[place] = at;
+    const slot = slotOf(key);
+    if (at > (this.#changedAt[slot] as number)) this.#changedAt[slot] = at;
   }
 
-  /** Whether the entry is the last change of its key, or was read after it. */
+  /**
+   * Whether the entry is the last change of its key, or was read after it. An entry without a record says that the key
+   * is absent, so it also stays current across a removal that directly follows its sequence.
+   */
   isCurrent(store: StoreId, key: RecordKey, { record, sequence, claims }: CacheEntry): boolean {
     const readAt = Math.max(sequence, claims.get(store) ?? 0);
     if (readAt < this.#knownFrom) return false;

@@ -31,6 +31,7 @@ export interface GuardedCacheOptions {
 interface Batchers {
   readonly store: StoreId;
   readonly looks: Batcher<RecordKey, CacheLookup>;
+  /** A *fill* caches a record that was read from the store. A *write* updates the cache after a commit. */
   readonly fills: Batcher<CacheFill, unknown>;
   readonly writes: Batcher<CacheWrite, unknown>;
 }
@@ -48,11 +49,12 @@ export class GuardedCache {
   /** One batch holds entries of one store id only. */
   #batchers: Batchers | undefined;
   /**
-   * The store's sequence as of the latest lookup in a batch. It is also valid for the earlier lookups,
-   * because any store read that they cause happens later.
+   * The store's sequence as of the latest lookup in a batch. It tells the cache that the store reads which follow a
+   * miss will include all writes up to there. That also holds for the batch's earlier lookups, whose reads have not
+   * begun.
    */
-  #reached = NO_SEQUENCE;
-  #lastReason = 'no response in time';
+  #storeSequence = NO_SEQUENCE;
+  #lastFailureReason = 'no response in time';
 
   constructor({ cache, clock, log, counters, timeoutMs }: GuardedCacheOptions) {
     this.#cache = cache;
@@ -64,7 +66,7 @@ export class GuardedCache {
       probe: () => this.#probe(),
       onOpen: () =>
         log.warn(
-          { event: 'cache.unavailable', reason: this.#lastReason },
+          { event: 'cache.unavailable', reason: this.#lastFailureReason },
           'the Redis cache is not responding; reads go to the store until it recovers',
         ),
       onClosed: () => log.info({ event: 'cache.recovered' }, 'the Redis cache is responding again'),
@@ -74,14 +76,14 @@ export class GuardedCache {
   /** A status message for operators while the cache is unavailable. */
   get problem(): string | undefined {
     return this.breaker.isOutage
-      ? `its cache is unavailable (${this.#lastReason}), so reads go to the database`
+      ? `its cache is unavailable (${this.#lastFailureReason}), so reads go to the database`
       : undefined;
   }
 
   /** Resolves with `undefined` if the cache was bypassed or timed out. */
-  lookup(store: StoreId, reached: Sequence, key: RecordKey): Promise<CacheLookup | undefined> {
+  lookup(store: StoreId, storeSequence: Sequence, key: RecordKey): Promise<CacheLookup | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
-    this.#reached = reached;
+    this.#storeSequence = storeSequence;
     return this.#batchersOf(store).looks.ask(key);
   }
 
@@ -129,7 +131,7 @@ export class GuardedCache {
   }
 
   #lookup(store: StoreId, keys: readonly RecordKey[]): Promise<readonly CacheLookup[] | undefined> {
-    return this.#call(this.#timeoutMs, () => this.#cache.lookup(store, this.#reached, keys));
+    return this.#call(this.#timeoutMs, () => this.#cache.lookup(store, this.#storeSequence, keys));
   }
 
   async #fill(store: StoreId, fills: readonly CacheFill[]): Promise<undefined> {
@@ -174,7 +176,7 @@ export class GuardedCache {
         if (result === undefined) this.#counters.errors += 1;
         if (isTimeout) {
           this.#counters.timeouts += 1;
-          this.#lastReason = 'no response in time';
+          this.#lastFailureReason = 'no response in time';
         }
         onSettled(result !== undefined);
         resolve(result);
@@ -185,8 +187,9 @@ export class GuardedCache {
       ask().then(
         (result) => settle(result, false),
         (error: unknown) => {
-          this.#lastReason = (error as Error).message;
-          // Cache hits still succeed on a Redis replica, so its failures alone might never open the breaker.
+          this.#lastFailureReason = (error as Error).message;
+          // The Redis server has become a read-only replica. Open the breaker at once: cache hits still succeed
+          // there, so the failed writes alone might never open it.
           if (error instanceof CacheDemotedError) this.breaker.trip();
           settle(undefined, false);
         },

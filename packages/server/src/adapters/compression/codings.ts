@@ -1,6 +1,6 @@
 import * as zlib from 'node:zlib';
 import type { Frame } from '@meridian/core/record/values/compressed-value';
-import { decompress as unpackInJavaScript } from 'fzstd';
+import { decompress as decompressInJavaScript } from 'fzstd';
 import type { Coding, Expanded } from '../../ports/compressor.ts';
 
 /**
@@ -42,8 +42,8 @@ export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): 
   const chunkSize = Math.max(CHUNK_BYTES_MIN, bytes.length >> 1);
   const frame = zlib.zstdCompressSync(bytes, { params, chunkSize });
   if (withoutEmptyFrame(frame) === frame) return frame;
-  // The apparent empty frame could also be the end of the content, so compress again instead of cutting
-  // it off. No frame can fill this larger buffer.
+  // Node seems to have appended an empty frame. But those bytes could also be the end of the real frame, so compress
+  // again instead of cutting them off. No frame can fill this larger buffer, so Node appends nothing this time.
   return zlib.zstdCompressSync(bytes, { params, chunkSize: 2 * (bytes.length + CHUNK_BYTES_MIN) });
 }
 
@@ -58,12 +58,12 @@ export function withoutEmptyFrame(bytes: Uint8Array): Uint8Array {
  * version 26 ignores anything after the first frame.
  */
 export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
-  const content = expandWhole(bytes, coding, maxOutputLength);
+  const content = expandExactly(bytes, coding, maxOutputLength);
   const frame = content === 'damaged' && coding === 'zstd' ? withoutEmptyFrame(bytes) : bytes;
-  return frame === bytes ? content : expandWhole(frame, coding, maxOutputLength);
+  return frame === bytes ? content : expandExactly(frame, coding, maxOutputLength);
 }
 
-function expandWhole(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
+function expandExactly(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
   try {
     if (coding === 'gzip') return zlib.gunzipSync(bytes, { maxOutputLength });
     const { buffer, engine } = readFrame(Buffer.concat([bytes, END]), maxOutputLength);
@@ -89,9 +89,11 @@ function readFrame(input: Uint8Array, maxOutputLength: number): WithInfo {
   }
 }
 
-/** Only for frames that a node has created, and whose checksum was verified. */
+/**
+ * Decompresses without the checks of `expand`. Only for frames that a node created, and whose checksum was verified.
+ */
 export function decompress({ frame, plainBytes }: Frame): Uint8Array {
-  if (!hasZstd) return unpackInJavaScript(frame, new Uint8Array(plainBytes));
+  if (!hasZstd) return decompressInJavaScript(frame, new Uint8Array(plainBytes));
   // With a spare byte, Node detects the end without allocating another buffer.
   return zlib.zstdDecompressSync(frame, { chunkSize: CHUNK_BYTES_MIN + plainBytes });
 }

@@ -5,6 +5,7 @@ import { compress, decompress, expand } from './codings.ts';
 
 /** The entry point of a compression worker thread, which runs these jobs one at a time and posts each job's results. */
 
+/** `expand` decompresses untrusted bytes, up to `bytesMax`. `decompress` is for zstd frames that a node has created. */
 export type CompressionJob =
   | { readonly kind: 'compress'; readonly bytes: Uint8Array; readonly coding: Coding }
   | { readonly kind: 'expand'; readonly bytes: Uint8Array; readonly coding: Coding; readonly bytesMax: number }

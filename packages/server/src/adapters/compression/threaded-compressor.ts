@@ -29,6 +29,7 @@ export class ThreadedCompressor implements Compressor {
     );
   }
 
+  /** Decompresses untrusted bytes of unknown size. `decompress` is for frames that a node has created. */
   expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded> {
     if (bytes.length <= INLINE_BYTES_MAX) {
       const small = expand(bytes, coding, Math.min(bytesMax, INLINE_BYTES_MAX));
@@ -64,6 +65,7 @@ interface Waiting {
  * jobs, and the next job starts a new worker.
  */
 class Thread {
+  /** The sum of the queued jobs' weights. A weight is a job's cost, as the bytes that zstd compresses in that time. */
   waitingBytes = 0;
   #worker: Worker | undefined;
   readonly #waiting: Waiting[] = [];

@@ -42,6 +42,7 @@ interface Name {
 export class Resolver {
   readonly #dependencies: ResolverDependencies;
   readonly #names = new BoundedMap<string, Name>(NAMES_MAX);
+  /** The number of hung lookups in this process. While there are any, new lookups go to the child process. */
   #hangingHere = 0;
 
   constructor(dependencies: ResolverDependencies) {

@@ -248,6 +248,6 @@ describe('a file with the keys', () => {
   it('is named in the log if it is missing', async () => {
     const { verifier, log } = open(ruleWith({ path: '/nowhere/login.jwks' }));
     expect(await verifier.verify(await sign(key), Date.now() + HOUR_MS / 2)).toEqual(UNCHECKED);
-    expect(log.warnings()).toEqual([expect.stringContaining('the file cannot be read (ENOENT)')]);
+    expect(log.warnings()).toEqual([expect.stringContaining('key set file cannot be read (ENOENT)')]);
   });
 });

@@ -31,10 +31,10 @@ export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System
   return {
     verify: async (token, nowMs) => {
       try {
-        const claimed = decodeJwt(token);
-        const ofIssuer = issuers.filter(({ rule }) => rule.issuer === claimed.iss);
+        const unverifiedClaims = decodeJwt(token);
+        const ofIssuer = issuers.filter(({ rule }) => rule.issuer === unverifiedClaims.iss);
         if (ofIssuer.length === 0) return { problem: 'unknown issuer' };
-        const audiences = audiencesOf(claimed);
+        const audiences = audiencesOf(unverifiedClaims);
         const found = ofIssuer.find(({ rule }) => audiences.includes(rule.audience));
         return found ? await verifyWith(found.rule, found.keys, token, nowMs) : { problem: 'other audience' };
       } catch (error) {

@@ -21,7 +21,7 @@ type SubmitBatch = (
   write: (format: number) => Promise<void>,
   head: Head | undefined,
   records: number,
-  stale: number,
+  replacedRows: number,
 ) => Promise<void>;
 
 /**
@@ -33,10 +33,12 @@ export class Batch {
   readonly #onNewKey: (key: RecordKey) => void;
   readonly #submit: SubmitBatch;
   readonly #withChecksums: boolean;
+  /** The new *head*: the entry with the store's id and sequence, and how much of the commit log LevelDB contains. */
   #head: Head | undefined;
+  /** The number of records that the database will have after this batch. */
   #records: number;
-  #stale = 0;
-  #value = Buffer.alloc(4 * 1024);
+  #replacedRows = 0;
+  #rowBuffer = Buffer.alloc(4 * 1024);
   #bytes = 0;
   #rows = 0;
 
@@ -62,10 +64,13 @@ export class Batch {
     return this.#bytes;
   }
 
-  /** Puts or removes a row, and deletes the index entries of the row that it replaces. */
+  /**
+   * Puts a row, or removes it if there is no `record`. Also deletes the index entries of the key's previous row, whose
+   * sequence is `replaces` (0 if there is none).
+   */
   change({ key, sequence, record, replaces, replacesDeadFromMs }: PendingRow): void {
     if (replaces > 0) {
-      this.#stale += 1;
+      this.#replacedRows += 1;
       this.#batch.del(KIND.index + numberText(replaces));
       if (replacesDeadFromMs !== undefined)
         this.#batch.del(KIND.dead + numberText(replacesDeadFromMs) + numberText(replaces));
@@ -79,8 +84,8 @@ export class Batch {
 
   #put(key: RecordKey, sequence: Sequence, record: Uint8Array): void {
     const length = ROW_OVERHEAD_BYTES + record.length;
-    if (length > this.#value.length) this.#value = Buffer.alloc(length * 2);
-    this.#batch.put(KIND.record + key, encodeRow(key, { sequence, record }, this.#withChecksums, this.#value));
+    if (length > this.#rowBuffer.length) this.#rowBuffer = Buffer.alloc(length * 2);
+    this.#batch.put(KIND.record + key, encodeRow(key, { sequence, record }, this.#withChecksums, this.#rowBuffer));
     this.#batch.put(KIND.index + numberText(sequence), Buffer.from(`${record.length} ${key}`));
     const fromMs = deadFromMs(record);
     if (fromMs !== undefined) this.#batch.put(KIND.dead + numberText(fromMs) + numberText(sequence), Buffer.from(key));
@@ -117,7 +122,7 @@ export class Batch {
       if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
       return this.#batch.write({ sync: true });
     };
-    await this.#submit(write, this.#head, this.#records, this.#stale);
+    await this.#submit(write, this.#head, this.#records, this.#replacedRows);
   }
 
   /** Frees the batch without writing it. */

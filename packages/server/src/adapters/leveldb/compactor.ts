@@ -5,6 +5,7 @@ import type { VerifiedTables } from './verified/verified-tables.ts';
 
 /** The largest number of SSTables that one compaction is expected to rewrite. */
 const COMPACTED_FILES_MAX = 26;
+/** A range is compacted in *pieces* of this many SSTables. */
 const PIECE_TABLES = 8;
 /** Appending this to a key gives a key that sorts just after it and cannot exist, because it is not valid UTF-8. */
 const JUST_AFTER = Buffer.of(0, 0xff);
@@ -39,7 +40,7 @@ export class Compactor {
   /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
   #stale = 0;
   /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those rows. */
-  #mayHaveOlder = true;
+  #mayHaveUncountedGarbage = true;
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
   bytesToCompact = 0;
 
@@ -50,7 +51,7 @@ export class Compactor {
     this.#database = database;
   }
 
-  /** Call it after each batch, with the number of rows that it replaced or removed. */
+  /** Updates the estimates after a batch was written that replaced or removed `stale` rows. */
   onBatch(stale: number): Promise<void> {
     this.#stale += stale;
     return this.measure();
@@ -80,10 +81,10 @@ export class Compactor {
     await this.measure();
   }
 
-  /** Call it after all keys were compacted. */
+  /** Resets the garbage estimate after all keys were compacted. */
   onAllCompacted(): void {
     this.#stale = 0;
-    this.#mayHaveOlder = false;
+    this.#mayHaveUncountedGarbage = false;
   }
 
   /** Estimates the disk space that `eraseRemoved` needs: it may rewrite all live rows before LevelDB deletes any old file. */
@@ -94,7 +95,7 @@ export class Compactor {
 
   /** An upper bound on the fraction of rows on disk that are garbage, because they were replaced or removed. */
   get staleShare(): number {
-    return this.#mayHaveOlder ? 1 : this.#stale / (this.#database.records() + this.#stale + 1);
+    return this.#mayHaveUncountedGarbage ? 1 : this.#stale / (this.#database.records() + this.#stale + 1);
   }
 
   /**
