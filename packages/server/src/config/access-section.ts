@@ -22,18 +22,18 @@ export function accessRulesOf(
   }
   const known = [...BUILT_IN_ROLES.keys(), ...Object.keys(roles)];
   checkRoles(anonymous, 'access.anonymous', known, errorAt);
-  tokens.forEach(({ name, sha256, tokenFile, roles: its }, at) => {
+  tokens.forEach(({ name, sha256, tokenFile, roles: assignedRoles }, at) => {
     if ((sha256 === undefined) === (tokenFile === undefined))
       throw errorAt(`access.tokens[${at}]`, 'expected either sha256 or tokenFile');
-    checkRoles(its, `access.tokens[${at}].roles`, known, errorAt);
+    checkRoles(assignedRoles, `access.tokens[${at}].roles`, known, errorAt);
     const before = tokens.slice(0, at);
     if (before.some((other) => other.name === name))
       throw errorAt(`access.tokens[${at}].name`, `another token is already called '${name}'`);
     const same = before.find((other) => sha256 !== undefined && other.sha256 === sha256);
     if (same) throw errorAt(`access.tokens[${at}].sha256`, `this is the same token as '${same.name}'`);
   });
-  certificates?.forEach(({ subject, roles: its }, at) => {
-    checkRoles(its, `access.certificates[${at}].roles`, known, errorAt);
+  certificates?.forEach(({ subject, roles: assignedRoles }, at) => {
+    checkRoles(assignedRoles, `access.certificates[${at}].roles`, known, errorAt);
     if (certificates.findIndex((other) => other.subject === subject) !== at)
       throw errorAt(
         `access.certificates[${at}].subject`,
@@ -41,14 +41,15 @@ export function accessRulesOf(
       );
   });
   issuers?.forEach((issuer, at) => {
-    for (const [value, its] of Object.entries(issuer.roles))
-      checkRoles(its, `access.issuers[${at}].roles[${JSON.stringify(value)}]`, known, errorAt);
+    for (const [value, assignedRoles] of Object.entries(issuer.roles))
+      checkRoles(assignedRoles, `access.issuers[${at}].roles[${JSON.stringify(value)}]`, known, errorAt);
   });
   const grants = Object.entries(roles).map(
     ([name, all]) => [name, all.map((grant) => ({ prefix: '', ...grant }))] as const,
   );
-  const hashed = tokens.flatMap(({ name, sha256, roles: its }) =>
-    sha256 === undefined ? [] : [{ name, sha256, roles: its }],
+  // Tokens with a `tokenFile` are added later, when their files are read.
+  const hashed = tokens.flatMap(({ name, sha256, roles: assignedRoles }) =>
+    sha256 === undefined ? [] : [{ name, sha256, roles: assignedRoles }],
   );
   return {
     mode,

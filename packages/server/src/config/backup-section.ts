@@ -8,13 +8,14 @@ type WrittenBackupTarget = NonNullable<NonNullable<ClusterDocument['backup']>['t
 export interface ClusterBackupTarget extends Omit<WrittenBackupTarget, 'keep' | 'every'> {
   /** The retention period: how far back a restore must be possible. */
   readonly keepMs: number;
+  /** The interval between incremental backups. */
   readonly everyMs: number;
 }
 
 const URL_PATTERN = /^(?:\/|file:\/\/\/|s3:\/\/[^@]+$)/i;
-const KEEP = '35d';
-const EVERY = '10s';
-const MS_OF: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const DEFAULT_RETENTION = '35d';
+const DEFAULT_INTERVAL = '10s';
+const MS_PER_UNIT: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Fills in defaults. Throws the error that `errorAt` returns for duplicate target names, or for an unknown region. */
 export function backupTargetsOf(
@@ -23,7 +24,7 @@ export function backupTargetsOf(
   directory: string,
   errorAt: ConfigErrorFactory,
 ): readonly ClusterBackupTarget[] {
-  return targets.map(({ keep = KEEP, every = EVERY, ...target }, at) => {
+  return targets.map(({ keep = DEFAULT_RETENTION, every = DEFAULT_INTERVAL, ...target }, at) => {
     const where = `backup.targets[${at}]`;
     if (targets.findIndex(({ name }) => name === target.name) < at)
       throw errorAt(`${where}.name`, `another target is called ${target.name}`);
@@ -42,7 +43,10 @@ export function backupTargetsOf(
   });
 }
 
-/** Throws the error that `errorAt` returns for a location that is neither a directory nor a bucket. */
+/**
+ * Validates `backup.places`, the locations under which clients may start other backups. Throws the error that
+ * `errorAt` returns for a location that is neither a directory nor a bucket.
+ */
 export function backupPlacesOf(places: readonly string[], errorAt: ConfigErrorFactory): readonly string[] {
   for (const [at, url] of places.entries()) checkUrl(url, `backup.places[${at}]`, errorAt);
   return places;
@@ -56,5 +60,5 @@ function checkUrl(url: string, where: string, errorAt: ConfigErrorFactory): void
 
 /** The schema has already validated the format. */
 function durationMs(text: string): number {
-  return Number(text.slice(0, -1)) * (MS_OF[text.slice(-1)] ?? 0);
+  return Number(text.slice(0, -1)) * (MS_PER_UNIT[text.slice(-1)] ?? 0);
 }

@@ -27,6 +27,7 @@ export interface ClusterNode {
   readonly peer: string;
   /** The absolute path of an embedded store's directory, or the URL of a database. */
   readonly store: string;
+  /** The URL of a Redis cache in front of the database. */
   readonly cache?: string;
   /** The store's name on the ring of its region. */
   readonly storeName: string;
@@ -71,7 +72,10 @@ export interface ClusterFile {
   /** An absolute path. */
   readonly secretFile: string;
   readonly regions: readonly ClusterRegion[];
-  /** The wall-clock time from which a node that starts with an empty store waits for its cluster. `undefined`: never. */
+  /**
+   * From this wall-clock time on, a node that starts with an empty store waits for the other stores before it serves.
+   * `undefined`: never.
+   */
   readonly emptyNodesWaitFromMs?: number | undefined;
   /** Round-trip times from the file, in milliseconds, keyed by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
@@ -147,6 +151,7 @@ function resolveRegion(region: WrittenRegion, directory: string): ClusterRegion 
 
 function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], directory: string): ClusterNode {
   const database = databaseOf(node.store);
+  // Nodes with the same database share one store, so a store setting on any of them applies to all.
   const sharing = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);
   return {
     ...node,
@@ -167,8 +172,8 @@ export function findNode(file: ClusterFile, name: string): { region: ClusterRegi
 }
 
 /**
- * The round-trip time between two regions in milliseconds: from the file, or else measured, or else
- * estimated from the distance. It is 0 within a region.
+ * The round-trip time between two regions in milliseconds: from the file, or else from the built-in measurements, or
+ * else estimated from the distance. It is 0 within a region.
  */
 export function linkRttMs(file: ClusterFile, one: string, other: string): number {
   if (one === other) return 0;

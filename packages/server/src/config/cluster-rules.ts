@@ -38,6 +38,7 @@ export function checkClusterRules(file: ClusterDocument, errorAt: ConfigErrorFac
   checkLinks(file, errorAt);
 }
 
+/** A node with its location in the file, such as `regions[0].nodes[1]`. */
 type NodeAt = ClusterDocument['regions'][number]['nodes'][number] & { readonly at: string };
 
 function checkEngine(node: NodeAt, errorAt: ConfigErrorFactory): void {
@@ -81,16 +82,17 @@ function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): voi
     errorAt,
   );
   for (const sharing of databases.values()) checkSharing(sharing, errorAt);
-  const named = [
+  const entries = [
     ...directories.map(({ storeName, name, at }) => ({ value: storeName ?? name, at: `${at}.storeName` })),
     ...[...databases.values()].map((sharing) => {
       const first = sharing.find(({ storeName }) => storeName) ?? (sharing[0] as NodeAt);
       return { value: first.storeName ?? first.name, at: `${first.at}.storeName` };
     }),
   ];
-  checkDistinct(named, 'store name', errorAt);
+  checkDistinct(entries, 'store name', errorAt);
 }
 
+/** Nodes that share a database must be in one region, and must not disagree about their store's settings. */
 function checkSharing(sharing: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
   const first = sharing[0] as NodeAt;
   const regionOf = ({ at }: NodeAt): string => at.slice(0, at.indexOf('.'));
@@ -113,12 +115,12 @@ function checkAddress(address: string, at: string, errorAt: ConfigErrorFactory):
 }
 
 function checkDistinct(
-  named: readonly { value: string; at: string }[],
+  entries: readonly { value: string; at: string }[],
   what: string,
   errorAt: ConfigErrorFactory,
 ): void {
   const seen = new Map<string, string>();
-  for (const { value, at } of named) {
+  for (const { value, at } of entries) {
     const first = seen.get(value);
     if (first !== undefined) throw errorAt(at, `the ${what} '${value}' is already used by ${first}`);
     seen.set(value, at);

@@ -156,7 +156,7 @@ const Backup = Type.Object(
 
 const Alerts = Type.Object({ webhook: Type.Optional(Text), heartbeat: Type.Optional(Text) }, closed);
 
-/** Below this, pings alone would take a noticeable share of the bandwidth. */
+/** The lowest cap on bulk traffic between regions, in Mbit/s. Below it, pings alone would take a noticeable share. */
 const BULK_MBIT_MIN = 0.1;
 const Links = Type.Object(
   {

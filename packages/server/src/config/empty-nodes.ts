@@ -1,7 +1,10 @@
 // The cluster file's `emptyNodesWait` setting: whether a node with an empty store waits for its cluster before it serves.
 
 const TIME_PATTERN = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
-/** For this long after `init`, the first node of a new cluster serves alone without an operator command. */
+/**
+ * The setting that `init` writes takes effect only after this long. Until then, the first node of the new cluster can
+ * serve before the others have started, without an operator's command.
+ */
 const SETUP_MS = 6 * 3_600_000;
 
 /** The wall-clock time from which the setting `emptyNodesWait` applies, or `undefined` if it is off. */

@@ -21,8 +21,8 @@ export function urlPerHost(text: string): readonly URL[] {
   const [, login = text, hosts = '', rest = ''] = HOSTS.exec(text) ?? [];
   if (hosts.includes(', ') || /^[^?]*,\s*postgres(ql)?:\/\//.test(text))
     throw new Error('list several hosts in one URL, without spaces: postgres://USER@HOST1,HOST2/DATABASE');
-  const named = /[?&]host=/.test(rest) ? hosts.replace(NO_HOST, 'localhost') : hosts;
-  const urls = named.split(',').map((host) => URL.parse(login + host + rest));
+  const hostsOrPlaceholder = /[?&]host=/.test(rest) ? hosts.replace(NO_HOST, 'localhost') : hosts;
+  const urls = hostsOrPlaceholder.split(',').map((host) => URL.parse(login + host + rest));
   return urls.every((url) => url !== null) ? urls : [];
 }
 

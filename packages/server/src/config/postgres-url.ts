@@ -5,7 +5,9 @@ import { choice, integer, matching } from './setting-kinds.ts';
 
 /** The settings in the URL of a PostgreSQL database. Files are only named here, not read. */
 export interface PostgresUrl extends PostgresHost {
+  /** The hosts after the first, if the URL lists several. */
   readonly otherHosts?: readonly PostgresHost[] | undefined;
+  /** Set by `target_session_attrs=read-write`. */
   readonly needsWritable?: boolean | undefined;
   readonly database: string;
   readonly user: string;
@@ -16,6 +18,7 @@ export interface PostgresUrl extends PostgresHost {
   readonly options?: string | undefined;
   readonly applicationName?: string | undefined;
   readonly connectTimeoutMs?: number | undefined;
+  /** Set by `pgbouncer=true`: connections go through a pooler. */
   readonly isPooled?: boolean | undefined;
   readonly schema: string;
   readonly poolSize: number;
@@ -27,9 +30,9 @@ export type PostgresTlsMode = 'disable' | 'require' | 'verify-ca' | 'verify-full
 const TLS_MODE = choice<PostgresTlsMode>('disable', 'require', 'verify-ca', 'verify-full');
 const CHANNEL_BINDING = choice('disable', 'prefer', 'require');
 const TRUE_OR_FALSE = choice('true', 'false');
-/** A zero byte would terminate the string early in the connection's startup message. */
+/** Rejects control characters. A zero byte would end the string early in the connection's startup message. */
 const TEXT = matching(/^\P{Cc}+$/u, 'text without control characters');
-/** libpq's other values request a standby, which a store cannot use. */
+/** The values of `target_session_attrs`. libpq's other values request a standby, which a store cannot use. */
 const TARGET = choice('any', 'read-write', 'primary');
 const SCHEMA = matching(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'lower-case letters, digits and _, at most 63, not pg_');
 const PARAMETERS = [

@@ -7,7 +7,8 @@ const { S_IWUSR, S_IRGRP, S_IRWXG, S_IRWXO } = constants;
 export function sharedFileWarnings(path: string): readonly string[] {
   if (process.platform === 'win32') return [];
   const { mode, uid } = statSync(path);
-  // If this user cannot modify the file, group read access is how the file was provided, as Kubernetes does with mode 0440.
+  // Group read access is tolerated if this user does not own the file or cannot write it. The file was then probably
+  // provided through its group, as Kubernetes does with mode 0440.
   const isProvidedViaGroup = uid !== process.getuid?.() || (mode & S_IWUSR) === 0;
   const isShared = (mode & (S_IRWXG | S_IRWXO) & ~(isProvidedViaGroup ? S_IRGRP : 0)) !== 0;
   return isShared ? [`${path} can be read by others on this machine: chmod 600 it`] : [];

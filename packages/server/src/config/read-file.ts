@@ -14,7 +14,7 @@ export function readNamedFile(path: string, missing: string): Buffer {
   }
 }
 
-/** Explains why a file cannot be read. Both common causes come from mounting it into a container. */
+/** Explains why a file cannot be read, with advice for two errors that are common when mounting it into a container. */
 export function unreadable(code: string | undefined): string {
   const problem = `cannot be read (${code})`;
   if (code === 'EISDIR')

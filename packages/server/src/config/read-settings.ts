@@ -17,7 +17,8 @@ export interface SettingSources {
 /** The environment variable that specifies a different settings file. */
 const CONFIG_VARIABLE = 'MERIDIAN_CONFIG';
 /**
- * The environment variable that holds a token. There is no flag for it, because other users of a machine can see the flags of a process.
+ * The environment variable that holds a token. There is no flag for it, because other users of a machine can see the
+ * flags of a process.
  */
 export const TOKEN_VARIABLE = 'MERIDIAN_TOKEN';
 /** The variables that are not settings. */
@@ -25,7 +26,8 @@ export const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, TOKEN_VARIAB
 const CONFIG_FILE = 'meridian.yaml';
 const PREFIX = 'MERIDIAN_';
 /**
- * A variable name with up to one wrong letter per this many counts as a typo. With more, it is assumed to be another program's variable.
+ * An unknown `MERIDIAN_` variable is reported as a typo if it differs from a known one by at most one edit per this
+ * many letters. Otherwise it is assumed to belong to another program, and is ignored.
  */
 const LETTERS_PER_TYPO = 8;
 
@@ -71,9 +73,9 @@ function checkVariables(env: SettingSources['env']): void {
     const name = variable.slice(PREFIX.length);
     if (known.includes(name)) continue;
     // Other programs can use the prefix too: Kubernetes sets MERIDIAN_PORT for a service with this name.
-    const meant = nearest(name, known, Math.ceil(name.length / LETTERS_PER_TYPO));
-    if (meant === undefined) continue;
-    throw new SettingError(variable, `there is no such setting, did you mean '${PREFIX}${meant}'?`);
+    const suggestion = nearest(name, known, Math.ceil(name.length / LETTERS_PER_TYPO));
+    if (suggestion === undefined) continue;
+    throw new SettingError(variable, `there is no such setting, did you mean '${PREFIX}${suggestion}'?`);
   }
 }
 
@@ -83,9 +85,9 @@ interface SettingsFile {
 }
 
 function readSettingsFile({ env, folder: directory }: SettingSources): SettingsFile {
-  const named = env[CONFIG_VARIABLE] || undefined;
-  const path = named ?? CONFIG_FILE;
-  const text = readText(isAbsolute(path) ? path : join(directory, path), path, named !== undefined);
+  const configuredPath = env[CONFIG_VARIABLE] || undefined;
+  const path = configuredPath ?? CONFIG_FILE;
+  const text = readText(isAbsolute(path) ? path : join(directory, path), path, configuredPath !== undefined);
   if (text === undefined) return { path, values: {} };
   const values = parseYaml(path, text) ?? {};
   if (typeof values !== 'object' || Array.isArray(values))
@@ -108,12 +110,12 @@ function checkKeys(path: string, values: Readonly<Record<string, unknown>>): voi
   }
 }
 
-function readText(path: string, shown: string, mustExist: boolean): string | undefined {
+function readText(path: string, displayPath: string, mustExist: boolean): string | undefined {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' && !mustExist) return undefined;
-    throw new SettingError(shown, code === 'ENOENT' ? 'there is no such settings file' : unreadable(code));
+    throw new SettingError(displayPath, code === 'ENOENT' ? 'there is no such settings file' : unreadable(code));
   }
 }

@@ -22,7 +22,7 @@ export interface RedisSettings extends DatabaseCertificateFiles {
   readonly prefix: string;
 }
 
-const FORM =
+const URL_FORMATS =
   'redis://[user:password@]host[:port][/database], rediss:// with TLS, or redis+cluster://host:port,host:port';
 const PARAMETERS = ['ttl', 'value_bytes_max', 'timeout', 'prefix', 'password_file', 'sslrootcert', 'sslcert', 'sslkey'];
 
@@ -43,11 +43,12 @@ const PREFIX = matching(/^[A-Za-z0-9_.:/-]{1,64}$/, '1 to 64 of the characters A
  * @throws Error with a one-line message that omits the password
  */
 export function parseRedisUrl(url: string, otherPassword?: string): RedisSettings {
-  // Allows no second @. It would belong to a password with a / or ? in it, and errors would quote a part of that password.
+  // The pattern rejects an @ after the first / or ?. Such an @ would end a password that contains an unescaped / or ?,
+  // and later errors would quote a part of that password as the database or a parameter.
   const [, scheme, login, hosts, path, query] =
     /^([a-z+]+):\/\/(?:([^/?#]*)@)?([^@/?#]*)(?:\/([^@?#]*))?(?:\?([^@#]*))?$/.exec(url) ?? [];
   const kind = SCHEMES[scheme ?? ''];
-  if (!kind || !hosts) throw new Error(`expected ${FORM}`);
+  if (!kind || !hosts) throw new Error(`expected ${URL_FORMATS}`);
   const servers = hosts.split(',').map((host) => parseServer(host));
   if (servers.length > 1 && !kind.isCluster)
     throw new Error(`several servers need a cluster URL: write ${scheme}+cluster://`);
@@ -75,7 +76,7 @@ export function parseRedisUrl(url: string, otherPassword?: string): RedisSetting
 function parseServer(text: string): { readonly host: string; readonly port: number } {
   const [, bracketed, plain, port] = /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const host = bracketed ?? plain;
-  if (!host) throw new Error(`expected ${FORM}`);
+  if (!host) throw new Error(`expected ${URL_FORMATS}`);
   return { host, port: readPart('the port', integer(1, 65_535), port ?? '6379') };
 }
 

@@ -21,17 +21,18 @@ type Failure = ReturnType<typeof Value.Errors>[number];
 /** Describes a document's first schema violation for its author. Returns `undefined` if there is none. */
 export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem | undefined {
   const failures = Value.Errors(schema, document).filter((failure) => failure.keyword !== 'boolean');
+  // An unknown field is reported first, because a misspelled field also causes an error about a missing one.
   const failure = failures.find(({ keyword }) => keyword === 'additionalProperties') ?? failures[0];
   if (!failure) return undefined;
   const at = failure.instancePath;
   if (failure.keyword === 'additionalProperties') {
     const field = failure.params.additionalProperties[0] as string;
     const { properties } = valueAt(schema, failure.schemaPath) as TObject;
-    return { path: readable(`${at}/${field}`), problem: `unknown field${hint(field, Object.keys(properties))}` };
+    return { path: readablePath(`${at}/${field}`), problem: `unknown field${hint(field, Object.keys(properties))}` };
   }
   if (failure.keyword === 'required')
-    return { path: readable(`${at}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
-  return { path: readable(at), problem: wrongValue(failure, shown(valueAt(document, at))) };
+    return { path: readablePath(`${at}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
+  return { path: readablePath(at), problem: wrongValue(failure, describeValue(valueAt(document, at))) };
 }
 
 function wrongValue(failure: Failure, found: string): string {
@@ -44,7 +45,7 @@ function wrongValue(failure: Failure, found: string): string {
       if (String(failure.params.pattern) === PUBLIC_KEY_PATTERN) return 'expected a public key, which begins with age1';
       return `${found} is not ${patternText(failure.params.pattern)}`;
     case 'type':
-      return `expected ${article(String(failure.params.type))}, found ${found}`;
+      return `expected ${describeType(String(failure.params.type))}, found ${found}`;
     case 'enum':
       return `expected ${failure.params.allowedValues.join(', ')}, found ${found}`;
     case 'minItems':
@@ -73,7 +74,7 @@ const KINDS: Readonly<Record<string, string>> = {
   number: 'a number',
   integer: 'a whole number',
 };
-function article(type: string): string {
+function describeType(type: string): string {
   return KINDS[type] ?? `a ${type}`;
 }
 
@@ -84,7 +85,7 @@ function segments(pointer: string): string[] {
     .map((part) => part.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-function readable(pointer: string): string {
+function readablePath(pointer: string): string {
   return segments(pointer)
     .map((part) =>
       /^\d+$/.test(part) ? `[${part}]` : /^[\w-]+$/.test(part) ? `.${part}` : `[${JSON.stringify(part)}]`,
@@ -97,7 +98,7 @@ function valueAt(document: unknown, pointer: string): unknown {
   return segments(pointer).reduce((value, part) => (value as Record<string, unknown> | undefined)?.[part], document);
 }
 
-function shown(value: unknown): string {
+function describeValue(value: unknown): string {
   if (value === undefined || value === null) return 'nothing';
   if (Array.isArray(value)) return 'a list';
   if (typeof value === 'object') return 'a mapping';

@@ -336,10 +336,10 @@ export type Settings<Name extends SettingName = SettingName> = { readonly [N in 
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[];
 
-type OfNode = {
+type NodeSettingName = {
   [Name in SettingName]: (typeof SETTINGS)[Name]['scope'] extends 'node' ? Name : never;
 }[SettingName];
-export type NodeSettings = Settings<Exclude<OfNode, 'cluster' | 'node'>>;
+export type NodeSettings = Settings<Exclude<NodeSettingName, 'cluster' | 'node'>>;
 
 /** `valueBytesMax` -> `value-bytes-max`, as in flags and in meridian.yaml. */
 export function dashed(setting: string): string {

@@ -19,7 +19,7 @@ interface Membership {
  */
 export function checkStoreHistory(regions: readonly RegionStores[], errorAt: ConfigErrorFactory): void {
   for (const [r, { nodes, formerStores }] of regions.entries()) {
-    const present = nodes.map(
+    const current = nodes.map(
       ({ storeName, joined }, n): Membership => ({
         name: storeName,
         joined,
@@ -30,13 +30,13 @@ export function checkStoreHistory(regions: readonly RegionStores[], errorAt: Con
     const former = formerStores.map((store, f): Membership => ({ ...store, at: `regions[${r}].formerStores[${f}]` }));
     for (const [f, { name, joined, left, at }] of former.entries()) {
       if (left <= joined) throw errorAt(`${at}.left`, `must be above 'joined', which is ${joined}, found ${left}`);
-      const others = [...present, ...former.slice(0, f)].filter((other) => other.name === name);
-      const twice = others.find((other) => joined < other.left && other.joined < left);
-      if (!twice) continue;
-      const version = Math.max(joined, twice.joined);
+      const others = [...current, ...former.slice(0, f)].filter((other) => other.name === name);
+      const overlapping = others.find((other) => joined < other.left && other.joined < left);
+      if (!overlapping) continue;
+      const version = Math.max(joined, overlapping.joined);
       throw errorAt(
         at,
-        `${twice.at} has the store '${name}' in layout version ${version} too; if the store came back, its 'joined' must say when, and if it never left, delete this entry`,
+        `${overlapping.at} has the store '${name}' in layout version ${version} too; if the store came back, its 'joined' must say when, and if it never left, delete this entry`,
       );
     }
   }

@@ -25,7 +25,10 @@ export function storeLocation(store: string): StoreLocation | undefined {
   }
 }
 
-/** Some providers serve many clusters at one address. Supabase distinguishes them by a suffix of the user name, and others by an option. */
+/**
+ * A text that identifies the data that a URL addresses. Some providers serve many PostgreSQL clusters at one address,
+ * so it includes what selects the cluster: a suffix of the user name at Supabase, and an option at other providers.
+ */
 function identityOf({ host, port, otherHosts = [], database, schema, user, options = '' }: PostgresUrl): string {
   const project = host.endsWith('.pooler.supabase.com') ? /\.([^.]+)$/.exec(user)?.[1] : undefined;
   const cluster = project ?? /(?:cluster|endpoint|project|reference)=(\S+)/.exec(options)?.[1];
@@ -33,7 +36,7 @@ function identityOf({ host, port, otherHosts = [], database, schema, user, optio
   return `${cluster === undefined ? '' : `${cluster}@`}${hosts.join()}/${database}#${schema}`;
 }
 
-/** `undefined` unless the store is in a database. */
+/** The identity of the store's database, or `undefined` if the store is not in a database. */
 export function databaseOf(store: string): string | undefined {
   const place = storeLocation(store);
   return place?.kind === 'postgres' ? place.database : undefined;

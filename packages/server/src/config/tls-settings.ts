@@ -35,6 +35,6 @@ export function tlsSettings(settings: NodeSettings): TlsSettings | undefined {
   return { paths, peers, http: httpTls ?? 'require' };
 }
 
-function missing(setting: string, user: string): SettingError {
-  return new SettingError(setting, `${user} needs it`);
+function missing(setting: string, requiredBy: string): SettingError {
+  return new SettingError(setting, `${requiredBy} needs it`);
 }

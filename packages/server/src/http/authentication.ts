@@ -11,16 +11,19 @@ const PUBLIC = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?|openapi\.json\/?|co
 const HEALTH = /^\/health\/?(?:\?|$)/;
 
 /**
- * Rejects requests from clients that have no permissions at all, before the body is read and before routing. Both HTTP readers
- * pass their requests through here. Each route checks the permissions for its own operation, including the routes of public
- * paths.
+ * Rejects requests from clients that have no permissions at all, before the body is read and before routing. All
+ * requests pass through here, whether Node's HTTP parser or Meridian's fast path read them. Each route checks the
+ * permissions for its own operation, including the routes of public paths.
  */
 export function authenticated(http: HttpContext, handle: RequestListener): RequestListener {
   const { access } = http;
   if (access.isOpen) return handle;
   const proceed = (identity: Identity, request: IncomingMessage, response: ServerResponse): void => {
-    const mayShowMore = identity.isUnchecked && HEALTH.test(request.url ?? '');
-    if (identity.service !== undefined || (isPublic(request) && !mayShowMore)) {
+    // An identity has a `service` if the client has any permission. Other clients may use only the public paths.
+    // The exception is /health with credentials that cannot be verified right now: they may entitle the client to more
+    // details, so it gets an error instead of the public response.
+    const isHealthWithUnverifiedCredentials = identity.isUnchecked && HEALTH.test(request.url ?? '');
+    if (identity.service !== undefined || (isPublic(request) && !isHealthWithUnverifiedCredentials)) {
       cacheService(request, identity.service ?? access.publicService);
       handle(request, response);
       return;
@@ -41,7 +44,7 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
     else
       identity
         .then((verified) => {
-          // A client that has disconnected may have sent the same write to another node.
+          // Drop the request if the client has disconnected meanwhile: it may have sent the same write to another node.
           if (!request.socket.destroyed) proceed(verified, request, response);
         })
         .catch((thrown: unknown) => abort(http, request, thrown));

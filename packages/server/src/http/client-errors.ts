@@ -52,23 +52,23 @@ export function handleClientError(
 
 /**
  * Handles a request that has exceeded its timeout. Calls `end` immediately if its head is incomplete,
- * and otherwise as soon as its body arrives too slowly, checking every `forMs`.
+ * and otherwise as soon as its body arrives too slowly, checking every `intervalMs`.
  */
-export function whenTooSlow(socket: Socket, forMs: number, end: () => void): void {
+export function whenTooSlow(socket: Socket, intervalMs: number, end: () => void): void {
   const request = incompleteRequest(socket);
-  if (request) watch(socket, request, forMs, end);
+  if (request) watchArrivalRate(socket, request, intervalMs, end);
   else end();
 }
 
-function watch(socket: Socket, request: IncomingMessage, forMs: number, end: () => void): void {
+function watchArrivalRate(socket: Socket, request: IncomingMessage, intervalMs: number, end: () => void): void {
   const { bytesRead } = socket;
   const checkRate = (): void => {
     if (socket.destroyed || incompleteRequest(socket) !== request) return;
-    if ((socket.bytesRead - bytesRead) * 1_000 < BODY_BYTES_PER_SECOND_MIN * forMs) end();
-    else watch(socket, request, forMs, end);
+    if ((socket.bytesRead - bytesRead) * 1_000 < BODY_BYTES_PER_SECOND_MIN * intervalMs) end();
+    else watchArrivalRate(socket, request, intervalMs, end);
   };
   // After a pause of this process, read the data that has arrived meanwhile before checking.
-  setTimeout(() => setImmediate(checkRate), forMs).unref();
+  setTimeout(() => setImmediate(checkRate), intervalMs).unref();
 }
 
 /** Whether a response was sent before the request's body had arrived. The request must not get a second response. */
@@ -82,13 +82,13 @@ function endWithError(error: NodeJS.ErrnoException, socket: Socket, requestId: s
     socket.destroy();
     return;
   }
-  socket.end(isOfRedisClient(error) ? NOT_REDIS : problemMessage(problemOf(error.code ?? ''), requestId));
+  socket.end(isFromRedisClient(error) ? NOT_REDIS : problemMessage(problemOf(error.code ?? ''), requestId));
   closeWithin(socket, requestTimeoutMs);
 }
 
 const NOT_REDIS = '-ERR This port of Meridian speaks HTTP. Redis clients must use the port set by --redis-listen.\r\n';
 
-function isOfRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer }): boolean {
+function isFromRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer }): boolean {
   return /^\*\d+\r\n\$/.test(rawPacket?.toString('latin1', 0, 16) ?? '');
 }
 
@@ -162,10 +162,10 @@ function closesAfterResponse(socket: Socket): boolean {
   return true;
 }
 
-function problemMessage(error: MeridianError, requestId: string, more = ''): string {
+function problemMessage(error: MeridianError, requestId: string, extraHeaders = ''): string {
   const { status } = ERRORS[error.code];
   const body = renderProblem(error, requestId);
   const length = `Content-Length: ${Buffer.byteLength(body)}\r\nDate: ${dateText(Date.now())}\r\n`;
-  const headers = `${commonHeaders(requestId, PROBLEM_TYPE)}${length}Connection: close\r\n${more}`;
+  const headers = `${commonHeaders(requestId, PROBLEM_TYPE)}${length}Connection: close\r\n${extraHeaders}`;
   return `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${headers}\r\n${body}`;
 }

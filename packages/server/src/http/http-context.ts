@@ -24,9 +24,13 @@ export interface MetricsSource {
 
 /** A change to the emulated links of this node. */
 export interface WanChange {
+  /** Pairs of regions to partition from each other. */
   readonly split?: readonly (readonly [string, string])[];
+  /** Cuts only the direction from the first region of a pair to the second. */
   readonly oneWay?: boolean;
+  /** Pairs of regions whose direct link to cut. Unlike with `split`, a third region may relay their traffic. */
   readonly cut?: readonly (readonly [string, string])[];
+  /** Restores the links that were partitioned or cut. */
   readonly heal?: true;
   /** Whether to apply the change at the other nodes too. */
   readonly everywhere?: boolean;
@@ -38,6 +42,7 @@ export interface WanChange {
   readonly loss?: number;
 }
 
+/** Controls the emulated latency and failures of links between regions (`--wan-lab`). */
 export interface WanLab {
   status(): unknown;
   /** Applies the change. Returns a one-sentence error message if it cannot. */
@@ -60,9 +65,13 @@ export interface HttpContext {
   /** Whether the node serves the console. */
   readonly hasConsole: boolean;
   readonly limits: HttpLimits;
+  /** The memory budget for large responses that clients have not received yet. */
   readonly unsent: UnsentResponses;
+  /** The memory budget for request bodies. */
   readonly arriving: ArrivingBodies;
+  /** The open watches and long polls. */
   readonly longRequests: LongRequests;
+  /** Detects pauses of this process, during which clients may have timed out and retried at another node. */
   readonly pauses: Pauses;
   readonly compressor: Compressor;
   readonly log: Log;

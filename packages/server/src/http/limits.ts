@@ -20,7 +20,10 @@ export interface HttpLimits {
   readonly lingerMs: number;
   /** How long a response may take to start after the client has closed its side of the connection. The client may have given up. */
   readonly leftTimeoutMs: number;
-  /** The minimum pause of this process after which a write is dropped if its client has closed its side. */
+  /**
+   * The shortest freeze of this process, such as a VM suspension, that counts as a pause. After a pause, a write is
+   * dropped if its client has closed its side, because the client may have written a newer value at another node.
+   */
   readonly pauseMsMin: number;
   /** The timeout of an operation if the request specifies none. */
   readonly operationTimeoutMs: number;
@@ -76,6 +79,7 @@ export const PROGRESS_MS = { min: 1_000, usual: 5_000, max: 600_000 } as const;
 export const LIST_LIMIT_DEFAULT = 100;
 export const LIST_LIMIT_MAX = 1000;
 export const BATCH_OPERATIONS_MAX = 1000;
+/** The maximum number of records in one request to `/replicate` or `/admin/restore`. */
 export const RECORDS_MAX = 1000;
 /**
  * The maximum number of JSON fields and items in a record, which is validated and merged without
@@ -85,7 +89,7 @@ export const RECORD_PARTS_MAX = 50_000;
 /** A restore sends all siblings of a key in one request, as base64, together with a megabyte of other keys. */
 export const RESTORE_BYTES_MAX = 132 * 1024 * 1024;
 
-/** Space in an envelope for everything but the value. */
+/** Space for everything but the value in an envelope, the JSON object that wraps a value and its options. */
 const ENVELOPE_BYTES = 64 * 1024;
 
 /** In an envelope, text is a JSON string, where quotes and line breaks take two bytes each. Base64 takes less. */
@@ -95,7 +99,7 @@ export function envelopeBytesMax(valueBytesMax: number): number {
 
 /** How many pipelined requests of a connection may wait before the server stops reading from it. */
 export const PIPELINED_MAX = 64;
-/** How many of the waiting requests may already read from the store. Each value may have the maximum size. */
+/** How many of the waiting pipelined reads may start early. It is low because each may load a value of maximum size. */
 export const READ_AHEAD_MAX = 8;
 
 const BATCH_RESPONSE_BYTES = 4 * 1024 * 1024;

@@ -43,7 +43,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   };
   const traced = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
   const listener = traced((request, response) => {
-    // This connection is closing after its last response, and gets no further responses (`closing.ts`).
+    // Ignore a request on a connection that has sent its last response and is closing (`closing.ts`).
     if (request.socket.writableEnded) return;
     if (isEndUncertain(request)) response.shouldKeepAlive = false;
     // A response without a socket has to wait for earlier responses on its connection. This is rare.
@@ -66,6 +66,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     closeWhenSent(socket, limits.requestTimeoutMs);
     socket.once('end', () => closeUnlessResponding(socket, limits.leftTimeoutMs));
   });
+  // Simple, strictly well-formed ("plain") requests take a fast path that bypasses Node's parser and `listener`.
   server.handlePlainRequests({
     handle: traced(handle) as unknown as PlainHandling['handle'],
     admit: http.longRequests.admit,

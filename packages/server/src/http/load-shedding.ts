@@ -8,11 +8,14 @@ import { abort, reject, writeResponses } from './response/send.ts';
 /** Paths that bypass the queue: load balancers and operators need them most when a node is overloaded. */
 const URGENT = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
 /**
- * The limit on the total body size of queued requests. Requests beyond it bypass the queue: the store
- * rejects writes when it has too many.
+ * The limit on the total body size of queued requests. A request that would exceed it is handled immediately instead.
+ * That is safe, because the store itself rejects writes when too many are pending.
  */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** When the queue is full, requests with larger bodies are rejected immediately, so that their bodies do not stay in memory. */
+/**
+ * When the queue is full, even a rejection waits until the node has time to send it. Requests with a body above this
+ * size are rejected immediately, so that their bodies do not stay in memory.
+ */
 const SMALL_BYTES = 16 * 1024;
 
 type QueuedRequest = Parameters<RequestListener>;

@@ -11,7 +11,7 @@ const OTHER_ORIGIN =
 
 /**
  * Rejects requests that a browser sends on behalf of another web site. A browser can reach nodes that the site itself cannot, and
- * presents its user's client certificate. Both HTTP readers pass their requests through here before any work is done for them.
+ * presents its user's client certificate. All requests pass through here before any work is done for them.
  */
 export function guardedFromOtherSites(
   http: HttpContext,
@@ -36,16 +36,17 @@ function hostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) 
   const names = new Set(allowedHosts.map(nameOf));
   const endings = [...names].filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
   /** Cached because most requests have the same `Host` as the previous request. */
-  let lastListed: string | undefined;
+  let lastAllowedHost: string | undefined;
   return ({ headers: { host }, socket }) => {
     // Browsers always send the header. Health checks in HTTP/1.0 may not.
-    if (host === lastListed || host === undefined) return true;
+    if (host === lastAllowedHost || host === undefined) return true;
     const name = nameOf(host);
     if (names.has(name) || endings.some((ending) => name.endsWith(ending))) {
-      lastListed = host;
+      lastAllowedHost = host;
       return true;
     }
-    // Load balancers and Prometheus use the node's IP address, which may change with every start. An address cannot be rebound.
+    // The node's own IP address is always accepted: load balancers and Prometheus use it, and it may change with every
+    // start. DNS rebinding needs a name, so this is safe.
     const address = socket.localAddress?.replace(/^::ffff:(?=\d+\.)/, '');
     return address !== undefined && (name === address || name === `[${address}]`);
   };
@@ -68,6 +69,7 @@ function isUnsafeCrossOrigin({ method, headers }: IncomingMessage): boolean {
   }
   // Browsers send `Sec-Fetch-Site` only over TLS and to loopback. Elsewhere `Cross-Origin-Resource-Policy` protects reads.
   if (isRead || origin === `http://${headers.host}` || origin === `https://${headers.host}`) return false;
-  // A proxy may have changed `Host`. The console sends this header, which another origin can send only after a successful preflight.
+  // `Origin` differs from `Host`, but the page may be the console behind a proxy that changed `Host`. The console sends
+  // `Meridian-Timeout`, which a page of another origin can send only after a successful preflight.
   return headers['meridian-timeout'] === undefined;
 }

@@ -79,9 +79,9 @@ class OpenSpan {
   end({ method = '', headers }: IncomingMessage, { headersSent, statusCode }: ServerResponse): TracedRequest {
     const [startMs, endMs, error] = [this.#startMs, performance.now(), this.#error];
     const isKnown = KNOWN_METHOD.test(method);
-    // Neither a status below 500 nor a lookup that finds nothing is a server failure.
+    // A status below 500 is not a server failure. Neither is `UnknownWrite`: a lookup of a write that found nothing.
     const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof UnknownWrite));
-    const missing = error?.figures.missingRegions;
+    const missingRegions = error?.figures.missingRegions;
     return {
       parent: this.#parent,
       state: headers.tracestate as string | undefined,
@@ -97,7 +97,7 @@ class OpenSpan {
         'error.type': hasFailed ? (error?.code ?? (headersSent ? String(statusCode) : 'connection_closed')) : undefined,
         'meridian.request.id': this.#requestId,
         'meridian.error.code': error?.code,
-        'meridian.missing_regions': Array.isArray(missing) ? missing.map(String) : undefined,
+        'meridian.missing_regions': Array.isArray(missingRegions) ? missingRegions.map(String) : undefined,
         ...this.trace.attributes,
       },
       waits: [{ name: 'queue', startMs, endMs: this.#dequeuedMs ?? endMs }, ...this.trace.end(endMs)],

@@ -27,35 +27,42 @@ export async function addNode(
   const before = readRequired(read, NAMES.cluster);
   const file = parseClusterFile(join(directory, NAMES.cluster), before);
   const { regions } = file;
-  const present = regions.flatMap(({ nodes }) => nodes);
+  const existingNodes = regions.flatMap(({ nodes }) => nodes);
   const former = regions.flatMap(({ formerStores }) => formerStores);
   const directories = nodeDirectoriesIn(directory);
+  // A new node must not reuse the name of a node, a current or former store, or a node directory.
   const names = [
-    ...present.flatMap(({ name, storeName }) => [name, storeName]),
+    ...existingNodes.flatMap(({ name, storeName }) => [name, storeName]),
     ...former.map(({ name }) => name),
     ...directories,
   ];
-  const presentOn = (region: string, host: string) =>
+  const existingNodesOn = (region: string, host: string) =>
     (regions.find(({ name }) => name === region)?.nodes ?? []).filter(
       ({ http }) => splitAddress(http).host.toLowerCase() === host.toLowerCase(),
     );
+  // A new node inherits its machine's zone, if all existing nodes there have the same one.
   const zoneOf = (region: string, host: string): string | undefined => {
-    const [zone, ...others] = new Set(presentOn(region, host).map((node) => node.zone));
+    const [zone, ...others] = new Set(existingNodesOn(region, host).map((node) => node.zone));
     return others.length === 0 ? zone : undefined;
   };
   const nodes = nodesOn(
-    { basePort: String(Math.min(...present.map(({ http }) => Number(http.split(':').at(-1))))), ...flags, host: hosts },
-    { names, addresses: present.flatMap(({ http, peer }) => [http, peer]), zoneOf },
+    {
+      basePort: String(Math.min(...existingNodes.map(({ http }) => Number(http.split(':').at(-1))))),
+      ...flags,
+      host: hosts,
+    },
+    { names, addresses: existingNodes.flatMap(({ http, peer }) => [http, peer]), zoneOf },
   );
-  const zoneless = nodes.find(
+  const nodeMissingZone = nodes.find(
     ({ region, zone }) =>
       zone === undefined && regions.some(({ name, nodes: own }) => name === region && own.some((one) => one.zone)),
   );
-  if (zoneless)
+  if (nodeMissingZone)
     throw new SettingError(
       'HOST',
-      `the nodes of ${zoneless.region} have zones, so write ${zoneless.region}/ZONE=${zoneless.host}`,
+      `the nodes of ${nodeMissingZone.region} have zones, so write ${nodeMissingZone.region}/ZONE=${nodeMissingZone.host}`,
     );
+  // The edition is the cluster file's revision number. The new nodes are recorded as joining in the next edition.
   const version = editionOf(file);
   const document = parseDocument(before);
   addNodes(document, nodes, version + 1);
@@ -64,17 +71,18 @@ export async function addNode(
     (path) => (path === NAMES.cluster ? clusterFile.text : read(path)),
     directories,
   );
-  const kept = `cluster-${version}.yaml`;
-  replaceFiles(directory, [{ path: kept, text: before, mode: 'secret' }, clusterFile, ...files]);
+  const previousFileName = `cluster-${version}.yaml`;
+  replaceFiles(directory, [{ path: previousFileName, text: before, mode: 'secret' }, clusterFile, ...files]);
   keepOutOfGit(directory, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
-  const beside = nodes.flatMap(({ region, host, zone }) =>
-    presentOn(region, host).flatMap((other) => (zone !== undefined && other.zone !== zone ? [other.name] : [])),
+  const neighborsInOtherZones = nodes.flatMap(({ region, host, zone }) =>
+    existingNodesOn(region, host).flatMap((other) => (zone !== undefined && other.zone !== zone ? [other.name] : [])),
   );
-  if (beside.length > 0) await printLine(dependencies.stderr, otherZoneWarning([...new Set(beside)]));
+  if (neighborsInOtherZones.length > 0)
+    await printLine(dependencies.stderr, otherZoneWarning([...new Set(neighborsInOtherZones)]));
   if (flags.json)
     return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(directory, NAMES.cluster), nodes }));
   const lines = [
-    `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The file as it was is ${kept}.`,
+    `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The file as it was is ${previousFileName}.`,
     '',
     ...startLines(nodes, all, flags.folder),
     '',

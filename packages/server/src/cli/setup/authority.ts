@@ -40,7 +40,7 @@ export async function newAuthority(name: string, days: number): Promise<Certific
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return certified(certificate, await keyText(keys));
+  return withKey(certificate, await keyText(keys));
 }
 
 /**
@@ -69,7 +69,7 @@ export async function newNodeCertificate(
       await AuthorityKeyIdentifierExtension.create(root.publicKey),
     ],
   });
-  return certified(certificate, ownKey);
+  return withKey(certificate, ownKey);
 }
 
 function validFor(days: number) {
@@ -77,7 +77,7 @@ function validFor(days: number) {
   return { notBefore, notAfter: new Date(Date.now() + days * DAY_MS), signingAlgorithm: ALGORITHM };
 }
 
-function certified(certificate: X509Certificate, key: string): CertificateWithKey {
+function withKey(certificate: X509Certificate, key: string): CertificateWithKey {
   return { certificate: `${certificate.toString('pem')}\n`, key };
 }
 

@@ -2,7 +2,10 @@ import { type Document, isMap, type YAMLSeq } from 'yaml';
 import { addressOf, type NewNode, PEER_PORT_OFFSET } from './hosts.ts';
 import { placeOfRegion } from './region-places.ts';
 
-/** Adds nodes to a cluster file, along with any regions that it lacks. Comments in the file are preserved. */
+/**
+ * Adds nodes to a cluster file, along with any regions that it lacks. Comments in the file are preserved.
+ * `joined` is the revision number of the cluster file in which the nodes first appear. A new cluster omits it.
+ */
 export function addNodes(document: Document, nodes: readonly NewNode[], joined?: number): void {
   const regions = document.get('regions') as YAMLSeq;
   for (const { name, region, zone, host, port } of nodes) {

@@ -16,7 +16,8 @@ const SECRETS = ['/*.key', '/*.token', '/*.secret', '/*.credentials', '/meridian
 export const PRIVATE_ON_THIS_MACHINE = [...SECRETS, '/data/'];
 
 /**
- * The patterns for a cluster that runs on other machines. A webhook URL is a secret, so a cluster file that contains one is ignored too.
+ * The patterns for a cluster that runs on other machines. A webhook URL is a secret, so a cluster file that contains
+ * one is ignored too.
  */
 export function privateOnHosts(hasWebhook: boolean): readonly string[] {
   return [...SECRETS, `/${NAMES.nodes}/`, ...(hasWebhook ? [`/${NAMES.cluster}`, '/cluster-*.yaml'] : [])];

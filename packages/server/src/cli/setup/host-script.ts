@@ -20,7 +20,7 @@ const scriptName = (host: string): string => `install-${host.replace(/[^\w.-]/g,
 
 function namesByHost(nodes: readonly HostedNode[]): ReadonlyMap<string, readonly string[]> {
   const groups = Map.groupBy(nodes, ({ host }) => host.toLowerCase());
-  return new Map([...groups].map(([host, own]) => [host, own.map(({ name }) => name)]));
+  return new Map([...groups].map(([host, group]) => [host, group.map(({ name }) => name)]));
 }
 
 /**
@@ -94,17 +94,18 @@ export function installCommands(
   directory: string,
   flags: readonly string[] = [],
 ): readonly string[] {
-  const [present, nodes] = [namesByHost(all), join(directory, NAMES.nodes)];
+  const [allNamesByHost, nodes] = [namesByHost(all), join(directory, NAMES.nodes)];
   return [...namesByHost(wanted)].map(([host, names]) => {
+    // The scp destination `HOST:`, which is the home directory there. An IPv6 address gets brackets.
     const target = addressOf(host, 0).slice(0, -1);
     const onHost = (copied: string, ...command: string[]): string =>
       `ssh -t ${shellWord(host)} 'sudo ${command.join(' ')} && rm -r ${copied}'`;
-    const [name = '', count = 0] = [names[0], present.get(host)?.length];
+    const [name = '', count = 0] = [names[0], allNamesByHost.get(host)?.length];
     if (count === 1)
       return `scp -rp ${shellWord(join(nodes, name))} ${shellWord(target)} && ${onHost(name, `${name}/install.sh`, ...flags)}`;
     const script = scriptName(host);
     const copied = [script, ...names].join(' ');
-    const installing = onHost(copied, `./${script}`, ...flags, ...(names.length < count ? names : []));
-    return `(cd ${shellWord(nodes)} && scp -rp ${copied} ${shellWord(target)}) && ${installing}`;
+    const installCommand = onHost(copied, `./${script}`, ...flags, ...(names.length < count ? names : []));
+    return `(cd ${shellWord(nodes)} && scp -rp ${copied} ${shellWord(target)}) && ${installCommand}`;
   });
 }

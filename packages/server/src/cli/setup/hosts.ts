@@ -5,6 +5,7 @@ import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
 
+/** A node's peer port and Redis port are its HTTP port plus these offsets. */
 export const PEER_PORT_OFFSET = 1_000;
 export const REDIS_PORT_OFFSET = 3_000;
 const BASE_PORT = 8001;
@@ -68,7 +69,8 @@ export function nodesOn(
       addresses.add(addressOf(host, port));
       return { name: `${region}-${number}`, region, zone, host, port };
     });
-    // The stores of one machine fail together, so they must not hold two replicas of a key.
+    // The stores of one machine fail together, so they must not hold two replicas of a key. Replicas are spread
+    // over zones, so several nodes on a machine without a zone get a generated zone in common.
     return count === 1 || zone !== undefined
       ? nodes
       : nodes.map((node) => ({ ...node, zone: `host-of-${nodes[0]?.name}`.slice(0, 63) }));

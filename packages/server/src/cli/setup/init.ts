@@ -26,15 +26,16 @@ type InitFlags = ClusterFlags & { readonly json?: boolean };
  * Implements `meridian init`: writes the files of a new cluster with access control. Without `--host`,
  * the cluster has one node on this machine.
  */
-export async function init(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
-  const { json, ...ofHosts } = flags;
-  if (flags.host && given.includes('='))
-    throw new SettingError('--host', `each machine needs its own, also '${given}'`);
-  if (flags.host) return initOnHosts(given, flags, dependencies);
-  if (Object.keys(ofHosts).length > 0)
+export async function init(directoryArgument: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
+  const { json, ...flagsRequiringHost } = flags;
+  // In `--host us=A eu=B`, the second machine lacks its own `--host`, and is parsed as the directory.
+  if (flags.host && directoryArgument.includes('='))
+    throw new SettingError('--host', `each machine needs its own, also '${directoryArgument}'`);
+  if (flags.host) return initOnHosts(directoryArgument, flags, dependencies);
+  if (Object.keys(flagsRequiringHost).length > 0)
     throw new SettingError('--host', 'the other flags need it, once for each machine');
-  const directory = resolve(dependencies.folder, given);
-  makeDirectory(directory, given);
+  const directory = resolve(dependencies.folder, directoryArgument);
+  makeDirectory(directory, directoryArgument);
   const clusterFile = join(directory, CLUSTER_FILE);
   const secretFile = join(directory, SECRET_FILE);
   const tokenFile = join(directory, TOKEN_FILE);
@@ -50,7 +51,7 @@ export async function init(given: string, flags: InitFlags, dependencies: Depend
     return printLine(dependencies.stdout, JSON.stringify(written));
   }
   const cluster =
-    directory === resolve(dependencies.folder) ? '' : ` --cluster ${shellWord(join(given, CLUSTER_FILE))}`;
+    directory === resolve(dependencies.folder) ? '' : ` --cluster ${shellWord(join(directoryArgument, CLUSTER_FILE))}`;
   await printLine(
     dependencies.stderr,
     `Wrote ${CLUSTER_FILE}, ${SECRET_FILE} and ${TOKEN_FILE} to ${directory}.
@@ -58,19 +59,19 @@ export async function init(given: string, flags: InitFlags, dependencies: Depend
 Start the node:
   meridian serve${cluster}
 Then write a first value in another terminal:
-  meridian put hello world --token-file ${shellWord(join(given, TOKEN_FILE))}
+  meridian put hello world --token-file ${shellWord(join(directoryArgument, TOKEN_FILE))}
 
-The token of the administrator. Whoever has it may do everything:`,
+The admin token, which grants full access to the cluster:`,
   );
   await printLine(dependencies.stdout, token);
 }
 
-async function initOnHosts(given: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
+async function initOnHosts(directoryArgument: string, flags: InitFlags, dependencies: Dependencies): Promise<void> {
   // Imported lazily, because the certificate libraries are slow to load.
   const { newCluster, startLines } = await import('./new-cluster.ts');
-  const directory = resolve(dependencies.folder, given);
+  const directory = resolve(dependencies.folder, directoryArgument);
   const { files, nodes, endpoint, token, notes } = await newCluster(nameFor(directory), flags, dependencies.folder);
-  makeDirectory(directory, given);
+  makeDirectory(directory, directoryArgument);
   writeNewFiles(directory, files);
   keepOutOfGit(directory, privateOnHosts(flags.alertWebhook !== undefined));
   if (flags.json) {
@@ -95,10 +96,10 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
     '',
     ...table(columns, rows, styles(dependencies).err),
     '',
-    ...startLines(nodes, nodes, given),
+    ...startLines(nodes, nodes, directoryArgument),
     '',
     'Then check it:',
-    `  cd ${shellWord(given)} && meridian doctor`,
+    `  cd ${shellWord(directoryArgument)} && meridian doctor`,
     '',
     `No node has ${secrets.join(', ')}. Keep a copy in a safe place.`,
     'The .gitignore in that directory keeps all files with secrets out of git.',

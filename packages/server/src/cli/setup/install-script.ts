@@ -25,12 +25,14 @@ const START_SECONDS_MAX = 300;
  * Directories that the node cannot write to: `ProtectHome` and `PrivateTmp` hide some of them, and
  * `ProtectSystem` makes the rest read-only.
  */
-const OUT_OF_REACH = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boot|efi|etc)(?:\/|$)/i;
+const UNWRITABLE_DIRECTORIES = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boot|efi|etc)(?:\/|$)/i;
 
 /** If a node started by the systemd unit cannot write a backup to this URL, returns the reason. */
 export function unreachableByUnit(url: string): string | undefined {
-  const directory = OUT_OF_REACH.exec(url)?.[1];
-  return directory && `the systemd unit keeps a node from writing below /${directory}; use a directory below /mnt or /srv`;
+  const directory = UNWRITABLE_DIRECTORIES.exec(url)?.[1];
+  return (
+    directory && `the systemd unit keeps a node from writing below /${directory}; use a directory below /mnt or /srv`
+  );
 }
 
 /**
@@ -97,10 +99,10 @@ WantedBy=multi-user.target
 export function installText(installation: NodeInstallation): string {
   const [files, secrets] = [installation.files, installation.secrets].map((names) => names.map(shellWord).join(' '));
   return `#!/bin/sh
-# Installs this node as a service, and waits until it answers. Run it as root on the node's machine.
-# A second run replaces the node's files with those of this folder, and keeps the data.
+# Installs this node as a service, and waits until it responds. Run it as root on the node's machine.
+# A second run replaces the node's files with those of this directory, and keeps the data.
 #   --restart          restarts a running node, so that it takes the new files
-#   --replace-secrets  also replaces a secret, a key or a root that differs
+#   --replace-secrets  also replaces a secret, a key or a CA certificate that differs
 #   --check            only checks whether the node can be installed
 set -eu
 cd "$(dirname "$0")"
@@ -140,7 +142,7 @@ if systemctl is-active --quiet "$unit"; then
 fi
 systemctl enable --now "$unit"
 
-# Exit code 5 says that nothing answers. Without a token, a running node answers with a refusal.
+# A running node rejects this request, which has no token (exit code 1). Exit code 5 means that nothing responds.
 answers() { code=0; meridian status --endpoint ${shellWord(installation.endpoint)} --ca-file ca.pem >/dev/null 2>&1 || code=$?; [ $code -le 1 ]; }
 until=$(($(date +%s) + ${START_SECONDS_MAX}))
 until answers && systemctl is-active --quiet "$unit"; do

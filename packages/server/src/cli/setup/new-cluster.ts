@@ -15,7 +15,7 @@ import { unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile } from './new-files.ts';
 import { render } from './render.ts';
 
-const ROOT_DAYS = 3_650;
+const CA_VALIDITY_DAYS = 3_650;
 const SECRET_BYTES = 32;
 
 export interface ClusterFlags extends HostFlags {
@@ -30,6 +30,7 @@ export interface NewCluster {
   readonly nodes: readonly NewNode[];
   readonly endpoint: string;
   readonly token: string;
+  /** Warnings to print for the user. */
   readonly notes: readonly string[];
 }
 
@@ -42,6 +43,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
   const problem = unreachableByUnit(flags.backup ?? '');
   // Nodes on this machine are usually started by hand for experiments, without systemd.
   if (problem && !nodes.every(({ host }) => isLoopback(host))) throw new SettingError('--backup', problem);
+  // `identity` is the private age key that decrypts the backups.
   const [token, identity] = [newToken(), await generateX25519Identity()];
   const document = new Document({
     cluster,
@@ -56,7 +58,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
     ' Written by `meridian init`. After a change, run `meridian render`. Latitude and longitude only place a region on the map.';
   addNodes(document, nodes);
   const text = textOf(document);
-  // The URL of a webhook is a secret too.
+  // The cluster file is written as a secret, because it may contain the URL of a webhook.
   const shared: NewFile[] = [
     { path: NAMES.cluster, text, mode: 'secret' },
     { path: NAMES.secret, text: `${randomBytes(SECRET_BYTES).toString('base64url')}\n`, mode: 'secret' },
@@ -64,11 +66,11 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
   if (flags.backupCredentials !== undefined) {
     const credentials = readNamedFile(
       resolve(workingDirectory, flags.backupCredentials),
-      'there is no such file of credentials',
+      'there is no such credentials file',
     );
     shared.push({ path: NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
   }
-  const authority = await newAuthority(`${cluster} root`, ROOT_DAYS);
+  const authority = await newAuthority(`${cluster} root`, CA_VALIDITY_DAYS);
   const { host, port } = nodes[0] as NewNode;
   const endpoint = `https://${addressOf(host, port)}`;
   const settings = stringify({ endpoint, 'ca-file': NAMES.root, 'token-file': NAMES.token });
@@ -83,8 +85,8 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
     },
     ...(flags.backup === undefined ? [] : [{ path: NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
   ];
-  const { files: ofNodes, notes } = await render((path) => files.find((file) => file.path === path)?.text, []);
-  return { files: [...files, ...ofNodes], nodes, endpoint, token, notes: [...notes, ...singleMachineNotice(nodes)] };
+  const { files: nodeFiles, notes } = await render((path) => files.find((file) => file.path === path)?.text, []);
+  return { files: [...files, ...nodeFiles], nodes, endpoint, token, notes: [...notes, ...singleMachineNotice(nodes)] };
 }
 
 function singleMachineNotice(nodes: readonly NewNode[]): readonly string[] {
@@ -104,8 +106,9 @@ function backupOf(
       throw new SettingError('--backup', 'the other flags for backups need it');
     return undefined;
   }
-  const ofMachine = url.startsWith('s3://') ? { credentials: 'aws' } : {};
-  const credentials = backupCredentials === undefined ? ofMachine : { credentialsFile: `./${NAMES.backupCredentials}` };
+  const machineRole = url.startsWith('s3://') ? { credentials: 'aws' } : {};
+  const credentials =
+    backupCredentials === undefined ? machineRole : { credentialsFile: `./${NAMES.backupCredentials}` };
   return { targets: [{ name: 'main', url, endpoint, ...credentials, publicKey }] };
 }
 

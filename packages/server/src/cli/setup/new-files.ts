@@ -8,6 +8,7 @@ export const NAMES = {
   cluster: 'cluster.yaml',
   secret: 'cluster.secret',
   token: 'admin.token',
+  /** The certificate of the cluster's CA. `rootKey` is its private key. */
   root: 'ca.pem',
   rootKey: 'ca.key',
   backupKey: 'backup.key',

@@ -7,10 +7,11 @@ import { NAMES } from './new-files.ts';
 
 /** Apple's systems reject a certificate with a longer validity period. */
 const CERTIFICATE_DAYS = 824;
+/** A certificate is renewed when it expires within this many days. */
 const RENEW_DAYS = 90;
 const DAY_MS = 86_400_000;
 
-/** The CA. `roots` may contain several certificates. The key is needed only for signing. */
+/** The CA, in PEM format. `roots` has one or more CA certificates. The private key is needed only for signing. */
 export interface Signer {
   readonly roots: string;
   readonly key: string | undefined;
@@ -33,10 +34,11 @@ export async function certificateFor(
   if (!root || signer.key === undefined)
     throw new SettingError(NAMES.rootKey, `there is no such file, and ${node} needs a new certificate`);
   const authority = { certificate: root.toString(), key: signer.key };
-  const kept = key !== undefined && orUndefined(() => createPrivateKey(key)) ? key : undefined;
-  return newNodeCertificate(authority, node, [host, 'localhost', '127.0.0.1'], CERTIFICATE_DAYS, kept);
+  const reusedKey = key !== undefined && orUndefined(() => createPrivateKey(key)) ? key : undefined;
+  return newNodeCertificate(authority, node, [host, 'localhost', '127.0.0.1'], CERTIFICATE_DAYS, reusedKey);
 }
 
+/** The CA certificate that matches the CA's private key, or `undefined` if the key is not available. */
 function signingRoot({ roots, key }: Signer): X509Certificate | undefined {
   if (key === undefined) return undefined;
   const all = roots.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
@@ -50,9 +52,9 @@ function isReusable(
   host: string,
   root: X509Certificate | undefined,
 ): boolean {
-  const present = orUndefined(() => new X509Certificate(certificate));
-  if (!present || !orUndefined(() => present.checkPrivateKey(createPrivateKey(key)))) return false;
-  const isForHost = (isIP(host) ? present.checkIP(host) : present.checkHost(host)) !== undefined;
-  const lasts = Date.parse(present.validTo) - Date.now() > RENEW_DAYS * DAY_MS;
-  return isForHost && lasts && (!root || present.verify(root.publicKey));
+  const parsed = orUndefined(() => new X509Certificate(certificate));
+  if (!parsed || !orUndefined(() => parsed.checkPrivateKey(createPrivateKey(key)))) return false;
+  const isForHost = (isIP(host) ? parsed.checkIP(host) : parsed.checkHost(host)) !== undefined;
+  const isValidLongEnough = Date.parse(parsed.validTo) - Date.now() > RENEW_DAYS * DAY_MS;
+  return isForHost && isValidLongEnough && (!root || parsed.verify(root.publicKey));
 }

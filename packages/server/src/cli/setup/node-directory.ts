@@ -10,8 +10,10 @@ import { NAMES, type NewFile, type ReadInDirectory } from './new-files.ts';
 import { certificateFor, type Signer } from './node-certificate.ts';
 
 const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
-const FIRST_SETTINGS = '# The settings of `meridian serve` in this directory. `meridian serve --help` explains them.\n';
+const NEW_SETTINGS_HEADER =
+  '# The settings of `meridian serve` in this directory. `meridian serve --help` explains them.\n';
 
+/** The cluster-wide inputs from which each node's directory is generated. */
 export interface Sources {
   readonly cluster: string;
   readonly signer: Signer;
@@ -34,20 +36,20 @@ export async function nodeFiles(
   { cluster, signer, backups, shared, read, stores }: Sources,
 ): Promise<readonly NewFile[]> {
   const inDirectory = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
-  const present = { certificate: read(inDirectory(CERTIFICATE)), key: read(inDirectory(KEY)) };
-  const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, present, signer);
-  const written = read(inDirectory(NAMES.settings));
-  const settings = parseDocument(written ?? FIRST_SETTINGS);
-  if (settings.errors.length > 0) throw new SettingError(inDirectory(NAMES.settings), 'is no valid YAML');
+  const existing = { certificate: read(inDirectory(CERTIFICATE)), key: read(inDirectory(KEY)) };
+  const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, existing, signer);
+  const existingSettings = read(inDirectory(NAMES.settings));
+  const settings = parseDocument(existingSettings ?? NEW_SETTINGS_HEADER);
+  if (settings.errors.length > 0) throw new SettingError(inDirectory(NAMES.settings), 'is not valid YAML');
   const hasMoved = before !== undefined && (before.http !== node.http || before.peer !== node.peer);
-  const isKept = written !== undefined && !hasMoved;
-  if (!isKept) setNameAndAddresses(settings, node);
+  const keepsSettings = existingSettings !== undefined && !hasMoved;
+  if (!keepsSettings) setNameAndAddresses(settings, node);
   const files: NewFile[] = [
     ...shared,
     { path: NAMES.root, text: signer.roots },
     { path: KEY, text: key, mode: 'secret' },
     { path: CERTIFICATE, text: certificate },
-    { path: NAMES.settings, text: isKept ? written : settings.toString() },
+    { path: NAMES.settings, text: keepsSettings ? existingSettings : settings.toString() },
   ];
   const listening = settings.get('http-listen');
   const installed: NodeInstallation = {
@@ -75,11 +77,11 @@ export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
 function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNode): void {
   const listening = (address: string, offset = 0): string => {
     const { host, port } = splitAddress(address);
-    // The address in the cluster file may be that of a router in front of the machine.
+    // Listen on all interfaces, because the address in the cluster file may belong to a router in front of the machine.
     const everywhere = isIP(host) === 6 ? '::' : '0.0.0.0';
     return addressOf(isLoopback(host) ? host : everywhere, port + offset);
   };
-  const place = {
+  const nameAndAddresses = {
     node: name,
     'http-listen': listening(http),
     'peer-listen': listening(peer),
@@ -87,7 +89,9 @@ function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNo
   };
   const tls = { 'tls-certificate-file': CERTIFICATE, 'tls-key-file': KEY, 'tls-ca-file': NAMES.root };
   const isNew = !settings.has('node');
-  for (const [setting, value] of Object.entries(isNew ? { ...place, ...tls, 'peer-tls': 'require' } : place))
+  for (const [setting, value] of Object.entries(
+    isNew ? { ...nameAndAddresses, ...tls, 'peer-tls': 'require' } : nameAndAddresses,
+  ))
     if (isNew || settings.has(setting)) settings.set(setting, value);
 }
 

@@ -1,6 +1,8 @@
+// Estimates a new region's coordinates from its name, so that it appears in a plausible place on the map.
+
 import { type Coordinates, wanPlace } from '../../config/wan-places.ts';
 
-/** Maps common region names to the measured location that represents each. */
+/** Maps common region names to a location that `wanPlace` knows, or that is listed in `OTHER_PLACES`. */
 const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
   [/^(?:us-?west|westus)/, 'us-west'],
   [/^(?:us-?(?:south|central)|centralus)/, 'us-south'],
@@ -16,7 +18,8 @@ const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
   [/^(?:ap|apac|asia|jp|japan|tokyo)(?![a-z])/, 'ap-northeast'],
 ];
 
-const UNMEASURED: Readonly<Record<string, Coordinates>> = {
+/** Locations that `wanPlace` does not know, because it has only those whose network latencies were measured. */
+const OTHER_PLACES: Readonly<Record<string, Coordinates>> = {
   'us-west': { latitude: 45.52, longitude: -122.68 },
   singapore: { latitude: 1.35, longitude: 103.82 },
   mumbai: { latitude: 19.08, longitude: 72.88 },
@@ -25,6 +28,6 @@ const UNMEASURED: Readonly<Record<string, Coordinates>> = {
 /** The approximate coordinates of a region with this name. Latitude 0 means unknown. */
 export function placeOfRegion(name: string): Coordinates {
   const [, known = ''] = ALIASES.find(([pattern]) => pattern.test(name)) ?? [];
-  const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(known) ?? UNMEASURED[known] ?? {};
+  const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(known) ?? OTHER_PLACES[known] ?? {};
   return { latitude, longitude };
 }

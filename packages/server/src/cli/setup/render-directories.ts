@@ -35,7 +35,10 @@ export async function renderDirectories(
   await printLine(dependencies.stderr, [...lines, ...notes, ...nextSteps(rendered, flags.folder)].join('\n'));
 }
 
-/** If a machine has several nodes, the command that installs them is too long to type, so it is printed even if nothing changed. */
+/**
+ * The instructions for installing the files. If a machine has several nodes, the command that installs them is too
+ * long to type, so it is printed even if nothing changed.
+ */
 function nextSteps({ files, installFlags, nodes }: RenderResult, directory: string): readonly string[] {
   const isUpToDate = files.length === 0;
   if (isUpToDate && hostScripts(nodes).length === 0) return [UP_TO_DATE];

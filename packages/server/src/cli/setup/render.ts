@@ -13,6 +13,7 @@ import { editionOf, recordChanges } from './store-editions.ts';
 export interface RenderResult {
   /** The files that are missing or differ. */
   readonly files: readonly NewFile[];
+  /** Warnings to print for the user. */
   readonly notes: readonly string[];
   /** The flags that `install.sh` needs on a machine that is running with the previous files. */
   readonly installFlags: readonly string[];
@@ -36,6 +37,8 @@ export function readRequired(read: ReadInDirectory, path: string): string {
  * @throws SettingError
  */
 export async function render(read: ReadInDirectory, directories: readonly string[]): Promise<RenderResult> {
+  // Each node directory has a copy of the cluster file from the last render. The copy with the highest edition
+  // (revision number) is compared with the current file, to record in that file which stores have joined or left.
   const copies = new Map(directories.flatMap((name) => copyIn(read, name)));
   const [before] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
   const written = readRequired(read, NAMES.cluster);
@@ -57,7 +60,7 @@ export async function render(read: ReadInDirectory, directories: readonly string
     shared,
     read,
   };
-  const ofNodes = await Promise.all(
+  const filesPerNode = await Promise.all(
     nodesOf(file).map((node) => {
       const copy = copies.get(node.name);
       return nodeFiles(node, copy && findNode(copy, node.name)?.node, sources);
@@ -66,8 +69,8 @@ export async function render(read: ReadInDirectory, directories: readonly string
   const nodes = nodesOf(file).map(({ name, http }) => ({ name, host: splitAddress(http).host }));
   const files = [
     clusterFile,
-    ...ownSettings(read, file, [...copies.values()]),
-    ...ofNodes.flat(),
+    ...updatedCliSettings(read, file, [...copies.values()]),
+    ...filesPerNode.flat(),
     ...hostScripts(nodes),
   ];
   const notes = [
@@ -82,6 +85,7 @@ export async function render(read: ReadInDirectory, directories: readonly string
     }),
   ];
   const changed = files.filter(({ path, text: wanted }) => read(path) !== wanted);
+  // Whether an existing file with this name is overwritten in any node directory.
   const replaces = (name: string): boolean =>
     changed.some(
       ({ path }) => read(path) !== undefined && directories.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
@@ -108,8 +112,8 @@ function copyIn(read: ReadInDirectory, node: string): readonly [node: string, Cl
 }
 
 /**
- * The files in the cluster directory that the cluster file refers to, such as `secretFile`. Each
- * machine is responsible for files elsewhere.
+ * The files in the cluster directory that the cluster file refers to, such as `secretFile`. Files outside
+ * that directory are not copied to the nodes: the operator must provide them on each machine.
  */
 function filesNamedIn(document: Document): readonly string[] {
   const paths = new Set<string>();
@@ -122,8 +126,15 @@ function filesNamedIn(document: Document): readonly string[] {
   return [...paths].filter((path) => !isAbsolute(path) && !path.startsWith('../'));
 }
 
-/** Points the cluster directory's endpoint setting at another node, if its node has moved or left. */
-function ownSettings(read: ReadInDirectory, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
+/**
+ * The cluster directory's `meridian.yaml` has the `endpoint` that commands connect to. If the node at that address
+ * has moved or left, returns the file with the first node as the endpoint.
+ */
+function updatedCliSettings(
+  read: ReadInDirectory,
+  now: ClusterFile,
+  earlier: readonly ClusterFile[],
+): readonly NewFile[] {
   const settings = parseDocument(read(NAMES.settings) ?? '');
   const hasEndpoint = (file: ClusterFile): boolean =>
     nodesOf(file).some(({ http }) => settings.get('endpoint') === `https://${http}`);

@@ -13,7 +13,8 @@ export async function secret(
   dependencies: Dependencies,
 ): Promise<void> {
   const { stdout, folder: directory } = dependencies;
-  // Writing a token to the cluster secret's file would be a mistake, even if that name is given explicitly.
+  // `cluster.secret` is the default file name. With `--token` it becomes `admin.token`, even if the user typed it,
+  // because a token does not belong in the cluster secret's file.
   const path = resolve(directory, flags.token && file === 'cluster.secret' ? 'admin.token' : file);
   if (!flags.token) {
     makeSecret(path);
@@ -23,7 +24,7 @@ export async function secret(
   writePrivateFile(path, token);
   await printLine(
     stdout,
-    `Wrote ${path}. To let it in, add this to the cluster file of every node:
+    `Wrote ${path}. To make the cluster accept this token, add this to the cluster file of every node:
 access:
   tokens:
     - { name: admin, sha256: ${hashOfToken(token)}, roles: [admin] }`,

@@ -1,3 +1,7 @@
+// A cluster file keeps the history of its stores, in revisions called editions. A node's `joined` is the edition in
+// which its store was added with its current capacity. A region's `formerStores` lists the stores that were removed
+// or resized, each with the edition in which it `left`. This file fills in both after an operator has edited the nodes.
+
 import { type Document, isMap, type YAMLSeq } from 'yaml';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
 import { layoutOf } from '../../config/cluster-layout.ts';
@@ -8,15 +12,16 @@ export function editionOf(file: ClusterFile): number {
 }
 
 /**
- * Writes `joined` and `formerStores` into the document of `now`, for the stores that were added, removed or changed capacity
- * since `before`. Values written by the operator are preserved. Returns whether anything was written.
+ * Writes `joined` and `formerStores` into `document`, which is the YAML of the current file `now`, for the stores that
+ * were added, removed or resized since `before`. Values written by the operator are preserved. Returns whether
+ * anything was written.
  */
 export function recordChanges(document: Document, now: ClusterFile, before: ClusterFile): boolean {
   const edition = editionOf(before);
   const textBefore = document.toString();
   for (const [at, { name, nodes, formerStores }] of now.regions.entries()) {
     const [stores, earlier] = [storesOf(nodes), storesOf(before.regions.find((one) => one.name === name)?.nodes ?? [])];
-    // The stores whose last change the operator has reverted, by deleting its entry.
+    // The stores whose last change the operator has reverted, by deleting the change's entry in `formerStores`.
     const reverted = (before.regions.find((one) => one.name === name)?.formerStores ?? [])
       .filter(
         (former) =>
@@ -33,11 +38,13 @@ export function recordChanges(document: Document, now: ClusterFile, before: Clus
       if (!document.hasIn(path)) document.setIn(path, document.createNode([]));
       document.addIn(path, document.createNode({ name: store, capacity, joined, left: edition + 1 }, { flow: true }));
     }
-    const written = (document.getIn(['regions', at, 'nodes']) as YAMLSeq).items;
+    // A new or resized store joins in the next edition, unless the operator has set `joined` already.
+    const yamlNodes = (document.getIn(['regions', at, 'nodes']) as YAMLSeq).items;
     for (const [index, { storeName, capacity, joined }] of nodes.entries()) {
-      const [was, item] = [earlier.get(storeName), written[index]];
+      const [earlierNode, item] = [earlier.get(storeName), yamlNodes[index]];
       if (reverted.includes(storeName)) continue;
-      if (was?.capacity !== capacity && joined === (was?.joined ?? 1) && isMap(item)) item.set('joined', edition + 1);
+      if (earlierNode?.capacity !== capacity && joined === (earlierNode?.joined ?? 1) && isMap(item))
+        item.set('joined', edition + 1);
     }
   }
   return document.toString() !== textBefore;

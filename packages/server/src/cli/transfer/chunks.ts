@@ -1,5 +1,6 @@
 import type { BadRow, ImportRow, InputPosition, ReadRow } from './row.ts';
 
+/** A row to import, with its position in the input. */
 export type PlacedRow = InputPosition & ImportRow;
 
 export interface ImportChunk {
@@ -9,12 +10,12 @@ export interface ImportChunk {
 }
 
 export const CHUNK_ROWS_MAX = 500;
-/** A larger row gets its own chunk. */
+/** A single row that exceeds this limit gets a chunk of its own. */
 export const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
- * Groups rows into batches, limited by row count and bytes. No batch contains a key twice, because the
- * operations of a batch are applied in no particular order.
+ * Groups rows into chunks, limited by row count and bytes. Each chunk is sent as one batch request. No chunk contains
+ * a key twice, because the operations of a batch are applied in no particular order.
  */
 export async function* chunksOf(
   read: AsyncIterable<ReadRow>,
@@ -24,7 +25,7 @@ export async function* chunksOf(
   let rows: PlacedRow[] = [];
   let keys = new Set<string>();
   let size = 0;
-  const take = (): ImportChunk => {
+  const finishChunk = (): ImportChunk => {
     const chunk = { rows, end: bytesRead() };
     [rows, keys, size] = [[], new Set(), 0];
     return chunk;
@@ -36,10 +37,10 @@ export async function* chunksOf(
     }
     const bytes = Buffer.byteLength(row.operation);
     if (rows.length >= CHUNK_ROWS_MAX || (rows.length > 0 && size + bytes > CHUNK_BYTES_MAX) || keys.has(row.key))
-      yield take();
+      yield finishChunk();
     rows.push(row);
     keys.add(row.key);
     size += bytes;
   }
-  if (rows.length > 0) yield take();
+  if (rows.length > 0) yield finishChunk();
 }

@@ -26,7 +26,8 @@ export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns
   const key = find(names, flags.key ?? 'key');
   if (key === undefined) {
     const missing = `There is no column ${quoted([flags.key ?? 'key'])}. The columns are ${quoted(names)}.`;
-    // If the names are numbers, the first line may be data instead of a header. Following the example would then lose a row.
+    // The message suggests the first column as the key, unless a name is a number. The first line may then be data
+    // instead of a header, and following the suggestion would lose that row.
     const example = names.some((name) => /^-?\d+([.,]\d+)?$/.test(name)) ? undefined : names[0];
     return { problem: `${missing} Name the one with the keys, for example --key ${shellWord(example ?? 'NAME')}` };
   }
@@ -55,7 +56,7 @@ function find(names: readonly string[], wanted: string): string | undefined {
 
 const NAMES_SHOWN_MAX = 8;
 
-/** `"a", "b" and 3 more` */
+/** Lists names for a message, such as `"a", "b" and 3 more`. */
 export function quoted(names: readonly string[]): string {
   const texts = names.map((name) => JSON.stringify(name));
   return namesText(texts, NAMES_SHOWN_MAX);

@@ -31,9 +31,9 @@ interface Exported {
 const PAGE_SIZE = 500;
 /** Staleness above this triggers a warning. A node that can reach all other replicas reports up to about three seconds. */
 const STALENESS_MS_MAX = 5_000;
-const BEHIND =
+const STALE_NODE_WARNING =
   'The node is cut off from other regions or stores, or lags behind them, so the export may lack their writes and conflicts. Export again when "meridian status --check" passes.';
-const ONLY_WINNERS =
+const CONFLICTS_WARNING =
   'had concurrent values, and all but the winner were left out. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =
   'An export is not a snapshot: it may include only some of the writes made while it ran. A backup keeps transactions atomic.';
@@ -52,8 +52,9 @@ export async function exportRows(
       const written = await (isFile
         ? toFile(client, resolve(dependencies.folder, file), file, flags, dependencies)
         : writeRows(client, dependencies.stdout, flags, dependencies));
+      // A receipt is the metadata of one response. It says how far the node may lag behind other replicas, if known.
       if (receipts.some(({ stalenessMs }) => stalenessMs === null || stalenessMs > STALENESS_MS_MAX))
-        await printNotice(dependencies.stderr, BEHIND, flags);
+        await printNotice(dependencies.stderr, STALE_NODE_WARNING, flags);
       return written;
     },
     parseValueTexts,
@@ -62,7 +63,7 @@ export async function exportRows(
   if (!isFile && !isOpen(dependencies.stdout)) return;
   const tookMs = Math.round(performance.now() - startedMs);
   if (exported.conflicts > 0)
-    await printNotice(dependencies.stderr, `${plural(exported.conflicts, 'key')} ${ONLY_WINNERS}`, flags);
+    await printNotice(dependencies.stderr, `${plural(exported.conflicts, 'key')} ${CONFLICTS_WARNING}`, flags);
   if (flags.json && isFile) {
     await printLine(dependencies.stdout, JSON.stringify({ ...exported, snapshot: false, tookMs }));
     return;
@@ -74,7 +75,8 @@ export async function exportRows(
 }
 
 /**
- * The file gets its final name only when it is complete and on disk, so that an interrupted export is never mistaken for a complete one.
+ * Exports to a file. The file gets its final name only when it is complete and on disk, so that an interrupted export
+ * is never mistaken for a complete one.
  */
 async function toFile(
   client: MeridianClient,
@@ -90,14 +92,15 @@ async function toFile(
   // Follow a symbolic link, so that the rename replaces the file and not the link.
   const target = found ? realpathSync(path) : path;
   const partial = `${target}.partial`;
-  // In a shared directory, an existing entry with this name could be another user's symlink. If it cannot be removed, opening it fails.
+  // Remove any existing entry with this name: in a shared directory, it could be another user's symlink. If it cannot
+  // be removed, the exclusive open below fails.
   await unlink(partial).catch(() => undefined);
   const stream = await openForWriting(partial, givenPath, 'wx');
   const release = beforeSignalExit(dependencies.signals, () => rmSync(partial, { force: true }));
   try {
     const exported = await writeTo(stream, client, flags, dependencies);
     const handle = await open(partial, 'r+');
-    // Some file systems have no permissions.
+    // Keep the permissions of the file being replaced. Ignore a failure, because some file systems have none.
     if (found) await handle.chmod(found.mode & 0o777).catch(() => undefined);
     await handle.sync();
     await handle.close();

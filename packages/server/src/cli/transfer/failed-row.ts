@@ -13,6 +13,10 @@ interface FailedRow {
 export const INVALID_ROW = 'INVALID_ROW';
 const FIELDS = new Set(['line', 'item', 'code', 'detail', 'row']);
 
+/**
+ * Whether an input object is a line of a failed-rows file, whose `row` holds the row to import again. It is treated as
+ * ordinary data if `--key` names one of that format's fields.
+ */
 export function isFailedRow(object: object, { key }: ColumnFlags = {}): object is FailedRow {
   const { row, code } = object as Partial<FailedRow>;
   if (typeof row !== 'string' || (key !== undefined && FIELDS.has(key))) return false;

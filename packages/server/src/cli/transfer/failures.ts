@@ -14,7 +14,7 @@ export class Failures {
   readonly #say: Say;
   readonly #newFile: () => Promise<FailedFile | undefined>;
   #file: Promise<FailedFile | undefined> | undefined;
-  #shown = 0;
+  #reportedCount = 0;
   count = 0;
 
   /** If `file` is undefined, `newFile` creates one when it is first needed. */
@@ -38,14 +38,15 @@ export class Failures {
   /** Counts and saves a row, and prints the reason. */
   async add(place: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
     await this.save(place, code, detail, row);
-    if (++this.#shown > FAILURES_SHOWN_MAX) return;
+    if (++this.#reportedCount > FAILURES_SHOWN_MAX) return;
     const { line, item } = place;
     const where = `line ${line}${item === undefined ? '' : `, item ${item}`}`;
     await this.#say(`${where}: ${detail} (${code})`, { line, item, code, detail });
-    if (this.#shown < FAILURES_SHOWN_MAX || this.#file) return;
+    if (this.#reportedCount < FAILURES_SHOWN_MAX || this.#file) return;
     await this.#say('More rows that fail are only counted. To see them all, add --errors FILE.');
   }
 
+  /** Counts a row, and appends it to the file if there is one. Prints nothing. */
   async save({ line, item }: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
     this.count++;
     const file = await this.#file;

@@ -5,29 +5,29 @@ import { shellWord } from '../output/printable.ts';
 /** The end of a suggested pipeline that converts a file and imports the result. `withFlags` appends the user's flags to it. */
 export const INTO_IMPORT = '| meridian import';
 
-type Given = Readonly<Record<string, unknown>>;
+type ValuesByName = Readonly<Record<string, unknown>>;
 
 /** The flags that determine the import's destination, each with its environment variable. */
 const DESTINATION_FLAGS = { endpoint: 'MERIDIAN_ENDPOINT', namespace: 'MERIDIAN_NAMESPACE' } as const;
-const FOR_ANY_FILE = [
+const FLAGS_FOR_ANY_FILE = [
   ...['prefix', 'key', 'value', 'consistency', 'timeoutMs', 'session', 'inFlight'],
   ...['tokenFile', 'caFile', 'certificateFile', 'certificateKeyFile'],
 ];
 /** These flags apply only to the file that the user specified. */
-const FOR_THIS_FILE = ['encoding', 'separator', 'detectTypes', 'errors'];
+const FLAGS_FOR_SAME_FILE = ['encoding', 'separator', 'detectTypes', 'errors'];
 
 /**
  * The flags that make a suggested command import to the same destination as this command, each with a leading
  * space. A command that the user pastes must not write to the namespace `default` instead. Environment variables
  * therefore become flags, because they may have been set for one command only.
  */
-export function flagsText(flags: object, env: Given, file: 'same file' | 'another file'): string {
-  const given = flags as Given;
-  const place = Object.entries(DESTINATION_FLAGS).map(([name, variable]) =>
+export function flagsText(flags: object, env: ValuesByName, file: 'same file' | 'another file'): string {
+  const given = flags as ValuesByName;
+  const destinationFlags = Object.entries(DESTINATION_FLAGS).map(([name, variable]) =>
     flagText(name, given[name] ?? (env[variable] || undefined)),
   );
-  const others = [...FOR_ANY_FILE, ...(file === 'same file' ? FOR_THIS_FILE : [])];
-  return [...place, ...others.map((name) => flagText(name, given[name]))].join('');
+  const others = [...FLAGS_FOR_ANY_FILE, ...(file === 'same file' ? FLAGS_FOR_SAME_FILE : [])];
+  return [...destinationFlags, ...others.map((name) => flagText(name, given[name]))].join('');
 }
 
 /** Formats a flag for a command line, with a leading space. `name` is in camel case. Empty if the flag is not set. */

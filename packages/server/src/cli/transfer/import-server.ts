@@ -28,7 +28,7 @@ export interface ServerImportFlags extends ClientFlags, ConfirmFlags {
   readonly prune?: boolean;
 }
 
-const FLAGS_OF_FILES = {
+const FILE_ONLY_FLAGS = {
   key: '--key',
   value: '--value',
   separator: '--separator',
@@ -37,14 +37,18 @@ const FLAGS_OF_FILES = {
   errors: '--errors',
 };
 
-/** Imports from a running Redis or etcd server in three passes: surveys all keys, copies them, and compares both sides. */
+/**
+ * Imports from a running Redis or etcd server in three passes. The survey counts the source's keys and finds the
+ * "unmovable" ones, which Meridian cannot store. The copy writes the others, and saves its position in a "bookmark"
+ * file, from which an interrupted import resumes. The comparison then checks that both sides have the same data.
+ */
 export async function importServer(
   url: string,
   inFlightMax: number,
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const [, misplaced] = Object.entries(FLAGS_OF_FILES).find(([name]) => name in flags) ?? [];
+  const [, misplaced] = Object.entries(FILE_ONLY_FLAGS).find(([name]) => name in flags) ?? [];
   if (misplaced) throw new SettingError(misplaced, 'is for files, and not for a server');
   const { valueBytesMax, namespace } = settingsFor(['valueBytesMax', 'namespace'], flags, dependencies);
   const rules = { prefix: flags.prefix ?? '', valueBytesMax };
@@ -85,7 +89,7 @@ async function open(url: string, rules: ImportRules, dependencies: Dependencies)
   return RedisSource.open(await connectToRedis(url, dependencies), rules);
 }
 
-/** Returns `undefined` if the client lacks permission to list the regions. */
+/** The other regions that replicate the namespace, or `undefined` if the client lacks permission to list regions. */
 async function otherRegions(
   client: MeridianClient,
   { name: namespace, placement = 'all' }: NamespaceInfo,
@@ -136,8 +140,9 @@ async function ensureNoExistingKeys(copying: CopyContext): Promise<void> {
 
 interface Plan {
   readonly survey: SourceSurvey;
-  /** The keys that `--prune` deletes, out of the `present` keys in Meridian. */
+  /** The keys that Meridian has and the source lacks, which `--prune` deletes. Empty without that flag. */
   readonly extra: readonly string[];
+  /** The number of keys that Meridian has under the import's prefix. Counted only with `--prune`. */
   readonly present: number;
   readonly bookmark: Bookmark;
 }
@@ -150,8 +155,9 @@ async function migrate(
 ): Promise<void> {
   const { sending } = copying;
   const say = (line: string) => printNotice(dependencies.stderr, line, flags);
-  const [startedMs, total, reached] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
-  if (reached) await say(`Resuming after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
+  const [startedMs, total, checkpoint] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
+  if (checkpoint)
+    await say(`Resuming after ${plural(checkpoint.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await ensureNoExistingKeys(copying);
   if (extra.length > 0) {
     const question = `Delete ${countText(extra.length)} of ${plural(present, 'key')}?`;
@@ -160,14 +166,14 @@ async function migrate(
     await prune(copying, extra, (done) => deleting.update(done, done)).finally(() => deleting.stop());
     await say(`deleted ${plural(extra.length, 'key')}`);
   }
-  const before = reached?.written ?? 0;
+  const writtenBeforeResume = checkpoint?.written ?? 0;
   let progress = startProgress(dependencies, 'import', total, flags);
-  let canResume = reached !== undefined;
+  let canResume = checkpoint !== undefined;
   const onPage = (place: string | undefined): void => {
-    if (place !== undefined) canResume = bookmark.write({ place, written: before + sending.written });
-    progress.update(before + sending.written, before + sending.written);
+    if (place !== undefined) canResume = bookmark.write({ place, written: writtenBeforeResume + sending.written });
+    progress.update(writtenBeforeResume + sending.written, writtenBeforeResume + sending.written);
   };
-  const rejected = await copy(copying, reached?.place, onPage)
+  const rejected = await copy(copying, checkpoint?.place, onPage)
     .finally(() => progress.stop())
     .catch(async (error: unknown) => {
       if (canResume) await say('The import stops here. To resume, run the same command in this directory.');
@@ -184,7 +190,7 @@ async function migrate(
   const perSecond = Math.round((written * 1_000) / Math.max(1, tookMs));
   const failed = [...rejected.values()].reduce((sum, { count }) => sum + count, 0);
   const { compared, differing, onlyHere } = comparison;
-  const behind = copying.regions.filter(({ problem }) => problem !== undefined);
+  const laggingRegions = copying.regions.filter(({ problem }) => problem !== undefined);
   if (flags.json) {
     const summary = {
       written,
@@ -195,14 +201,14 @@ async function migrate(
       differing: differing.count,
       onlyInMeridian: onlyHere.length,
       pruned: extra.length,
-      regionsBehind: behind.map(({ name }) => name),
+      regionsBehind: laggingRegions.map(({ name }) => name),
       tookMs,
       perSecond,
     };
     await printLine(dependencies.stdout, JSON.stringify(summary));
   } else await say(`imported ${plural(written, 'key')} in ${durationText(tookMs)}, ${countText(perSecond)}/s`);
   for (const line of comparisonLines(comparison, copying.regions, bookmark)) await say(line);
-  if (failed + differing.count + behind.length + (flags.prune ? onlyHere.length : 0) > 0)
+  if (failed + differing.count + laggingRegions.length + (flags.prune ? onlyHere.length : 0) > 0)
     throw new CommandFailure(EXIT.failed);
 }
 
@@ -211,16 +217,16 @@ function comparisonLines(
   regions: readonly OtherRegion[],
   bookmark: Bookmark,
 ): readonly string[] {
-  const behind = regions.flatMap(({ name, problem }) =>
+  const laggingRegions = regions.flatMap(({ name, problem }) =>
     problem === undefined ? [] : `But the region ${name} ${problem}. Send no clients there yet.`,
   );
-  const where = behind.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
+  const where = laggingRegions.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
   const same = `Compared ${plural(compared, 'key')}: both sides have the same values and expiry times${where}.`;
   const advice =
     'If the source is still being written, stop its writers, and run the command again with --replace, unless clients already write these keys to Meridian.';
   return [
     ...(differing.count === 0 ? [same] : [differing.line('differ now'), advice]),
-    ...behind,
+    ...laggingRegions,
     ...(onlyHere.length === 0
       ? []
       : [`${keyListText(onlyHere, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`]),

@@ -57,9 +57,11 @@ export async function importRows(
   const source = await sourceOf(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {
-      const completed = (advice: string) => withFlags(advice, flagsText(flags, dependencies.env, 'same file'));
+      const withUserFlags = (advice: string) => withFlags(advice, flagsText(flags, dependencies.env, 'same file'));
       const { rows, notes } = await readRows(source, flags).catch((error: unknown) => {
-        throw error instanceof CommandFailure ? new CommandFailure(error.exitCode, completed(error.message)) : error;
+        throw error instanceof CommandFailure
+          ? new CommandFailure(error.exitCode, withUserFlags(error.message))
+          : error;
       });
       const errorsFile = flags.errors === undefined ? undefined : await namedFile(flags.errors, source, dependencies);
       for (const note of notes) await printNotice(dependencies.stderr, note, flags);
@@ -68,7 +70,7 @@ export async function importRows(
         progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
       const failures = new Failures(errorsFile, () => newFile(source, dependencies), say);
       const chunks = chunksOf(rows, source.bytesRead, (bad) =>
-        failures.add(bad, INVALID_ROW, completed(bad.problem), bad.text),
+        failures.add(bad, INVALID_ROW, withUserFlags(bad.problem), bad.text),
       );
       await send(
         client,
@@ -86,10 +88,10 @@ export async function importRows(
 
 /** The initial state of an import, with a handler that notifies the user once if a rate limit slows the import down. */
 function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expired' | 'pause' | 'onLimit'> {
-  let isKnown = false;
+  let hasNotified = false;
   const onLimit = ({ figures: { perSecond } }: MeridianRequestError): void => {
-    if (isKnown) return;
-    isKnown = true;
+    if (hasNotified) return;
+    hasNotified = true;
     const rate = perSecond === undefined ? 'fewer requests' : `${String(perSecond)} rows per second`;
     void say(`The node allows ${rate}. The import continues at this pace.`);
   };
@@ -117,7 +119,8 @@ async function send(
   try {
     stop = await sendChunks(chunks, { send: sendOne, inFlightMax: () => sending.inFlightMax, mustFollow: sharesKey });
     isComplete = !stop;
-    // If nothing was written, the input can be imported again as it is.
+    // After a fatal error, save the remaining rows to a file. If nothing was written, only `--errors` asks for that,
+    // because the input can be imported again as it is.
     if (stop && (sending.written > 0 || flags.errors !== undefined))
       await saveUnwrittenRows(stop, chunks, sending, reports, flagsText(flags, dependencies.env, 'another file'));
   } finally {

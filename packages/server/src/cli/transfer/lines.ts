@@ -6,23 +6,23 @@ export interface Line {
   readonly text: string | undefined;
 }
 
-/** In characters. Leaves room for the largest value, in base64 or with escapes. */
+/** The maximum length of a row, in characters. Leaves room for the largest value, in base64 or with escapes. */
 export const ROW_LENGTH_MAX = 64 * 1024 * 1024;
 
 /** Splits at `\n`, `\r\n` and `\r`. */
 export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Line, void, void> {
-  let held: string[] = [];
+  let fragments: string[] = [];
   let length = 0;
   let number = 0;
   let isAfterReturn = false;
-  const hold = (text: string) => {
+  const append = (text: string) => {
     length += text.length;
     // Drop the rest of a line that is too long.
-    if (length <= ROW_LENGTH_MAX) held.push(text);
+    if (length <= ROW_LENGTH_MAX) fragments.push(text);
   };
-  const take = (): Line => {
-    const text = length > ROW_LENGTH_MAX ? undefined : held.join('');
-    [held, length] = [[], 0];
+  const finishLine = (): Line => {
+    const text = length > ROW_LENGTH_MAX ? undefined : fragments.join('');
+    [fragments, length] = [[], 0];
     return { number: ++number, text };
   };
   for await (const piece of pieces) {
@@ -30,14 +30,14 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Li
     let from = isAfterReturn && piece.startsWith('\n') ? 1 : 0;
     ends.lastIndex = from;
     for (let end = ends.exec(piece); end; end = ends.exec(piece)) {
-      hold(piece.slice(from, end.index));
-      yield take();
+      append(piece.slice(from, end.index));
+      yield finishLine();
       from = ends.lastIndex;
     }
     if (piece !== '') isAfterReturn = piece.endsWith('\r');
-    if (from < piece.length) hold(piece.slice(from));
+    if (from < piece.length) append(piece.slice(from));
   }
-  if (length > 0) yield take();
+  if (length > 0) yield finishLine();
 }
 
 export function lineEndsIn(text: string): number {

@@ -1,13 +1,15 @@
 export interface PeekedInput {
   /** The first `size` bytes, or fewer if the stream is shorter. */
   readonly head: Buffer;
+  /** True if `head` is the entire stream. */
   readonly isWhole: boolean;
   /** The whole stream, including the head. Can be read only once. */
   readonly bytes: AsyncIterable<Uint8Array>;
 }
 
 /**
- * Reads the start of a stream, to detect its format. Stops early if `isEnough` accepts a shorter head, to avoid waiting for a slow pipe.
+ * Reads the start of a stream, to detect its format. Stops early if `isEnough` accepts a shorter head, to avoid
+ * waiting for a slow pipe.
  */
 export async function peek(
   stream: AsyncIterable<Uint8Array>,
@@ -16,19 +18,19 @@ export async function peek(
 ): Promise<PeekedInput> {
   const iterator = stream[Symbol.asyncIterator]();
   const pieces: Uint8Array[] = [];
-  let held = 0;
+  let bufferedBytes = 0;
   let isAtEnd = false;
-  while (held < size && !isAtEnd && !isEnough(Buffer.concat(pieces))) {
+  while (bufferedBytes < size && !isAtEnd && !isEnough(Buffer.concat(pieces))) {
     const { value, done } = await iterator.next();
     if (done) isAtEnd = true;
     else {
       pieces.push(value);
-      held += value.length;
+      bufferedBytes += value.length;
     }
   }
   return {
     head: Buffer.concat(pieces).subarray(0, size),
-    isWhole: isAtEnd && held <= size,
+    isWhole: isAtEnd && bufferedBytes <= size,
     bytes: joined(pieces, iterator),
   };
 }

@@ -18,7 +18,7 @@ const LINE_EVERY_MS = 5_000;
 
 /**
  * Shows the progress of a transfer: a bar on a terminal, and otherwise a line every five seconds.
- * `total` can be bytes or keys, and is `undefined` if the size is unknown.
+ * `what` is the label, such as "import". `total` can be bytes or keys, and is `undefined` if the size is unknown.
  */
 export function startProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,

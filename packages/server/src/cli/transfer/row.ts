@@ -30,7 +30,7 @@ export interface BadRow extends InputPosition {
 export type ReadRow = (InputPosition & ImportRow) | BadRow;
 
 const FIELDS = new Set(['key', 'value', 'ttl', 'expiresAt', 'encoding', 'contentType']);
-/** Fields that `list --json` and `get --json` add. */
+/** Fields that `list --json` and `get --json` add. An import accepts and ignores them. */
 const RESPONSE_FIELDS = new Set([
   'context',
   'time',
@@ -110,25 +110,28 @@ export function rowOf(
   const content =
     'json' in value ? `"value":${value.json}` : JSON.stringify(textContent(value.text, TEXT_TYPE)).slice(1, -1);
   const fields = JSON.stringify(ttlFields).slice(1, -1);
-  return { key, operation: `${OPERATION}"key":${JSON.stringify(key)},${content}${fields && `,${fields}`}}` };
+  return { key, operation: `${OPERATION_START}"key":${JSON.stringify(key)},${content}${fields && `,${fields}`}}` };
 }
 
-/** Uses base64, because nodes of earlier releases do not accept plain text. */
+/** The fields of an operation that stores text. Uses base64, because nodes of earlier releases reject plain text. */
 function textContent(text: string, contentType: string): object {
   return { value: Buffer.from(text).toString('base64'), encoding: 'base64', contentType };
 }
 
-/** `isPlain` means that the node accepts the row's fields unchanged. */
+/**
+ * Converts a JSON row to a batch operation, reusing the row's text where possible. `isPlain` means that the node
+ * accepts the row's fields unchanged.
+ */
 function operationFor(row: Readonly<Record<string, unknown>>, isPlain: boolean, text: string, prefix: string): string {
-  if (!isPlain || textOf(row) !== undefined) return rewritten(row, text, prefix);
-  return prefix === '' ? operationOf(text) : prefixed(row, text, prefix);
+  if (!isPlain || textOf(row) !== undefined) return rebuiltOperation(row, text, prefix);
+  return prefix === '' ? operationOf(text) : operationWithPrefix(row, text, prefix);
 }
 
 /**
  * Rebuilds the operation, for text rows and rows that `get` or `list` printed. The context is omitted,
  * because an import replaces any existing value.
  */
-function rewritten(row: Readonly<Record<string, unknown>>, text: string, prefix: string): string {
+function rebuiltOperation(row: Readonly<Record<string, unknown>>, text: string, prefix: string): string {
   const { value, encoding, contentType, expiresAt, ...rest } = parseExact(text) as Record<string, unknown>;
   const plain = textOf(row);
   // Text with an unpaired surrogate is sent unchanged, so that the node rejects it. Encoding it as base64 would alter it.
@@ -136,24 +139,27 @@ function rewritten(row: Readonly<Record<string, unknown>>, text: string, prefix:
   return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...rowTtl(rest.ttl, expiresAt) });
 }
 
-const OPERATION = '{"op":"put",';
+const OPERATION_START = '{"op":"put",';
 
 /** The text of the row with `"op"` added, so that the value keeps its exact text. */
 function operationOf(text: string): string {
-  return OPERATION + text.trimStart().slice(1);
+  return OPERATION_START + text.trimStart().slice(1);
 }
 
 /** The operation as a row that `import` reads. Its key includes the prefix. */
 export function rowText({ operation }: ImportRow): string {
-  return `{${operation.slice(OPERATION.length)}`;
+  return `{${operation.slice(OPERATION_START.length)}`;
 }
 
-/** Adds the prefix to the key. `export` writes the key first, so the rest of the text can stay unchanged. Other rows are re-serialized. */
-function prefixed(row: Record<string, unknown>, text: string, prefix: string): string {
+/**
+ * The row's operation, with the prefix added to the key. If the key comes first, as `export` writes it, the rest of
+ * the text stays unchanged. Other rows are re-serialized.
+ */
+function operationWithPrefix(row: Record<string, unknown>, text: string, prefix: string): string {
   const start = /^\s*\{\s*"key"\s*:\s*("(?:[^"\\]|\\.)*")/.exec(text);
   const rest = start?.[0] === undefined ? undefined : text.slice(start[0].length);
   // In JSON, a second "key" later in the row would win over the first. Its letters may be written as escapes.
   if (rest !== undefined && !/"key"|\\u00(?:6b|65|79)/i.test(rest))
-    return `${OPERATION}"key":${JSON.stringify(prefix + row.key)}${rest}`;
+    return `${OPERATION_START}"key":${JSON.stringify(prefix + row.key)}${rest}`;
   return JSON.stringify({ op: 'put', ...(parseExact(text) as object), key: prefix + row.key });
 }

@@ -33,7 +33,10 @@ export interface SendState {
   replaced: number;
   /** How many rows were skipped because they had already expired. */
   expired: number;
-  /** How many chunks to send concurrently. A rate limit halves it, because a node reads a whole chunk before rejecting it. */
+  /**
+   * How many chunks to send concurrently. It is halved whenever a rate limit rejects a chunk, because a node reads a
+   * whole chunk before rejecting it.
+   */
   inFlightMax: number;
   readonly pause: Pause;
   /** Called whenever a rate limit rejects a chunk. */
@@ -41,8 +44,9 @@ export interface SendState {
 }
 
 /**
- * Writes the rows of a chunk, and retries transient failures. Under a rate limit, waits as long as the node specifies. Writing a
- * row is idempotent, so a batch without a response is retried too. Throws only if no row could be sent at all.
+ * Writes the rows of a chunk, and retries transient failures. Under a rate limit, waits as long as the node specifies.
+ * Writing a row is idempotent, so a batch without a response is retried too. Returns the rows that failed
+ * individually. Throws if a request fails as a whole, and retrying does not help.
  */
 export async function sendChunk(
   client: MeridianClient,
@@ -54,7 +58,8 @@ export async function sendChunk(
   let isRepeated = false;
   for (let left = rows; ; ) {
     const { error, again, ...outcome } = await attemptRows(client, left);
-    // Retries are not counted, because a retried row may only replace what its own earlier attempt wrote.
+    // Replacements are not counted on a retry, where a row may just have replaced what its own earlier attempt wrote.
+    // An attempt that a rate limit rejected wrote nothing, so the next one still counts as the first.
     if (!isRepeated) sending.replaced += outcome.replaced;
     isRepeated ||= !isRateLimited(error);
     sending.written += left.length - outcome.failed.length - again.length;
@@ -98,17 +103,18 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
       'NOT_MERIDIAN',
       'The number of results in the response differs from the number of operations in the batch.',
     );
-  const bad = rows.flatMap((row, at) => {
+  const failures = rows.flatMap((row, at) => {
     const { status = 500, code = `HTTP_${status}`, detail = 'The node gave no reason.', reason } = results[at] ?? {};
     return status < 400 ? [] : [{ row, code, detail, reason, isTemporary: isWorthRetrying(status, code) }];
   });
   return {
     replaced: results.filter(({ status }) => status === 200).length,
-    failed: bad.filter((one) => !one.isTemporary),
-    again: bad.filter((one) => one.isTemporary),
+    failed: failures.filter((one) => !one.isTemporary),
+    again: failures.filter((one) => one.isTemporary),
   };
 }
 
+/** Sends each half of a rejected batch separately, recursively, to isolate the rows that caused the rejection. */
 async function bisectRejectedBatch(
   client: MeridianClient,
   rows: readonly PlacedRow[],

@@ -16,8 +16,9 @@ interface Share {
 }
 
 /**
- * A memory budget shared by all clients. A client's usage may not exceed the memory that remains free, so no client can exhaust
- * the budget: a single client gets half, and a new client finds as much free as each of the others uses.
+ * A memory budget shared by all clients. A client may allocate more only if the allocation and its current usage
+ * together fit into the memory that is free. With many small allocations, a single client thus gets about half of the
+ * budget, and leaves the rest for the others.
  */
 export class SharedBudget {
   readonly bytesMax: number;

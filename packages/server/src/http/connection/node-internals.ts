@@ -1,10 +1,10 @@
+// The only file that uses undocumented fields, methods and events of Node's HTTP server. Its test runs
+// Node's own server, and fails if a new Node.js version changes one of them.
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
-/**
- * The only file that uses undocumented fields, methods and events of Node's HTTP server. Its test runs
- * Node's own server, and fails if a new Node.js version changes one of them.
- */
+/** The undocumented fields of a server's socket. */
 interface Internals {
   /** The response that the socket is sending. Responses to pipelined requests are assigned the socket in order. */
   _httpMessage?: object | null;

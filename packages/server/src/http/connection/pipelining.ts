@@ -95,7 +95,8 @@ class PipelineQueue {
   }
 
   /**
-   * Starts the request in the next tick: during the event, Node.js is still assigning the socket, and would finish a fast response twice.
+   * Starts the request in the next tick. Right now, Node.js is still assigning the socket to the current response, and
+   * would finish that response twice if it were sent immediately.
    */
   #start(pipelined: Pipelined): void {
     pipelined.hasBegun = true;

@@ -11,9 +11,10 @@ const awaitingContinue = new WeakMap<
   { readonly response: ServerResponse; readonly keepsAlive: boolean }
 >();
 
+/** Records that the client waits for `100 Continue`. `readBody` sends it, and then restores keep-alive. */
 export function markAwaitingContinue(request: IncomingMessage, response: ServerResponse): void {
-  // If the request is rejected, the client may send either the body or its next request. The server
-  // cannot distinguish them, so the connection closes.
+  // If the request is rejected before that, the client may send either the body or its next request. The server
+  // cannot distinguish them, so keep-alive is off until the body has been requested.
   awaitingContinue.set(request, { response, keepsAlive: response.shouldKeepAlive });
   response.shouldKeepAlive = false;
 }

@@ -8,8 +8,9 @@ type Scanner = JsonScanner<Buffer>;
 
 /**
  * Specifies which parts of a JSON value to build, so that a request cannot make the server build more
- * than it uses. `sent`: nothing; the result is a `Buffer` over the bytes that were sent. `plain`:
- * strings, numbers, booleans and `null`; an array or object is read as empty.
+ * than it uses.
+ * - `sent` builds nothing. The result is a `Buffer` over the value's bytes, as they were sent.
+ * - `plain` builds strings, numbers, booleans and `null`. An array or object is read as empty.
  */
 export type JsonShape = 'sent' | 'plain' | ContainerShape;
 
@@ -33,7 +34,7 @@ all.others = all;
 /** Builds everything. */
 export const ALL: JsonShape = all;
 
-const LONE_VALUE = Buffer.from('{"value":');
+const VALUE_FIELD_PREFIX = Buffer.from('{"value":');
 /** What may follow the value on the fast path, as `JSON.stringify` and Python's `json.dumps` write it. */
 const TTL = /^, ?"ttl": ?([1-9]\d{0,9})\}$/;
 const TTL_BYTES_MAX = 20;
@@ -76,14 +77,14 @@ export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, 
 }
 
 /**
- * Fast path for the most common envelopes: `{"value": ...}`, optionally with a `ttl` after the value. Returns
+ * Fast path for the most common body of a write: `{"value": ...}`, optionally with a `ttl` after the value. Returns
  * `undefined` for any other body, and for a large body, which must then be read with `readJson`.
  * @throws JsonError
  */
 export function readLoneValue(bytes: Buffer): { readonly value: Buffer; readonly ttl?: number } | undefined {
-  if (bytes.length < LONE_VALUE.length || bytes.length > PAUSE_BYTES) return undefined;
-  for (let at = 0; at < LONE_VALUE.length; at++) if (bytes[at] !== LONE_VALUE[at]) return undefined;
-  const scanner = scannerOf(bytes, LONE_VALUE.length);
+  if (bytes.length < VALUE_FIELD_PREFIX.length || bytes.length > PAUSE_BYTES) return undefined;
+  for (let at = 0; at < VALUE_FIELD_PREFIX.length; at++) if (bytes[at] !== VALUE_FIELD_PREFIX[at]) return undefined;
+  const scanner = scannerOf(bytes, VALUE_FIELD_PREFIX.length);
   scanner.peek();
   const from = scanner.at;
   scanner.skip();
@@ -178,7 +179,7 @@ function* readObject(
     if (name in object) throw new JsonError(`has the name ${JSON.stringify(shortened(name))} twice in one object`);
     scanner.take(0x3a, 'a colon');
     if (isContainerToBuild(scanner, shape)) {
-      object[name] = yield* within(name, readContainer(scanner, shape, context));
+      object[name] = yield* withErrorPath(name, readContainer(scanner, shape, context));
     } else {
       const from = scanner.at;
       while (!scanner.skip()) yield;
@@ -201,13 +202,13 @@ function* readArray(
     count(context);
     if (index === max) throw new PartError(`must not have more than ${max} items`);
     if (index > 0 && isFirstOnly) while (!scanner.skip()) yield;
-    else array.push(yield* within(index, readValue(scanner, items, context)));
+    else array.push(yield* withErrorPath(index, readValue(scanner, items, context)));
     if (scanner.takeIf(0x5d)) return array;
     scanner.take(0x2c, 'a comma or the end of the array');
   }
 }
 
-function* within<Value>(name: string | number, reading: Generator<void, Value>): Generator<void, Value> {
+function* withErrorPath<Value>(name: string | number, reading: Generator<void, Value>): Generator<void, Value> {
   try {
     return yield* reading;
   } catch (error) {
@@ -231,6 +232,7 @@ function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: Js
   }
 }
 
+/** Truncates a text for an error message. */
 export function shortened(text: string, lengthMax = 60): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax).toWellFormed()}...` : text;
 }

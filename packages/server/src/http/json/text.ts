@@ -13,24 +13,24 @@ const UNIT_BYTES = 6;
  * For each byte that a JSON string must escape, the character after the backslash, and 0 for other bytes. `u`
  * stands for `\u00` and two digits. In UTF-8 these bytes are never part of another character.
  */
-const LETTERS = new Uint8Array(256);
+const ESCAPE_LETTERS = new Uint8Array(256);
 /** For each byte after a backslash, the byte that the escape represents. */
-const MEANINGS = Uint8Array.from({ length: 256 }, (_, byte) => byte);
+const UNESCAPED_BYTES = Uint8Array.from({ length: 256 }, (_, byte) => byte);
 for (let byte = 0; byte < 128; byte++) {
   const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1);
   if (escaped.length === 1) continue;
-  LETTERS[byte] = escaped.charCodeAt(1);
-  if (escaped.length === 2) MEANINGS[escaped.charCodeAt(1)] = byte;
+  ESCAPE_LETTERS[byte] = escaped.charCodeAt(1);
+  if (escaped.length === 2) UNESCAPED_BYTES[escaped.charCodeAt(1)] = byte;
 }
-const LENGTHS = LETTERS.map((letter) => (letter === 0 ? 1 : letter === LETTER_U ? UNIT_BYTES : 2));
+const ESCAPED_LENGTHS = ESCAPE_LETTERS.map((letter) => (letter === 0 ? 1 : letter === LETTER_U ? UNIT_BYTES : 2));
 const DIGITS = Buffer.from('0123456789abcdef');
 /** For each hexadecimal digit, its value. */
-const VALUES = Uint8Array.from({ length: 256 }, (_, byte) => Number.parseInt(String.fromCharCode(byte), 16) || 0);
+const HEX_VALUES = Uint8Array.from({ length: 256 }, (_, byte) => Number.parseInt(String.fromCharCode(byte), 16) || 0);
 
 /** The length in bytes of UTF-8 text when encoded as a JSON string. */
 export function jsonStringLength(text: Uint8Array): number {
   let length = 2;
-  for (let at = 0; at < text.length; at++) length += LENGTHS[text[at] as number] as number;
+  for (let at = 0; at < text.length; at++) length += ESCAPED_LENGTHS[text[at] as number] as number;
   return length;
 }
 
@@ -51,7 +51,7 @@ function escapePart(text: Uint8Array): Uint8Array {
   let end = 0;
   for (let at = 0; at < text.length; at++) {
     const byte = text[at] as number;
-    const letter = LETTERS[byte] as number;
+    const letter = ESCAPE_LETTERS[byte] as number;
     if (letter === 0) {
       written[end++] = byte;
       continue;
@@ -95,7 +95,7 @@ function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; a
       text[length++] = byte;
       at++;
     } else if (kind !== LETTER_U) {
-      text[length++] = MEANINGS[kind] as number;
+      text[length++] = UNESCAPED_BYTES[kind] as number;
       at += 2;
     } else {
       const character = characterAt(json, at);
@@ -121,6 +121,6 @@ function characterAt(json: Buffer, at: number): string {
 function unitAt(json: Buffer, at: number): number {
   let unit = 0;
   for (let digit = at + 2; digit < at + UNIT_BYTES; digit++)
-    unit = unit * 16 + (VALUES[json[digit] as number] as number);
+    unit = unit * 16 + (HEX_VALUES[json[digit] as number] as number);
   return unit;
 }

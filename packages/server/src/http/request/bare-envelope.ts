@@ -11,11 +11,12 @@ const URLENCODED = 'application/x-www-form-urlencoded';
 const MULTIPART = 'multipart/form-data';
 /**
  * The default content types that tools use for a string body: `fetch`, and the clients of .NET, Dart
- * and Python's aiohttp. `meridian put` writes the second type without the space.
+ * and Python's aiohttp. `meridian put` sends `text/plain;charset=utf-8`, which is neither, so its values are
+ * never taken for envelopes.
  */
-const TYPES_OF_STRINGS = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8'];
+const DEFAULT_STRING_TYPES = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8'];
 
-const NAMES: ReadonlySet<string> = new Set(ENVELOPE_FIELDS);
+const ENVELOPE_FIELD_NAMES: ReadonlySet<string> = new Set(ENVELOPE_FIELDS);
 /** Response fields that are also common in other data. A body with any of them counts as an envelope only if it also has `context`. */
 const RESPONSE_FIELDS = [
   'time',
@@ -42,7 +43,7 @@ interface FormField {
 const NAME_BYTES_MAX = 100;
 const HEAD_BYTES_MAX = 1024;
 const HEAD_END = '\r\n\r\n';
-const NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/im;
+const MULTIPART_FIELD_NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/im;
 
 /**
  * Rejects an envelope without `Content-Type: application/json`, which would otherwise be stored as the value itself, without its
@@ -60,7 +61,7 @@ export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Gen
 }
 
 function* isBareEnvelope(body: Buffer, type: string | undefined): Generator<void, boolean> {
-  if (type === undefined || TYPES_OF_STRINGS.includes(type)) return yield* isEnvelope(body);
+  if (type === undefined || DEFAULT_STRING_TYPES.includes(type)) return yield* isEnvelope(body);
   const essence = essenceOf(type);
   if (essence === URLENCODED)
     return (yield* isEnvelope(body)) || UNQUOTED.test(body.toString('latin1', 0, 40)) || isEnvelopeForm(body);
@@ -71,7 +72,7 @@ function* isBareEnvelope(body: Buffer, type: string | undefined): Generator<void
 function isEnvelopeForm(body: Buffer): boolean {
   const names = new Set<string>();
   for (const name of urlencodedNames(body)) {
-    if (!NAMES.has(name) || names.has(name)) return false;
+    if (!ENVELOPE_FIELD_NAMES.has(name) || names.has(name)) return false;
     names.add(name);
   }
   return names.size > 1 && areEnvelopeFields(names);
@@ -81,7 +82,7 @@ function isEnvelopeForm(body: Buffer): boolean {
 function* isMultipartEnvelope(body: Buffer): Generator<void, boolean> {
   const fields = multipartFields(body, ENVELOPE_FIELDS.length);
   const names = fields.map(({ name }) => name);
-  if (names.every((name) => NAMES.has(name)) && areEnvelopeFields(new Set(names))) return true;
+  if (names.every((name) => ENVELOPE_FIELD_NAMES.has(name)) && areEnvelopeFields(new Set(names))) return true;
   for (const { content } of fields) if (yield* isEnvelope(content)) return true;
   return false;
 }
@@ -120,7 +121,10 @@ function multipartFields(body: Buffer, max: number): readonly FormField[] {
     const end = body.indexOf(separator, at);
     if (end < 0) break;
     const head = body.toString('latin1', at, Math.min(end, at + HEAD_BYTES_MAX)).split(HEAD_END, 1)[0] as string;
-    fields.push({ name: NAME.exec(head)?.[1] ?? '', content: body.subarray(at + head.length + HEAD_END.length, end) });
+    fields.push({
+      name: MULTIPART_FIELD_NAME.exec(head)?.[1] ?? '',
+      content: body.subarray(at + head.length + HEAD_END.length, end),
+    });
     at = end + separator.length;
   }
   return fields;

@@ -14,7 +14,7 @@ const SHORT_BYTES = 256 * 1024;
 export class BodyDecompressor {
   readonly #compressor: Compressor;
   readonly #bodies: ArrivingBodies;
-  #last: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(compressor: Compressor, bodies: ArrivingBodies) {
     this.#compressor = compressor;
@@ -24,7 +24,7 @@ export class BodyDecompressor {
   /** @throws VALUE_TOO_LARGE, INVALID_BODY, RATE_LIMITED */
   async contentOf(request: IncomingMessage, bytes: Buffer, coding: Coding, bytesMax: number): Promise<Buffer> {
     const [bodies, compressor] = [this.#bodies, this.#compressor];
-    const counted = (content: Expanded): Buffer => {
+    const admitContent = (content: Expanded): Buffer => {
       if (typeof content === 'string') throw rejectionOf(content, coding, bytesMax);
       bodies.admit(request, content.length);
       return Buffer.from(content.buffer, content.byteOffset, content.length);
@@ -32,17 +32,17 @@ export class BodyDecompressor {
     bodies.admit(request, bytes.length);
     if (bytes.length <= SHORT_BYTES) {
       const short = await compressor.expand(bytes, coding, Math.min(bytesMax, SHORT_BYTES));
-      if (short !== 'too-large') return counted(short);
+      if (short !== 'too-large') return admitContent(short);
     }
-    const expanding = this.#last.then(async () => {
+    const expanding = this.#queueTail.then(async () => {
       if (request.socket.destroyed) throw connectionLost();
       const roomBytes = Math.max(1, Math.min(bytesMax, bodies.roomFor(request)));
       const content = await compressor.expand(bytes, coding, roomBytes);
       if (content === 'too-large' && roomBytes < bytesMax) throw bodies.rejection();
-      return counted(content);
+      return admitContent(content);
     });
     // Discard the result, which would otherwise stay in memory until the next large body.
-    this.#last = expanding.then(ignore, ignore);
+    this.#queueTail = expanding.then(ignore, ignore);
     return expanding;
   }
 }

@@ -21,9 +21,10 @@ import { checkPermissionToSend } from './permission-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
 
 /**
- * The body that a route expects. `value` is a raw value or an envelope, `edit` a partial update or a
- * merge, and `json` any other JSON. A `context` body is optional, and is used only if it is a JSON
- * object, regardless of its content type. Routes without a kind read no body.
+ * The body that a route expects. An envelope is the JSON object that wraps a value and its options. `value` is a raw
+ * value or an envelope, `edit` a partial update or a merge, and `json` any other JSON. `context` is the optional body
+ * of a DELETE. It is used only if it is a JSON object, regardless of its content type. Routes without a kind read no
+ * body.
  */
 export type BodyKind =
   'value' | 'envelope' | 'edit' | 'batch' | 'transaction' | 'records' | 'restore' | 'access' | 'context' | 'json';
@@ -37,7 +38,10 @@ declare module 'fastify' {
 const OTHER_JSON_BYTES_MAX = 256 * 1024;
 /** Sized for all roles and tokens of a cluster. */
 const ACCESS_BYTES_MAX = 2 * 1024 * 1024;
-/** Parsing a body this small costs less than checking permissions twice for every write. */
+/**
+ * Permissions are checked before a body is read, and again by the route. For a body up to this size that has already
+ * arrived, the first check is skipped, because it would cost more than parsing the body.
+ */
 const SHORT_BYTES = 16 * 1024;
 
 /** Fastify finds the parser for these content types directly. Any other content type is parsed on every request. */
@@ -63,7 +67,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
   };
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };
   const merge = { shape: 'sent', bytesMax: valueBytesMax } as const;
-  const expansions = new BodyDecompressor(http.compressor, http.arriving);
+  const decompressor = new BodyDecompressor(http.compressor, http.arriving);
   app.decorateRequest('bodyFingerprint', 0);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser([...COMMON_TYPES, '*'], (request, _payload, done: BodyDone) => {
@@ -76,18 +80,18 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     const encoding = headers['content-encoding'];
     const coding = encoding === undefined ? undefined : codingOf(http.compressor.codings, encoding);
     // Most bodies are short, and have arrived together with their headers.
-    const arrived = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
-    if (!arrived || arrived.length > SHORT_BYTES) checkPermissionToSend(http, request);
+    const completeBody = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
+    if (!completeBody || completeBody.length > SHORT_BYTES) checkPermissionToSend(http, request);
     const { shape, bytesMax } = checkType(request, kind) ? json[kind] : kind === 'edit' ? merge : rawValue;
-    if (arrived && arrived.length <= bytesMax) {
-      decode(http, request, arrived, shape, done);
+    if (completeBody && completeBody.length <= bytesMax) {
+      decode(http, request, completeBody, shape, done);
       return;
     }
     readBody(raw, bytesMax, http.arriving, (error, bytes) => {
       if (error) done(error);
       else if (coding === undefined) decode(http, request, bytes as Buffer, shape, done);
       else
-        expansions.contentOf(raw, bytes as Buffer, coding, bytesMax).then(
+        decompressor.contentOf(raw, bytes as Buffer, coding, bytesMax).then(
           (content) => process.nextTick(decode, http, request, content, shape, done),
           (failure: Error) => process.nextTick(done, failure),
         );
@@ -163,6 +167,10 @@ function decode(
   );
 }
 
+/**
+ * Wraps `done` so that the body is hashed first. For a write with an id, this fingerprint distinguishes a retry from a
+ * different request that reuses the id.
+ */
 function afterFingerprint(request: FastifyRequest, bytes: Buffer, done: BodyDone): BodyDone {
   return (error, body) => {
     const hashing = error ? undefined : fingerprintBody(request, bytes);

@@ -6,7 +6,10 @@ import type { ContainerShape, JsonShape } from '../json/reader.ts';
 import { BATCH_OPERATIONS_MAX, RECORD_PARTS_MAX, RECORDS_MAX } from '../limits.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';
 
-/** Limits for a record in a request. Records from earlier versions can have more siblings than a write may leave in this version. */
+/**
+ * The maximum number of stores in a version vector, and of siblings, for a record in a request. The latter is above the
+ * limit for writes, because records from earlier versions can have more siblings.
+ */
 export const STORES_MAX = 1000;
 export const SIBLINGS_MAX = 1000;
 
@@ -24,8 +27,12 @@ const ENVELOPE_MEMBERS = new Map<string, JsonShape>([
   ...plain('key', 'context', 'valueContext', 'ttl', 'encoding', 'contentType', 'expiresAt'),
   ['siblings', SIBLINGS],
 ]);
+/** An envelope: the JSON object that wraps a value and its options. A read's response can be sent back as one. */
 export const ENVELOPE: ContainerShape = { members: ENVELOPE_MEMBERS };
-/** These fields and `limit` are meant to restrict a `DELETE`. They do not belong in its body, and must not be silently ignored there. */
+/**
+ * A client that puts one of these fields, or `limit`, into the body of a `DELETE` means to restrict the deletion. They
+ * have no effect there, so they are parsed in order to be rejected instead of silently ignored.
+ */
 export const DRY_RUN_FIELDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun'];
 /** The body of a `DELETE`, such as a read response or one of its siblings. */
 export const CONTEXT: ContainerShape = {
@@ -50,13 +57,13 @@ export const BATCH: ContainerShape = {
   ]),
 };
 
-const CONDITIONAL: ContainerShape = {
+const TRANSACTION_OPERATION: ContainerShape = {
   members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op', 'ifMatch', 'ifNoneMatch')]),
 };
 export const TRANSACTION: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...plain('forUpdate'),
-    ['operations', { items: CONDITIONAL, max: TRANSACTION_OPERATIONS_MAX }],
+    ['operations', { items: TRANSACTION_OPERATION, max: TRANSACTION_OPERATIONS_MAX }],
   ]),
 };
 
@@ -76,7 +83,7 @@ const RESTORED_VALUES: ContainerShape = {
   items: { members: new Map(plain('body', 'contentType', 'expiresAtMs')) },
   max: SIBLINGS_MAX,
 };
-const RESTORED = new Map<string, JsonShape>([
+const RESTORED_KEY_MEMBERS = new Map<string, JsonShape>([
   ...plain('key', 'past'),
   ['includes', VECTOR],
   ['values', RESTORED_VALUES],
@@ -85,13 +92,13 @@ const RESTORED = new Map<string, JsonShape>([
 export const RESTORE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...plain('into', 'replace', 'repeated'),
-    ['records', { items: { members: RESTORED }, max: RECORDS_MAX }],
+    ['records', { items: { members: RESTORED_KEY_MEMBERS }, max: RECORDS_MAX }],
   ]),
 };
 
 /** Advice for a caller who sent a wrongly shaped body to `POST /replicate/`. */
 export const RECORDS_ADVICE =
-  'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.';
+  'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To run anti-entropy between regions now, use POST /replicate/sync.';
 
 /** The body of `POST /replicate/`. */
 export const RECORDS: ContainerShape = {

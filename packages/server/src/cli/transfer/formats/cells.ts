@@ -2,9 +2,12 @@
 
 import { orUndefined } from '@meridian/core/base/or-undefined';
 
-/** An exponent requires a sign, as programs write it, because `12E5` may be a product code. */
+/** An exponent must have a sign, as in the `1e+5` that programs write. Without one, `12E5` may be a product code. */
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d+)?$/;
-/** JavaScript and spreadsheets lose precision beyond this many digits. Longer numbers are identifiers of cards, accounts or orders. */
+/**
+ * JavaScript and spreadsheets lose precision beyond this many digits. Longer numbers stay text: they are usually
+ * identifiers of cards, accounts or orders.
+ */
 const DIGITS_MAX = 15;
 
 /** The cell's text if it is a JSON object or array, else `undefined`. */

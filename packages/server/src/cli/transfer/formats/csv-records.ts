@@ -44,14 +44,14 @@ export async function* csvRecordsOf(
     relax_column_count: true,
     raw: true,
     max_record_size: ROW_LENGTH_MAX,
-    // Without this, an error would drop the rows before it.
+    // Emit an invalid row as a record with an `error`. If the stream failed instead, it would drop the rows before it.
     skip_records_with_error: true,
     on_skip: (error, raw = '') => {
       parser.push({ record: [], raw, error: error?.code });
       return undefined;
     },
   });
-  // The loop below throws the same errors.
+  // The pipeline's errors can be ignored here, because the loop below throws them too.
   pipeline(Readable.from(pieces), parser).catch(() => {});
   let line = firstLine;
   for await (const { record, raw, error } of parser as AsyncIterable<Parsed>) {
@@ -70,22 +70,23 @@ const TOO_LONG = 'CSV_MAX_RECORD_SIZE';
 const ROW_TOO_LONG = 'The row is too long, so the rest of the file was not read. Is a closing quote missing?';
 
 function problemOfQuotes(raw: string, lastLine: number): string {
-  if (raw.includes(BACKSLASHED))
-    return `Quotes in this row are escaped as ${BACKSLASHED}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${INTO_IMPORT}`;
+  if (raw.includes(BACKSLASH_QUOTE))
+    return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${INTO_IMPORT}`;
   return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Write quotes inside a text twice ("").`;
 }
 
 /** MySQL escapes quotes this way, and so do people who are used to JSON. */
-const BACKSLASHED = '\\"';
+const BACKSLASH_QUOTE = '\\"';
 
 /**
  * Removes quotes that the parser kept because of spaces between them and the cell's boundaries. Returns
  * `undefined` for a cell with line breaks or escaped quotes, which indicates a quoting mistake.
  */
 function stripPaddedQuotes(cell: string, raw: string): string | undefined {
-  const [, within = cell] = /^\s*"(.*)"\s*$/s.exec(cell) ?? [];
-  const meant = [cell, within, within.replaceAll('""', '"')].find((text) =>
+  const [, unquoted = cell] = /^\s*"(.*)"\s*$/s.exec(cell) ?? [];
+  // Choose the reading of the cell that, when quoted as CSV, occurs in the row's raw text.
+  const intendedText = [cell, unquoted, unquoted.replaceAll('""', '"')].find((text) =>
     raw.includes(`"${text.replaceAll('"', '""')}"`),
   );
-  return meant ?? (lineEndsIn(cell) > 0 || cell.includes(BACKSLASHED) ? undefined : cell);
+  return intendedText ?? (lineEndsIn(cell) > 0 || cell.includes(BACKSLASH_QUOTE) ? undefined : cell);
 }

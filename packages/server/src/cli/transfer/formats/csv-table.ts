@@ -19,7 +19,9 @@ export interface TableFlags extends ColumnFlags {
 
 interface DialectCandidate extends Dialect {
   readonly header: CsvRecord;
+  /** The non-blank rows below the header. */
   readonly below: readonly CsvRecord[];
+  /** Whether the header has the key column. */
   readonly hasKey: boolean;
   /** The fraction of rows that have as many cells as the header. */
   readonly evenness: number;
@@ -51,7 +53,7 @@ export async function tableOf(
       left.header.line - right.header.line ||
       right.header.cells.length - left.header.cells.length,
   );
-  if (!best) return { problem: noTable(head, separator) };
+  if (!best) return { problem: noTableMessage(head, separator) };
   const names = namesOf(best);
   const columns = columnsOf(names.filter(Boolean), flags);
   if ('problem' in columns) {
@@ -60,8 +62,9 @@ export async function tableOf(
   }
   const { key, value, ttl, expiresAt } = columns;
   const used = value === undefined ? names.filter(Boolean) : [key, value, ttl, expiresAt];
-  const twice = used.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
-  if (twice !== undefined) return { problem: `There are two columns ${quoted([twice])}. Rename one of them.` };
+  const duplicateName = used.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
+  if (duplicateName !== undefined)
+    return { problem: `There are two columns ${quoted([duplicateName])}. Rename one of them.` };
   const { line } = best.header;
   return { separator: best.separator, isPadded: best.isPadded, names, columns, line, start: startOfLine(head, line) };
 }
@@ -86,10 +89,10 @@ async function trySeparator(
   }
   if (!header) return undefined;
   const { line, cells } = header;
-  const below = rows.filter((row) => row.line > line && widthOf(row.cells) > 0);
+  const below = rows.filter((row) => row.line > line && nonEmptyCount(row.cells) > 0);
   const even = below.filter((row) => row.cells.length === cells.length);
   const evenness = even.length / Math.max(1, below.length);
-  return { separator, isPadded, header, below, hasKey: isNamed(cells, key), evenness };
+  return { separator, isPadded, header, below, hasKey: hasKeyColumn(cells, key), evenness };
 }
 
 async function rowsIn(head: string, isWhole: boolean, dialect: Dialect): Promise<readonly CsvRecord[]> {
@@ -104,24 +107,27 @@ async function rowsIn(head: string, isWhole: boolean, dialect: Dialect): Promise
  * name, if only titles, notes and comments precede it.
  */
 function headerOf(rows: readonly CsvRecord[], key: string): CsvRecord | undefined {
-  const first = rows.slice(0, HEADER_ROW_MAX).filter(({ cells }) => widthOf(cells) > 1 || namesAllButFirst(cells));
-  const named = first.find(({ cells }, at) => {
-    const isAbove = (above: CsvRecord) => above.cells[0]?.startsWith('#') || widthOf(above.cells) < widthOf(cells);
-    return isNamed(cells, key) && first.slice(0, at).every(isAbove);
+  const first = rows
+    .slice(0, HEADER_ROW_MAX)
+    .filter(({ cells }) => nonEmptyCount(cells) > 1 || isDataFrameHeader(cells));
+  const rowWithKeyColumn = first.find(({ cells }, at) => {
+    const isAbove = (above: CsvRecord) =>
+      above.cells[0]?.startsWith('#') || nonEmptyCount(above.cells) < nonEmptyCount(cells);
+    return hasKeyColumn(cells, key) && first.slice(0, at).every(isAbove);
   });
-  return named ?? first[0];
+  return rowWithKeyColumn ?? first[0];
 }
 
-function widthOf(cells: readonly string[]): number {
+function nonEmptyCount(cells: readonly string[]): number {
   return cells.filter((cell) => cell.trim() !== '').length;
 }
 
 /** Detects the header of a data frame: pandas and R save the row names in an unnamed first column. */
-function namesAllButFirst([first, ...others]: readonly string[]): boolean {
+function isDataFrameHeader([first, ...others]: readonly string[]): boolean {
   return first?.trim() === '' && others.length > 0 && others.every((cell) => cell.trim() !== '');
 }
 
-function isNamed(cells: readonly string[], key: string): boolean {
+function hasKeyColumn(cells: readonly string[], key: string): boolean {
   return cells.some((cell) => cell.trim().toLowerCase() === key.toLowerCase());
 }
 
@@ -142,7 +148,7 @@ function namesOf({ header, below }: DialectCandidate): readonly string[] {
   return names.slice(0, names.findLastIndex(Boolean) + 1);
 }
 
-function noTable(head: string, separator: string | undefined): string {
+function noTableMessage(head: string, separator: string | undefined): string {
   const [first = ''] = head.trim().split(/[\r\n]/, 1);
   const shown = JSON.stringify(first.length > 60 ? `${first.slice(0, 60)}...` : first);
   if (/^"[^"]*[,;\t|][^"]*"$/.test(first))

@@ -6,13 +6,19 @@ import { type PeekedInput, peek } from '../peek.ts';
 import { objectIn } from './format-of.ts';
 import { splitAtFrames } from './zstd-frames.ts';
 
-/** Large enough for the first rows of nearly every table, and small enough to arrive soon from a slow pipe. */
+/**
+ * How much of the input is inspected to detect its format. Large enough for the first rows of nearly every table, and
+ * small enough to arrive soon from a slow pipe.
+ */
 const HEAD_BYTES = 64 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const GZIP = Buffer.from([0x1f, 0x8b]);
 export const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 
-/** Decompresses gzip, and zstd if this Node.js version supports it, even if they are nested. `unpack` is the equivalent shell command. */
+/**
+ * Decompresses gzip, and zstd if this Node.js version supports it, even if they are nested. `unpack` is the shell
+ * command that removes the outer compression, for use in messages. It is empty if the input is not compressed.
+ */
 export async function decompressed(
   stream: AsyncIterable<Uint8Array>,
   name: string,
@@ -26,7 +32,7 @@ export async function decompressed(
   return { ...peeked, unpack };
 }
 
-/** If the first line is a complete row, the file is newline-delimited JSON. */
+/** Whether the first line is a complete row. The file is then newline-delimited JSON, and detection can stop early. */
 function beginsWithRow(head: Buffer): boolean {
   const end = head.indexOf('\n');
   return end > 0 && 'key' in (objectIn(head.toString('utf8', 0, end).trim()) ?? {});
@@ -48,7 +54,7 @@ async function* decodeStream(
   decoder: Transform,
   name: string,
 ): AsyncGenerator<Uint8Array, void, void> {
-  // The loop below throws the same errors.
+  // The pipeline's errors can be ignored here, because the loop below throws them too.
   pipeline(Readable.from(compressed), decoder).catch(() => {});
   try {
     for await (const piece of decoder) yield piece as Uint8Array;

@@ -78,7 +78,7 @@ export function rejectForeignText(text: string, name: string): void {
   if (isBinary(text.slice(0, 4_096))) throw rejection(name, { what: 'a binary file', advice: CONVERT });
 }
 
-/** Text may have a few control characters. */
+/** A text file may have a few control characters. A binary file has many, and also zero bytes or undecodable bytes. */
 function isBinary(text: string): boolean {
   const controls = text.match(/(?!\s)\p{Cc}/gu)?.length ?? 0;
   return controls > Math.max(4, text.length / 50) && (text.includes('\0') || text.includes(UNREADABLE));

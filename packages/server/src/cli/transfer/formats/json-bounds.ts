@@ -3,7 +3,7 @@ const [BRACKET_OPEN, BRACKET_CLOSE, BRACE_OPEN, BRACE_CLOSE] = [0x5b, 0x5d, 0x7b
 /** Characters that are skipped between values. Concatenated files can have byte-order marks there. */
 const BETWEEN = new Set([TAB, BLANK, 0xfeff]);
 
-/** Whether a character is the first or last of a value, or the first one after it. */
+/** Whether a character is the first of a value, the last of a value, the delimiter after a value, or none of these. */
 export type Bound = 'first' | 'last' | 'after' | undefined;
 
 /**

@@ -18,7 +18,7 @@ export async function* rowsOfLines(
     if (trimmed === '') continue;
     // Accept a JSON array whose brackets are missing.
     const row = trimmed?.endsWith(',') ? trimmed.slice(0, -1) : trimmed;
-    yield placed({ line }, row, parsed(row, prefix, flags));
+    yield withPosition({ line }, row, parseText(row, prefix, flags));
   }
 }
 
@@ -29,15 +29,15 @@ export async function* rowsOfTexts(
   flags: ColumnFlags,
 ): AsyncGenerator<ReadRow, void, void> {
   for await (const { text, line, item, isCutOff } of jsonTextsOf(pieces))
-    yield placed({ line, item }, text, isCutOff ? { problem: CUT_OFF } : parsed(text, prefix, flags));
+    yield withPosition({ line, item }, text, isCutOff ? { problem: CUT_OFF } : parseText(text, prefix, flags));
 }
 
-function parsed(text: string | undefined, prefix: string, flags: ColumnFlags): ParsedRow {
+function parseText(text: string | undefined, prefix: string, flags: ColumnFlags): ParsedRow {
   if (text === undefined) return { problem: TOO_LONG };
   const problem = unreadableText(text);
   return problem === undefined ? parseRow(text, prefix, flags) : { problem };
 }
 
-function placed(place: { line: number; item?: number }, text: string | undefined, row: ParsedRow): ReadRow {
+function withPosition(place: { line: number; item?: number }, text: string | undefined, row: ParsedRow): ReadRow {
   return 'problem' in row ? { ...place, ...row, text } : { ...place, ...row };
 }

@@ -22,16 +22,16 @@ const RETURN = 0x0d;
  */
 export async function* jsonTextsOf(pieces: AsyncIterable<string>): AsyncGenerator<JsonText, void, void> {
   const bounds = new JsonBounds();
-  let held: string[] = [];
+  let fragments: string[] = [];
   let length = 0;
-  let [line, startLine, item, last] = [1, 1, 0, 0];
-  const hold = (text: string) => {
+  let [line, startLine, item, previousCode] = [1, 1, 0, 0];
+  const append = (text: string) => {
     length += text.length;
-    if (length <= ROW_LENGTH_MAX) held.push(text);
+    if (length <= ROW_LENGTH_MAX) fragments.push(text);
   };
-  const take = (isCutOff: boolean): JsonText => {
-    const text = length > ROW_LENGTH_MAX ? undefined : held.join('');
-    [held, length] = [[], 0];
+  const finishValue = (isCutOff: boolean): JsonText => {
+    const text = length > ROW_LENGTH_MAX ? undefined : fragments.join('');
+    [fragments, length] = [[], 0];
     return { text, line: startLine, item: ++item, isCutOff };
   };
   for await (const piece of pieces) {
@@ -41,14 +41,14 @@ export async function* jsonTextsOf(pieces: AsyncIterable<string>): AsyncGenerato
       const bound = bounds.next(code);
       if (bound === 'first') [from, startLine] = [at, line];
       else if (bound !== undefined) {
-        hold(piece.slice(from, bound === 'last' ? at + 1 : at));
-        yield take(false);
+        append(piece.slice(from, bound === 'last' ? at + 1 : at));
+        yield finishValue(false);
       }
-      if (code === RETURN || (code === NEWLINE && last !== RETURN)) line++;
-      last = code;
+      if (code === RETURN || (code === NEWLINE && previousCode !== RETURN)) line++;
+      previousCode = code;
     }
-    if (bounds.isInValue) hold(piece.slice(from));
+    if (bounds.isInValue) append(piece.slice(from));
   }
   if (!bounds.isInValue) startLine = line;
-  if (bounds.isInValue || bounds.isOpen) yield take(bounds.isOpen);
+  if (bounds.isInValue || bounds.isOpen) yield finishValue(bounds.isOpen);
 }

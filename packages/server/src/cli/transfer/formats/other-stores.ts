@@ -17,13 +17,13 @@ interface StoreExport {
 
 /** MongoDB's primary key field. */
 const ID = '_id';
-const TEXT = 'encoding: "base64", contentType: "text/plain", ttl: null';
+const BASE64_TEXT_FIELDS = 'encoding: "base64", contentType: "text/plain", ttl: null';
 const BASE64 = '(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?';
-/** A value with its type, such as `{"S":"Tea"}`. */
-const TYPED = String.raw`\{\s*"[^"]*"\s*:\s*\{\s*"(?:S|N|B|BOOL|NULL|M|L|SS|NS|BS)"\s*:`;
+/** Matches the start of a DynamoDB item, whose values are wrapped in their types, such as `{"name":{"S":"Tea"}}`. */
+const DYNAMODB_ATTRIBUTE = String.raw`\{\s*"[^"]*"\s*:\s*\{\s*"(?:S|N|B|BOOL|NULL|M|L|SS|NS|BS)"\s*:`;
 
-/** `jq` rounds long numbers, so this program keeps them as text. */
-const UNTYPED =
+/** The `jq` program that removes DynamoDB's type wrappers. It keeps long numbers as text, because `jq` rounds them. */
+const DYNAMODB_TO_PLAIN_JSON =
   'def n: if length > 15 then . else tonumber end; ' +
   'def v: to_entries[0] | .key as $t | .value | ' +
   'if $t == "M" then map_values(v) elif $t == "L" then map(v) elif $t == "N" then n elif $t == "NS" then map(n) ' +
@@ -37,19 +37,21 @@ const EXPORTS: readonly StoreExport[] = [
     begins: new RegExp(
       String.raw`^\s*\[\s*\{(\s*"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"flags"\s*:\s*\d+,\s*"value"\s*:\s*"${BASE64}("|$)|(?=[^{}]*"LockIndex"\s*:)(?=[^{}]*"ModifyIndex"\s*:))`,
     ),
-    jq: `.[] | select((.Session // "") == "") | {key: (.key // .Key), value: (.value // .Value // ""), ${TEXT}}`,
-    ends: 'Locks of sessions would stay for ever. The command leaves them out if the file marks them, which "consul kv export" does not.',
+    jq: `.[] | select((.Session // "") == "") | {key: (.key // .Key), value: (.value // .Value // ""), ${BASE64_TEXT_FIELDS}}`,
+    ends: 'Keys locked by a Consul session would never expire. The command leaves them out if the file names their session, which "consul kv export" does not.',
   },
   {
     store: 'etcd',
     begins: /^\s*\{\s*"header"\s*:\s*\{[^{}]*\}\s*,\s*"kvs"\s*:\s*\[/,
-    jq: `.kvs[] | select((.lease // 0 | tostring) == "0") | {key: (.key | @base64d), value: (.value // ""), ${TEXT}}`,
+    jq: `.kvs[] | select((.lease // 0 | tostring) == "0") | {key: (.key | @base64d), value: (.value // ""), ${BASE64_TEXT_FIELDS}}`,
     ends: 'Keys on a lease, such as locks, would stay for ever, so the command leaves them out.',
   },
   {
     store: 'DynamoDB',
-    begins: new RegExp(String.raw`^\s*\{\s*("Items"\s*:\s*\[\s*${TYPED}|"Item"\s*:\s*${TYPED})`),
-    jq: UNTYPED,
+    begins: new RegExp(
+      String.raw`^\s*\{\s*("Items"\s*:\s*\[\s*${DYNAMODB_ATTRIBUTE}|"Item"\s*:\s*${DYNAMODB_ATTRIBUTE})`,
+    ),
+    jq: DYNAMODB_TO_PLAIN_JSON,
     key: 'ATTRIBUTE',
     ends: 'An attribute for the time to live becomes a plain field, and does not expire the value.',
   },
@@ -64,9 +66,9 @@ const EXPORTS: readonly StoreExport[] = [
 ];
 
 /** Explains how to convert another store's export, or returns `undefined` if the text is not such an export. */
-export function problemOfExport(text: string, file: InputFile, { key: named }: ColumnFlags): string | undefined {
-  const found = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (named ?? ID) === ID));
+export function problemOfExport(text: string, file: InputFile, { key: keyFlag }: ColumnFlags): string | undefined {
+  const found = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (keyFlag ?? ID) === ID));
   if (!found) return undefined;
-  const flags = found.key === undefined || named !== undefined ? '' : ` --key ${found.key}`;
+  const flags = found.key === undefined || keyFlag !== undefined ? '' : ` --key ${found.key}`;
   return `The file is an export of ${found.store}. ${found.ends} Convert it: ${jqCommand(found.jq, file, flags)}`;
 }

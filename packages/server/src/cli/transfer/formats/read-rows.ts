@@ -48,8 +48,8 @@ export async function readRows(
   if (isWhole && text.trim() === '') notes.push(`${name} is empty.`);
   const file = { name, unpack };
   const oneObject = isWhole && flags.key === undefined ? problemOfOneObject(text, file) : undefined;
-  const foreign = problemOfExport(text, file, flags) ?? oneObject;
-  if (foreign !== undefined) throw rejected(name, foreign);
+  const conversionAdvice = problemOfExport(text, file, flags) ?? oneObject;
+  if (conversionAdvice !== undefined) throw rejected(name, conversionAdvice);
   const format = formatOf(text);
   if (format === 'json lines') return { rows: rowsOfLines(pieces, prefix, flags), notes };
   const problem = wrongEncoding(head, text, encoding);
@@ -57,6 +57,8 @@ export async function readRows(
   if (format === 'json values') return { rows: rowsOfTexts(pieces, prefix, flags), notes };
   const table = format === 'csv' ? await tableOf(text, isWhole, flags) : format;
   if ('problem' in table) throw rejected(name, table.problem);
+  // Type detection scans the whole input in a separate pass, if `again` can reopen it. A pipe cannot be reopened, so
+  // only its beginning is scanned.
   const findKinds = async (): Promise<readonly ColumnKind[]> => {
     const whole = again ? decoded((await decompressed(again(), name)).bytes, encoding) : [text];
     return numberColumns(csvRecordsOf(withoutStart(whole, table.start), table), table.separator);
@@ -64,12 +66,12 @@ export async function readRows(
   const kinds = flags.detectTypes ? await findKinds() : undefined;
   const numbers = kinds?.map((kind) => kind === 'numbers');
   const rows = csvRowsOf(pieces, table, prefix, numbers);
-  if (flags.detectTypes && !again && !isWhole) notes.push(TYPES_OF_BEGINNING);
+  if (flags.detectTypes && !again && !isWhole) notes.push(SAMPLED_TYPES_WARNING);
   return { rows, notes: [...notes, describeTable(table, encoding, flags, name), ...commaWarnings(table, kinds)] };
 }
 
-const TYPES_OF_BEGINNING =
-  'Only the beginning shows which columns have numbers. To have all rows looked at first, import a file, not a pipe.';
+const SAMPLED_TYPES_WARNING =
+  'Only the beginning shows which columns have numbers. To detect the types from all rows, import a file, not a pipe.';
 
 /** Decodes `head`, omitting a final character that is cut off. */
 async function textOf(head: Buffer, isWhole: boolean, encoding: string): Promise<string> {
@@ -96,9 +98,9 @@ function describeTable(
 
 function commaWarnings({ names, columns }: Table, kinds: readonly ColumnKind[] = []): readonly string[] {
   const isInValue = (name: string) => (columns.value === undefined ? name !== columns.key : name === columns.value);
-  const unclear = names.filter((name, at) => kinds[at] === 'commas' && isInValue(name));
-  if (unclear.length === 0) return [];
+  const ambiguousColumns = names.filter((name, at) => kinds[at] === 'commas' && isInValue(name));
+  if (ambiguousColumns.length === 0) return [];
   return [
-    `The numbers in ${quoted(unclear)} stay text, because a comma or a dot in them may mark either decimals or thousands. To store numbers, write them as in 1234.5.`,
+    `The numbers in ${quoted(ambiguousColumns)} stay text, because a comma or a dot in them may mark either decimals or thousands. To store numbers, write them as in 1234.5.`,
   ];
 }

@@ -40,7 +40,10 @@ export function encodingOf(head: Buffer, requested: string | undefined): string 
   return marked?.[0] ?? wanted ?? utf16WithoutMark(head) ?? 'utf-8';
 }
 
-/** Detects UTF-16 without a byte-order mark: text in any language has line breaks, spaces and separators, whose high byte is zero. */
+/**
+ * Detects UTF-16 without a byte-order mark. Text in any language has line breaks, spaces and separators, whose high
+ * byte is zero, so the test is whether zero bytes occur only at even or only at odd offsets.
+ */
 function utf16WithoutMark(head: Buffer): string | undefined {
   const zeros = [0, 0];
   for (let at = 0; at < head.length; at++) if (head[at] === 0) zeros[at % 2]!++;
@@ -61,9 +64,10 @@ export async function* decoded(
   if (/^utf-?8$/i.test(encoding)) return yield* utf8Text(stream);
   const decoder = iconv.getDecoder(encoding);
   const isUnicode = /^u(tf|cs)/i.test(encoding);
-  const marked = (text = '') => (isUnicode ? text : text.replaceAll('\ufffd', UNREADABLE));
-  for await (const piece of stream) yield marked(decoder.write(Buffer.from(piece)));
-  yield marked(decoder.end());
+  // The decoder writes U+FFFD for invalid bytes. In a Unicode encoding, that character may also be part of the text.
+  const flagInvalid = (text = '') => (isUnicode ? text : text.replaceAll('\ufffd', UNREADABLE));
+  for await (const piece of stream) yield flagInvalid(decoder.write(Buffer.from(piece)));
+  yield flagInvalid(decoder.end());
 }
 
 async function* utf8Text(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<string, void, void> {
@@ -73,11 +77,11 @@ async function* utf8Text(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array
     const bytes = Buffer.concat([rest, piece]);
     const end = endOfCharacters(bytes);
     rest = bytes.subarray(end);
-    const text = utf8Marked(bytes.subarray(0, end));
+    const text = decodeUtf8(bytes.subarray(0, end));
     yield isFirst && text.startsWith('\ufeff') ? text.slice(1) : text;
     isFirst &&= text === '';
   }
-  yield utf8Marked(rest);
+  yield decodeUtf8(rest);
 }
 
 /** The end of the last complete character. */
@@ -92,7 +96,11 @@ function endOfCharacters(bytes: Buffer): number {
   return bytes.length;
 }
 
-function utf8Marked(bytes: Buffer): string {
+/**
+ * Decodes UTF-8, with `UNREADABLE` for invalid bytes. Invalid input is decoded line by line, so that a genuine U+FFFD
+ * in a valid line is kept.
+ */
+function decodeUtf8(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
   const lines: string[] = [];
   for (let from = 0, end = 0; from < bytes.length; from = end) {

@@ -19,6 +19,7 @@ export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGe
   if (frames.isInFrame) throw errorWith('Z_BUF_ERROR');
 }
 
+/** Finds where each frame of a zstd stream ends, by following its headers without decompressing it. */
 class FrameEnds {
   #fields: Generator<number, void, number> | undefined;
   /** How many bytes of the current field remain, and the first four bytes of the field that were read. */
@@ -53,6 +54,7 @@ class FrameEnds {
 function* fieldsOfFrame(): Generator<number, void, number> {
   const magic = yield 4;
   if (magic >>> 4 === SKIPPABLE_MAGIC >>> 4) {
+    // A 4-byte length, followed by that many bytes.
     yield yield 4;
     return;
   }

@@ -3,11 +3,16 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface ImportCheckpoint {
+  /** The source's cursor, from which the import resumes. */
   readonly place: string;
+  /** The number of keys written so far. */
   readonly written: number;
 }
 
-/** A checkpoint file in the working directory that records an import's progress, so that rerunning the same command resumes from there. */
+/**
+ * A checkpoint file in the working directory that records an import's progress, so that rerunning the same command
+ * resumes from there.
+ */
 export class Bookmark {
   readonly name: string;
   readonly #path: string;
@@ -28,9 +33,9 @@ export class Bookmark {
   }
 
   /** Returns whether the write succeeded. Without the file, an interrupted import merely has to start over. */
-  write(reached: ImportCheckpoint): boolean {
+  write(checkpoint: ImportCheckpoint): boolean {
     try {
-      writeFileSync(`${this.#path}.partial`, JSON.stringify(reached), { mode: 0o600 });
+      writeFileSync(`${this.#path}.partial`, JSON.stringify(checkpoint), { mode: 0o600 });
       renameSync(`${this.#path}.partial`, this.#path);
       return true;
     } catch {
@@ -40,10 +45,10 @@ export class Bookmark {
 
   /** Writes keys to a file next to the bookmark, one JSON string per line. Returns the file's name, or `undefined` on failure. */
   writeKeyList(keys: readonly string[]): string | undefined {
-    const named = (path: string): string => path.replace(/\.json$/, '.keys');
+    const keyListPath = (path: string): string => path.replace(/\.json$/, '.keys');
     try {
-      writeFileSync(named(this.#path), keys.map((key) => `${JSON.stringify(key)}\n`).join(''), { mode: 0o600 });
-      return named(this.name);
+      writeFileSync(keyListPath(this.#path), keys.map((key) => `${JSON.stringify(key)}\n`).join(''), { mode: 0o600 });
+      return keyListPath(this.name);
     } catch {
       return undefined;
     }

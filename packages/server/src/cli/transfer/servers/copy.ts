@@ -1,4 +1,6 @@
-// Copies keys from a Redis or etcd server into Meridian, and compares both sides afterwards.
+// Copies keys from a Redis or etcd server into Meridian, and compares both sides afterwards. The source is read in
+// pages, each of which ends at a cursor. A page arrives in parts of bounded size, and each part is sent to Meridian in
+// chunks, one batch request per chunk.
 
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
@@ -37,7 +39,7 @@ export async function copy(
   const rejected = new Map<string, KeyExamples>();
   const send = async ({ rows }: ImportChunk): Promise<void> => {
     for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
-      // Otherwise the cursor would advance past a key that a retry could write.
+      // Abort on a temporary failure. Otherwise the saved cursor would skip a key that a later run could write.
       if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
       rejected.set(code, rejected.get(code) ?? new KeyExamples());
       rejected.get(code)?.add(row.key);
@@ -62,7 +64,10 @@ export interface SourceComparison {
   readonly onlyHere: readonly string[];
 }
 
-/** Re-reads both sides, and waits until the other regions have caught up with this region. */
+/**
+ * Re-reads the source, and compares each key with its value in this region. Then waits until the other regions have
+ * the keys that match.
+ */
 export async function compare(copying: CopyContext, onProgress: (compared: number) => void): Promise<SourceComparison> {
   const { source, client, regions, prefix, sending } = copying;
   const differing = new KeyExamples();
@@ -72,13 +77,13 @@ export async function compare(copying: CopyContext, onProgress: (compared: numbe
     for await (const { parts } of source.read(undefined))
       for await (const items of parts) {
         const findMismatches = async (
-          there: MeridianClient,
+          regionClient: MeridianClient,
           rows: ImportChunk['rows'],
         ): Promise<ImportChunk['rows']> => {
           const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
-          const options = there === client ? {} : ({ consistency: 'eventual' } as const);
+          const options = regionClient === client ? {} : ({ consistency: 'eventual' } as const);
           const results = await sendSplittingIfTooLarge(reads, (part) =>
-            withRetries(() => there.batch(part, options), sending.pause),
+            withRetries(() => regionClient.batch(part, options), sending.pause),
           );
           return rows.filter(({ line }, at) => !isSame(items[line] as SourceItem, results[at] as BatchResult));
         };
@@ -98,7 +103,10 @@ export async function compare(copying: CopyContext, onProgress: (compared: numbe
   return { compared, differing, onlyHere: (await keysInMeridian(copying, false)).keys };
 }
 
-/** Meridian's keys under the prefix that the source also has (if `isInSource`), or that it lacks. `of` counts both kinds. */
+/**
+ * Lists Meridian's keys under the prefix. Returns in `keys` those that the source also has if `isInSource` is true,
+ * and otherwise those that it lacks. `of` is the number of keys of both kinds.
+ */
 export async function keysInMeridian(
   { source, client, prefix, sending }: CopyContext,
   isInSource: boolean,
@@ -112,15 +120,15 @@ export async function keysInMeridian(
       () => client.listPage({ prefix, values: false, limit: LISTED_AT_ONCE }, after),
       sending.pause,
     );
-    const there = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
-    for (const [at, { key }] of page.items.entries()) if (there[at] === isInSource) keys.push(key);
-    of += there.filter((has) => has !== undefined).length;
+    const existsInSource = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
+    for (const [at, { key }] of page.items.entries()) if (existsInSource[at] === isInSource) keys.push(key);
+    of += existsInSource.filter((has) => has !== undefined).length;
     ({ cursor } = page);
   } while (cursor !== undefined);
   return { keys, of };
 }
 
-/** The `line` of a row is the index of its item. */
+/** Converts the items to rows, and passes them to `send` in chunks. A row's `line` is its index in `items`. */
 async function inChunks(
   items: readonly SourceItem[],
   prefix: string,
@@ -145,15 +153,15 @@ class TaskPipeline {
   readonly #done: Promise<unknown>[] = [];
 
   async add(work: Promise<void>): Promise<void> {
-    this.#follow(Promise.all([this.#done.at(-1), work]));
+    this.#track(Promise.all([this.#done.at(-1), work]));
     if (this.#done.length > PARTS_AHEAD) await this.#done.shift();
   }
 
   afterAll(call: () => void): void {
-    this.#follow(Promise.resolve(this.#done.pop()).then(call));
+    this.#track(Promise.resolve(this.#done.pop()).then(call));
   }
 
-  #follow(done: Promise<unknown>): void {
+  #track(done: Promise<unknown>): void {
     // Suppress the unhandled rejection. A failure is thrown when this promise is awaited.
     done.catch(() => undefined);
     this.#done.push(done);

@@ -15,10 +15,10 @@ import {
   type SourcePage,
 } from './server-source.ts';
 
-const FORM =
+const EXPECTED_URL_FORMAT =
   'expected etcd://[user:password@]host[:port][?prefix=TEXT], or etcds:// with TLS and the parameters sslrootcert, sslcert and sslkey';
 const PARAMETERS = ['prefix', 'sslrootcert', 'sslcert', 'sslkey'];
-const WAIT_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** etcd limits a page by key count, not by bytes. Pages therefore start small, and grow while their values are small. */
 const PAGE = { keysMin: 8, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
 const LEASES_AT_ONCE = 32;
@@ -35,7 +35,10 @@ interface Pair {
   readonly lease?: string;
 }
 
-/** Reads etcd 3.4 or later through its JSON gateway. Each page is read at the latest revision, because an older one may be compacted. */
+/**
+ * An import source that reads etcd 3.4 or later through its JSON gateway. Each page is read at the latest revision,
+ * because an older one may be compacted.
+ */
 export class EtcdSource implements ServerSource {
   readonly name: string;
   readonly identity: string;
@@ -44,7 +47,7 @@ export class EtcdSource implements ServerSource {
   readonly #rules: ImportRules;
   readonly #prefix: Buffer;
   #token: string | undefined;
-  #leased = 0;
+  #leasedKeyCount = 0;
 
   /** @throws CommandFailure */
   constructor(given: string, rules: ImportRules, { folder: directory }: Pick<Dependencies, 'folder'>) {
@@ -54,7 +57,7 @@ export class EtcdSource implements ServerSource {
       url.pathname.length > 1 ||
       ![...url.searchParams.keys()].every((name) => PARAMETERS.includes(name))
     )
-      throw new CommandFailure(EXIT.usage, `The URL of etcd is wrong: ${FORM}.`);
+      throw new CommandFailure(EXIT.usage, `The URL of etcd is wrong: ${EXPECTED_URL_FORMAT}.`);
     const [ca, cert, key] = PARAMETERS.slice(1)
       .map((name) => url.searchParams.get(name))
       .map((file) => (file === null ? undefined : readFileSync(resolve(directory, file))));
@@ -71,16 +74,16 @@ export class EtcdSource implements ServerSource {
   }
 
   notes(): readonly string[] {
-    if (this.#leased === 0) return [];
+    if (this.#leasedKeyCount === 0) return [];
     return [
-      `Keys on a lease: ${countText(this.#leased)}. The remaining lease time becomes their TTL, which is not renewed.`,
+      `Keys on a lease: ${countText(this.#leasedKeyCount)}. The remaining lease time becomes their TTL, which is not renewed.`,
     ];
   }
 
   async *scan(): AsyncIterable<readonly ScannedKey[]> {
-    this.#leased = 0;
+    this.#leasedKeyCount = 0;
     for await (const [pairs] of this.#pages(undefined)) {
-      this.#leased += pairs.filter(({ lease }) => lease !== undefined).length;
+      this.#leasedKeyCount += pairs.filter(({ lease }) => lease !== undefined).length;
       yield pairs.map((pair) => ({ name: Buffer.from(pair.key, 'base64'), obstacle: this.#obstacleOf(pair) }));
     }
   }
@@ -88,9 +91,9 @@ export class EtcdSource implements ServerSource {
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
     for await (const [all, next] of this.#pages(from)) {
       const pairs = all.filter((pair) => !this.#obstacleOf(pair));
-      const ends = await this.#leaseExpiries([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
+      const expiries = await this.#leaseExpiries([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
       const items = pairs.flatMap(({ key, value = '', lease }): SourceItem | [] => {
-        const expiresAtMs = lease === undefined ? null : ends.get(lease);
+        const expiresAtMs = lease === undefined ? null : expiries.get(lease);
         const content = { type: 'string', bytes: Buffer.from(value, 'base64') } as const;
         return expiresAtMs === undefined ? [] : { name: Buffer.from(key, 'base64'), content, expiresAtMs };
       });
@@ -99,20 +102,21 @@ export class EtcdSource implements ServerSource {
   }
 
   async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
-    const isMeant = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
-    const meant = names.filter(isMeant);
+    const isUnderPrefix = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
+    const namesUnderPrefix = names.filter(isUnderPrefix);
     const found = new Set<string>();
-    const [first, last] = [meant[0], meant.at(-1)];
+    const [first, last] = [namesUnderPrefix[0], namesUnderPrefix.at(-1)];
     if (first && last)
       for await (const [pairs] of this.#pages(first.toString('base64'), Buffer.concat([last, ZERO]), true))
         for (const { key } of pairs) found.add(key);
-    return names.map((name) => (isMeant(name) ? found.has(name.toString('base64')) : undefined));
+    return names.map((name) => (isUnderPrefix(name) ? found.has(name.toString('base64')) : undefined));
   }
 
   close(): void {
     this.#agent.destroy();
   }
 
+  /** Why the key cannot be imported, worded to follow "Keys that". `undefined` if it can be imported. */
   #obstacleOf({ key, value = '' }: Pair): string | undefined {
     const { valueBytesMax } = this.#rules;
     const isLarge = Buffer.byteLength(value, 'base64') > valueBytesMax;
@@ -144,14 +148,14 @@ export class EtcdSource implements ServerSource {
 
   /** The expiry time of each lease. Expired leases are omitted. */
   async #leaseExpiries(leases: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const ends = new Map<string, number>();
+    const expiries = new Map<string, number>();
     const ask = async (lease: string): Promise<void> => {
       const { TTL } = await this.#call<{ TTL?: string }>('lease/timetolive', { ID: lease });
-      if (Number(TTL) > 0) ends.set(lease, Date.now() + 1_000 * Number(TTL));
+      if (Number(TTL) > 0) expiries.set(lease, Date.now() + 1_000 * Number(TTL));
     };
     for (let at = 0; at < leases.length; at += LEASES_AT_ONCE)
       await Promise.all(leases.slice(at, at + LEASES_AT_ONCE).map(ask));
-    return ends;
+    return expiries;
   }
 
   /** Calls the gateway. Authenticates first if there is no token, and again if the token has expired. */
@@ -182,7 +186,7 @@ export class EtcdSource implements ServerSource {
     return new Promise((succeed, fail) => {
       const failed = ({ message, code }: NodeJS.ErrnoException) =>
         fail(new CommandFailure(EXIT.unreachable, `Cannot read from ${this.name}: ${message || code}.`));
-      const options = { method: 'POST', agent: this.#agent, headers, signal: AbortSignal.timeout(WAIT_MS) };
+      const options = { method: 'POST', agent: this.#agent, headers, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) };
       send(`${scheme}://${this.#url.host}/v3/${path}`, options, (response) => {
         text(response).then((read) => succeed({ status: response.statusCode ?? 0, body: read }), failed);
       })

@@ -54,6 +54,7 @@ export function isSame(
     expiresAtMs && Math.min(expiresAtMs, latestExpiryMs()),
     expiresAt ? Date.parse(expiresAt) : null,
   ];
+  // An expiry time that was capped at the longest TTL depends on when it was computed, so it gets a day of tolerance.
   const hasSameExpiry =
     wanted === null || found === null
       ? wanted === found
@@ -62,9 +63,9 @@ export function isSame(
   if (content.type === 'string')
     return typeof value === 'string' && content.bytes.equals(Buffer.from(value, encoding ?? 'utf8'));
   if (contentType !== COLLECTION_MEDIA[content.type]) return false;
-  const [entries, held] = [
+  const [entries, storedEntries] = [
     Object.entries(parseJson(objectText(content)) as object),
     new Map(Object.entries(value as object)),
   ];
-  return entries.length === held.size && entries.every(([name, entry]) => held.get(name) === entry);
+  return entries.length === storedEntries.size && entries.every(([name, entry]) => storedEntries.get(name) === entry);
 }

@@ -12,7 +12,7 @@ export class OtherRegion {
   problem: string | undefined;
   readonly #client: MeridianClient;
   readonly #pause: (ms: number) => Promise<unknown>;
-  #arrivedAtMs = Number.NEGATIVE_INFINITY;
+  #lastProgressAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(name: string, client: MeridianClient, pause: (ms: number) => Promise<unknown>) {
     this.name = name;
@@ -21,20 +21,20 @@ export class OtherRegion {
   }
 
   /** Waits for the items to be replicated, as long as there is progress. `missing` returns the items that the region lacks. */
-  async waitUntilReplicated<Awaited>(
-    all: readonly Awaited[],
-    missing: (client: MeridianClient, some: readonly Awaited[]) => Promise<readonly Awaited[]>,
+  async waitUntilReplicated<Item>(
+    all: readonly Item[],
+    missing: (client: MeridianClient, some: readonly Item[]) => Promise<readonly Item[]>,
   ): Promise<void> {
     const beganAtMs = performance.now();
     for (let left = all; left.length > 0 && this.problem === undefined; ) {
-      const still = await missing(this.#client, left).catch((error: unknown) => {
+      const stillMissing = await missing(this.#client, left).catch((error: unknown) => {
         this.problem ??= `could not be asked: ${errorLine(error)}`;
         return [];
       });
-      if (still.length < left.length) this.#arrivedAtMs = performance.now();
-      if (performance.now() - Math.max(beganAtMs, this.#arrivedAtMs) > STALL_TIMEOUT_MS)
+      if (stillMissing.length < left.length) this.#lastProgressAtMs = performance.now();
+      if (performance.now() - Math.max(beganAtMs, this.#lastProgressAtMs) > STALL_TIMEOUT_MS)
         this.problem ??= 'lacks some of the import, and does not catch up';
-      left = still;
+      left = stillMissing;
       if (left.length > 0) await this.#pause(POLL_MS);
     }
   }

@@ -11,10 +11,10 @@ export async function prune(
   keys: readonly string[],
   onProgress: (deleted: number) => void,
 ): Promise<void> {
-  const present = async (there: MeridianClient, some: readonly string[]): Promise<readonly string[]> => {
+  const findUndeleted = async (regionClient: MeridianClient, some: readonly string[]): Promise<readonly string[]> => {
     const reads = some.map((key) => ({ op: 'get', key }) as const);
     const results = await sendSplittingIfTooLarge(reads, (part) =>
-      withRetries(() => there.batch(part, { consistency: 'eventual' }), sending.pause),
+      withRetries(() => regionClient.batch(part, { consistency: 'eventual' }), sending.pause),
     );
     return some.filter((_key, at) => results[at]?.status !== 404);
   };
@@ -26,7 +26,7 @@ export async function prune(
     );
     const failed = results.find(({ status }) => Number(status) >= 300 && status !== 404);
     if (failed) throw new Error(`${JSON.stringify(failed.key)} could not be deleted (status ${failed.status}).`);
-    await Promise.all(regions.map((region) => region.waitUntilReplicated(some, present)));
+    await Promise.all(regions.map((region) => region.waitUntilReplicated(some, findUndeleted)));
     onProgress(from + some.length);
   }
 }

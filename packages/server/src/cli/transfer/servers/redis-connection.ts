@@ -7,8 +7,9 @@ import { parseRedisUrl, type RedisSettings } from '../../../config/redis-url.ts'
 import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 
-const WAIT_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
+/** A connection to a Redis server that a command, such as `import`, reads from. */
 export interface RedisSourceConnection {
   /** The server's address, without credentials. */
   readonly name: string;
@@ -30,12 +31,17 @@ export async function connectToRedis(
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
   if (isCluster)
     throw new CommandFailure(EXIT.usage, 'Name one primary of the cluster at a time, as redis://HOST:PORT.');
-  const here = (file: string | undefined) =>
+  const resolvePath = (file: string | undefined) =>
     file === undefined || file === 'system' ? file : resolve(directory, file);
   const { host, port } = servers[0] as RedisSettings['servers'][number];
-  const inFile = passwordFile && readNamedFile(resolve(directory, passwordFile), 'there is no such password file');
-  const password = settings.password ?? inFile?.toString().trim();
-  const tls = readTlsFiles({ rootCertificate: here(rootCertificate), certificate: here(certificate), key: here(key) });
+  const passwordFileContent =
+    passwordFile && readNamedFile(resolve(directory, passwordFile), 'there is no such password file');
+  const password = settings.password ?? passwordFileContent?.toString().trim();
+  const tls = readTlsFiles({
+    rootCertificate: resolvePath(rootCertificate),
+    certificate: resolvePath(certificate),
+    key: resolvePath(key),
+  });
   const options = standaloneOptions({ ...settings, password, tls });
   const client = createClient({
     ...options,
@@ -43,19 +49,19 @@ export async function connectToRedis(
     disableClientInfo: true,
     commandsQueueMaxLength: 0,
     // The timeout counts only while no data arrives, and pings keep an idle connection active.
-    socket: { ...options.socket, reconnectStrategy: false, connectTimeout: WAIT_MS, socketTimeout: WAIT_MS },
+    socket: { ...options.socket, reconnectStrategy: false, connectTimeout: TIMEOUT_MS, socketTimeout: TIMEOUT_MS },
   }).on('error', () => {});
   const close = (): void => {
     if (client.isOpen) client.destroy();
   };
-  const awaited = async <Reply>(what: string, reply: Promise<unknown>): Promise<Reply> => {
+  const awaitReply = async <Reply>(what: string, reply: Promise<unknown>): Promise<Reply> => {
     try {
       return (await reply) as Reply;
     } catch (error) {
       throw failureOf(error as NodeJS.ErrnoException, `Cannot read ${what} from ${host}:${port}`, client.isReady);
     }
   };
-  await awaited('anything', client.connect()).catch((error: unknown) => {
+  await awaitReply('anything', client.connect()).catch((error: unknown) => {
     close();
     throw error;
   });
@@ -63,7 +69,7 @@ export async function connectToRedis(
     name: `${host}:${port}${database === 0 ? '' : `/${database}`}`,
     database,
     close,
-    send: (...words) => awaited(String(words[0]), client.sendCommand(words)),
+    send: (...words) => awaitReply(String(words[0]), client.sendCommand(words)),
   };
 }
 
@@ -80,12 +86,12 @@ function settingsOf(server: string, password: string | undefined): RedisSettings
 
 function failureOf({ message, code }: NodeJS.ErrnoException, problem: string, isConnected: boolean): CommandFailure {
   const isLogin = /^(?:NOAUTH|WRONGPASS)/.test(message);
-  const ofProtocol = /closed|timeout/i.test(message)
+  const protocolAdvice = /closed|timeout/i.test(message)
     ? ' Check that a Redis runs there, and use rediss:// only if it has TLS.'
     : '';
   const advice = isLogin
     ? ' Put the password into REDISCLI_AUTH, and a user, if there is one, into the URL: redis://user@HOST:PORT.'
-    : ofProtocol;
+    : protocolAdvice;
   const isRejection = isLogin || isConnected || /^[A-Z]+ /.test(message);
   return new CommandFailure(
     isRejection ? EXIT.failed : EXIT.unreachable,

@@ -11,6 +11,9 @@ import {
   type SourcePage,
 } from './server-source.ts';
 
+// Reads a Redis server as the source of an import. Strings, hashes and sets can be imported. Any other key has an
+// "obstacle": the reason why it cannot be imported, worded to follow "Keys that", such as "are lists".
+
 const SCAN_COUNT = '1000';
 /** How much is read from the server at a time. */
 const PART_BYTES = 16 * 1024 * 1024;
@@ -65,9 +68,9 @@ export class RedisSource implements ServerSource {
   }
 
   static async open(redis: RedisSourceConnection, rules: ImportRules): Promise<RedisSource> {
-    // Some users lack permission for INFO. They only miss the notices.
-    const asked = [redis.send('INFO'), redis.send('INFO', 'commandstats')];
-    const sections = await Promise.all(asked.map((reply) => reply.catch(() => '')));
+    // Some users lack permission for INFO. The import then works without the notices that are derived from it.
+    const replies = [redis.send('INFO'), redis.send('INFO', 'commandstats')];
+    const sections = await Promise.all(replies.map((reply) => reply.catch(() => '')));
     const source = new RedisSource(redis, rules, sections.join('\n'));
     // Without READONLY, a cluster replica would redirect every read. Other servers do not need it, and may reject it.
     const needsReadOnly = source.#isCluster && source.#info.get('role') === 'slave';
@@ -137,13 +140,13 @@ export class RedisSource implements ServerSource {
       const bytes = isString ? size : ((await this.#memoryOf(name)) ?? size * ENTRY_BYTES);
       if (isString) this.#stringBytesMax = Math.max(this.#stringBytesMax, bytes);
       const isLarge = bytes > (isString ? 1 : OVERHEAD_MAX) * valueBytesMax;
-      const ofSize =
+      const sizeObstacle =
         !isString && size > COLLECTION_ENTRIES_MAX
           ? `have more than ${countText(COLLECTION_ENTRIES_MAX)} entries`
           : isLarge
             ? `are larger than ${bytesText(valueBytesMax)}`
             : undefined;
-      const obstacle = obstacleOfName(name, this.#rules) ?? ofSize;
+      const obstacle = obstacleOfName(name, this.#rules) ?? sizeObstacle;
       if (isString && obstacle === undefined && (await this.#isHyperLogLog(name, size)))
         return { name, type, bytes, obstacle: 'are HyperLogLogs' };
       const hasFieldTtls = type === 'hash' && obstacle === undefined && (await this.#hasFieldTtls(name));
@@ -182,7 +185,11 @@ export class RedisSource implements ServerSource {
     });
   }
 
-  /** Small strings need no size check: `MGET` returns nil for any other type. A cluster rejects an `MGET` across slots. */
+  /**
+   * Reads the keys of one `SCAN` page, in parts of about `PART_BYTES`. If no string on the server is large, one `MGET`
+   * reads them without a size check, and returns nil for other types. The remaining keys are measured, and then read
+   * individually. So are all keys in a cluster, which rejects an `MGET` across slots.
+   */
   async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly SourceItem[]> {
     let rest = names;
     const bytesMax = Math.min(PART_BYTES / names.length, this.#rules.valueBytesMax);
@@ -223,11 +230,11 @@ export class RedisSource implements ServerSource {
 
   async #itemOf(name: Buffer, content: Content): Promise<readonly SourceItem[]> {
     const leftMs = await this.#redis.send<number>('PTTL', name);
-    return leftMs === GONE ? [] : [{ name, content, expiresAtMs: leftMs < 0 ? null : Date.now() + leftMs }];
+    return leftMs === PTTL_KEY_MISSING ? [] : [{ name, content, expiresAtMs: leftMs < 0 ? null : Date.now() + leftMs }];
   }
 }
 
-const GONE = -2;
+const PTTL_KEY_MISSING = -2;
 const CHANGED_TYPE = /: WRONGTYPE /;
 
 function beginsAsHyperLogLog(value: Buffer): boolean {

@@ -5,6 +5,7 @@ import { checkKey } from '../../../admission/check-key.ts';
 /** A key of the source, and the reason why it cannot be migrated, if any. */
 export interface ScannedKey {
   readonly name: Buffer;
+  /** Worded to follow "Keys that", such as "are lists". */
   readonly obstacle: string | undefined;
 }
 
@@ -56,6 +57,7 @@ export interface ImportRules {
   readonly valueBytesMax: number;
 }
 
+/** Why a key with this name cannot be migrated, or `undefined` if Meridian accepts the name. */
 export function obstacleOfName(name: Buffer, { prefix }: ImportRules): string | undefined {
   if (!isUtf8(name)) return 'have a name that is not UTF-8';
   try {

@@ -31,6 +31,7 @@ export class KeyExamples {
 
 export interface SourceSurvey {
   readonly keys: number;
+  /** How many of the keys cannot be migrated. */
   readonly unmovable: number;
   /** One line per category of keys that cannot be migrated. */
   readonly obstacles: readonly string[];

@@ -1,3 +1,6 @@
+// The fast path of the HTTP server. It reads simple, strictly well-formed ("plain") requests directly from the socket,
+// and hands the connection over to "Node's server", the `node:http` server of Node.js, at the first other request.
+
 import type { Socket } from 'node:net';
 import { closeUnlessResponding } from '../closing.ts';
 import {
@@ -29,6 +32,7 @@ const IDLE_GRACE_MS = 1_000;
 /** Matches the start of read-only requests. */
 const READS = /^(?:GET|HEAD) /;
 
+/** The callbacks and timeouts that all fast-path connections of a server share. */
 export interface PlainHandling {
   /** Called for each new connection. It may close the connection. */
   readonly admit: (connection: PlainConnection, socket: Socket) => void;
@@ -82,7 +86,7 @@ export class PlainConnection {
   #awaitedBytes = 0;
   #bodyTimer: NodeJS.Timeout | undefined;
   #response: PlainResponse | undefined;
-  #hasBegun = false;
+  #hasHadRequest = false;
   /** The value of `bytesTransferred` at the last `watch`. */
   #bytesMoved = 0;
   /** How long that value has been unchanged. */
@@ -97,7 +101,7 @@ export class PlainConnection {
     this.#toNode = toNode;
     this.#requests = new PlainRequestParser(socket);
     // For a small request, a socket's readable stream takes more time than everything else together, so it is bypassed.
-    interceptInput(socket, this.#take);
+    interceptInput(socket, this.#onData);
     socket.setTimeout(handling.headersTimeoutMs);
     socket.on('timeout', this.#onTimeout);
     socket.on('error', ignore);
@@ -129,8 +133,9 @@ export class PlainConnection {
 
   /**
    * Closes the connection if it has been idle for too long, or if the client has stopped reading a response. Must be called every
-   * `intervalMs`, even after Node's server has taken over. A socket timeout would restart with every read and write, which takes
-   * 2 % of the time of a small read, and would detect a stalled client only after twice its duration.
+   * `intervalMs`, even after Node's server has taken over. This polling replaces a socket timeout, which
+   * would restart with every read and write, at 2 % of the cost of a small read. It would also detect a stalled
+   * client only after twice the timeout.
    */
   watch(intervalMs: number): void {
     const socket = this.#socket;
@@ -140,14 +145,14 @@ export class PlainConnection {
     const { idleTimeoutMs, stallTimeoutMs } = this.#handling;
     if (socket.writableLength > 0) {
       if (this.#inactiveMs >= stallTimeoutMs) socket.destroy();
-    } else if (!this.#isHandedOver && this.#hasBegun && this.#inactiveMs >= idleTimeoutMs + IDLE_GRACE_MS) {
+    } else if (!this.#isHandedOver && this.#hasHadRequest && this.#inactiveMs >= idleTimeoutMs + IDLE_GRACE_MS) {
       this.#onTimeout();
     }
   }
 
   /** Returns whether the socket should continue reading. `null` marks the end. */
-  readonly #take = (part: Buffer | null): boolean => {
-    if (part === null) return this.#end();
+  readonly #onData = (part: Buffer | null): boolean => {
+    if (part === null) return this.#onClientEnd();
     this.#input.push(part);
     this.#inputBytes += part.length;
     if (this.#response) {
@@ -161,7 +166,7 @@ export class PlainConnection {
   #read(): void {
     clearTimeout(this.#bodyTimer);
     this.#awaitedBytes = 0;
-    const input = this.#joined();
+    const input = this.#joinInput();
     const request = this.#requests.read(input);
     if (this.#isHalfClosed && !READS.test(input.toString('latin1', 0, 5))) {
       // The client may have given up and sent this write to another node. Reads are still served.
@@ -172,8 +177,8 @@ export class PlainConnection {
       const response = new PlainResponse(request, Math.floor(this.#handling.idleTimeoutMs / 1000), this.#onResponseEnd);
       this.#response = response;
       setCurrentResponse(this.#socket, response);
-      if (!this.#hasBegun) this.#socket.setTimeout(0);
-      this.#hasBegun = true;
+      if (!this.#hasHadRequest) this.#socket.setTimeout(0);
+      this.#hasHadRequest = true;
       this.#handling.handle(request, response);
     } else if (typeof request === 'number') {
       this.#awaitedBytes = request;
@@ -187,11 +192,11 @@ export class PlainConnection {
     const socket = this.#socket;
     if (!this.#response?.shouldKeepAlive) socket.destroySoon();
     // Backpressure: a client that is not reading its responses gets no more until the socket drains.
-    else if (socket.writableNeedDrain) socket.once('drain', this.#next);
-    else this.#next();
+    else if (socket.writableNeedDrain) socket.once('drain', this.#readNextRequest);
+    else this.#readNextRequest();
   };
 
-  readonly #next = (): void => {
+  readonly #readNextRequest = (): void => {
     this.#response = undefined;
     setCurrentResponse(this.#socket, null);
     if (this.#socket.destroyed) return;
@@ -203,7 +208,7 @@ export class PlainConnection {
     }
   };
 
-  #end(): boolean {
+  #onClientEnd(): boolean {
     this.#isHalfClosed = true;
     if (this.#response) {
       closeUnlessResponding(this.#socket, this.#handling.leftTimeoutMs);
@@ -222,14 +227,14 @@ export class PlainConnection {
     releaseInput(this.#socket);
     this.#socket.off('timeout', this.#onTimeout);
     this.#socket.setTimeout(0);
-    this.#socket.unshift(this.#joined());
+    this.#socket.unshift(this.#joinInput());
     this.#input = [];
     this.#inputBytes = 0;
     this.#toNode(this.#socket);
     if (this.#isHalfClosed) this.#socket.push(null);
   };
 
-  #joined(): Buffer {
+  #joinInput(): Buffer {
     if (this.#input.length !== 1) this.#input = [Buffer.concat(this.#input, this.#inputBytes)];
     return this.#input[0] as Buffer;
   }
