@@ -63,12 +63,13 @@ export interface HttpServerOptions {
   readonly corsOrigins?: CorsOrigins | undefined;
   /** The `Host` names that the node accepts. Default: `*`, which accepts any. */
   readonly allowedHosts?: readonly string[] | undefined;
-  /** Whether `?method=` and `?key=` are accepted. Default: true. */
+  /** Whether `?method=` and `?key=` may override a request's method and the key in its path. Default: true. */
   readonly allowsQueryOverrides?: boolean | undefined;
   /** If unset, clients connect without TLS. */
   readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;
 }
 
+/** How often a stopping server checks for connections to close. */
 const STOP_POLL_MS = 20;
 
 /** The HTTP server of a node. */

@@ -1,4 +1,4 @@
-// Identifies the sender of a request: its authenticated service, its request id and its IP address.
+// Identifies the sender of a request: its authenticated view of the node's API, its request id and its IP address.
 
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -11,7 +11,10 @@ interface Identified {
   [SERVICE]?: Service;
 }
 
-/** Caches the service on a request, so that its client is authenticated only once. */
+/**
+ * Caches on a request the node's API as its client may use it, that is, with that client's permission checks. The
+ * client is then authenticated only once.
+ */
 export function cacheService(request: object, service: Service): void {
   (request as Identified)[SERVICE] = service;
 }

@@ -9,15 +9,18 @@ const COLON = 0x3a;
 const BRACE_OPEN = 0x7b;
 const BRACE_CLOSE = 0x7d;
 const LETTER_T = 0x74;
+/** An error quotes at most this much of a member's name. */
 const NAME_BYTES_SHOWN = 60;
 
+/** For each collection type: its rule as text for errors, and the first byte of a valid member value. */
 const FORMS: Readonly<Record<Collection, { readonly rule: string; readonly memberStart: number }>> = {
   hash: { rule: 'A hash must be a JSON object of strings', memberStart: QUOTE },
   set: { rule: 'A set must be a JSON object whose members are true', memberStart: LETTER_T },
 };
 
 /**
- * Validates a value that is sent with the content type of a hash or a set, so that Redis clients can read it. Pauses with `yield`.
+ * Validates a value that is sent with the content type of a Redis hash or set, so that Redis clients can read it.
+ * Yields regularly, so that other requests can run while a large value is scanned.
  * @throws INVALID_BODY
  */
 export function* checkCollection(body: Buffer, collection: Collection): Generator<void, void> {

@@ -17,7 +17,9 @@ export interface CheckedEdit {
   readonly ttl?: number | null | undefined;
   /** The raw JSON. */
   readonly merge?: Buffer;
+  /** A string that removes a field when it is the field's value in `merge`. It takes the place of `null`. */
   readonly removeWith?: string;
+  /** Whether a merge may create a key that has no value. */
   readonly create?: boolean | undefined;
 }
 
@@ -36,7 +38,7 @@ export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise
       );
     if (create === false)
       throw invalidBody(
-        'An "increment" always creates a key that has no value. To count only where there is one, use "If-Match: *" in a strong namespace.',
+        'An "increment" always creates a key that has no value. To increment only an existing value, use "If-Match: *" in a strong namespace.',
       );
     if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, sent, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
@@ -54,6 +56,7 @@ export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise
   return { kind: 'touch', ttlMs };
 }
 
+/** `steps` is a JSON object with the amount to add to each field. */
 function* fieldIncrementOf(steps: Buffer, sent: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
   if (sent.min !== undefined || sent.max !== undefined)
     throw invalidBody(

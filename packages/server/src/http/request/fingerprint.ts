@@ -1,5 +1,6 @@
-// Hashes the content of a write that has an id, so that the node can distinguish a duplicate from a
-// modified request (docs/internals/retries.md).
+// A client can attach an id to a write, so that the write is applied once even if it arrives twice. This file hashes
+// the request's content, so that the node can distinguish a true duplicate from a different request with the same id
+// (docs/internals/retries.md). `hashOfKey(text, seed)` serves as a general string hash here.
 
 import { crc32 } from 'node:zlib';
 import { jsonFingerprint } from '@meridian/core/base/json/fingerprint';

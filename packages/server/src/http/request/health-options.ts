@@ -1,6 +1,6 @@
 import type { RequestListener } from 'node:http';
 
-const CHECKED = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?)?(?:\?|$)/;
+const HEALTH_CHECK_PATH = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?)?(?:\?|$)/;
 
 /**
  * Converts HAProxy's `OPTIONS` health check into a `GET` of the same health path, or of `/health/ready` for `/`. Runs first, so
@@ -9,7 +9,11 @@ const CHECKED = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?)?(?:\?|$)/;
 export function withOptionsAsHealthCheck(handle: RequestListener): RequestListener {
   return (request, response) => {
     const { method, url = '' } = request;
-    if (method === 'OPTIONS' && CHECKED.test(url) && request.headers['access-control-request-method'] === undefined) {
+    if (
+      method === 'OPTIONS' &&
+      HEALTH_CHECK_PATH.test(url) &&
+      request.headers['access-control-request-method'] === undefined
+    ) {
       request.method = 'GET';
       if (!url.startsWith('/health')) request.url = '/health/ready';
     }

@@ -11,7 +11,10 @@ export const MERGE_PATCH_MEDIA = 'application/merge-patch+json';
 /** A list of operations (RFC 6902), which is not supported. */
 export const JSON_PATCH_MEDIA = 'application/json-patch+json';
 
-/** What the 0.9.0 client sends instead of `ACCEPT_TICKET`. */
+/**
+ * `ACCEPT_TICKET` is the `Accept` header with which the TypeScript client requests JSON and a *ticket*: a node's
+ * permission to retry later writes. The 0.9.0 client sends this header instead.
+ */
 const OLDER_ACCEPT_TICKET = 'application/json;write-id=0';
 
 const PRINTABLE = /^[\x20-\x7e]*$/;
@@ -38,6 +41,7 @@ export function isMediaType(type: string): boolean {
   return TYPE.test(type);
 }
 
+/** `envelope`: a JSON object with the value and its metadata. `bytes`: only the value, as it is stored. */
 export type WantedForm = 'envelope' | 'bytes';
 
 /**

@@ -16,6 +16,7 @@ export function checkPermissionToSend(http: HttpContext, request: FastifyRequest
   for (const wanted of permissionsFor(request)) service.checkAhead(wanted, caller);
 }
 
+/** The least that the route requires. `somewhereIn` is satisfied by a permission on any key of that namespace. */
 function permissionsFor(request: FastifyRequest): readonly (RequiredPermission | RequiredOnAnyKey)[] {
   const path = request.routeOptions.url ?? '';
   const namespace = namespaceOf(request);

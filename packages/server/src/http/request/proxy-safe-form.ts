@@ -6,7 +6,8 @@ const KEY_IN_QUERY = /^(?:\/result-of)?(?:\/namespaces\/[^/]+)?\/kv\/-$/;
 
 /**
  * Converts a request from its proxy-safe form, which proxies pass on unchanged, to the standard form, before any other processing.
- * - `POST …?method=PUT` is a `PUT`, because proxies retry a `PUT` or `DELETE` on another node, but not a `POST`.
+ * - `POST …?method=PUT` is a `PUT`, because a proxy may resend a `PUT` or `DELETE` to another node, which would apply
+ *   it twice. Proxies do not resend a `POST`.
  * - `/kv/-?key=a//b` addresses the key `a//b`, because proxies normalize paths, but not queries.
  * These are parameters and not headers, so that a node that does not support them rejects the request.
  */
@@ -17,30 +18,33 @@ export function fromProxySafeForm(handle: RequestListener): RequestListener {
   };
 }
 
-/** A second `method` or `key` stays in the query, where the route rejects it. */
+/**
+ * Rewrites the request in place: moves `method` and `key` from the query into the request's method and path.
+ * A second `method` or `key` stays in the query, where the route rejects it.
+ */
 export function toStandardForm(request: Pick<IncomingMessage, 'method' | 'url'>): void {
   const { url = '' } = request;
   if (!url.includes(request.method === 'POST' ? '?' : '/kv/-?')) return;
   const queryAt = url.indexOf('?');
   let path = url.slice(0, queryAt);
   const parameters = url.slice(queryAt + 1).split('&');
-  const take = (fits: (parameter: string) => boolean): string | undefined => {
+  const extractParameter = (fits: (parameter: string) => boolean): string | undefined => {
     const at = parameters.findIndex(fits);
     return at < 0 ? undefined : parameters.splice(at, 1)[0];
   };
-  const method = request.method === 'POST' ? take((one) => METHOD.test(one)) : undefined;
+  const method = request.method === 'POST' ? extractParameter((one) => METHOD.test(one)) : undefined;
   if (method) request.method = method.slice('method='.length).toUpperCase();
-  // Without a `method`, a `POST` to the key `batch` would reach another route.
+  // A request that is still a `POST` keeps `key` in its query. Otherwise `?key=batch` would become `POST /kv/batch`.
   const mayHaveKey = request.method !== 'POST' && KEY_IN_QUERY.test(path);
   // Only a prefix deletion may have an empty key. A read with an empty key would become a listing.
   const key = mayHaveKey
-    ? take((one) => one.startsWith(KEY) && (one !== KEY || request.method === 'DELETE'))
+    ? extractParameter((one) => one.startsWith(KEY) && (one !== KEY || request.method === 'DELETE'))
     : undefined;
   if (key !== undefined) path = path.slice(0, -1) + asInPath(key.slice(KEY.length));
   request.url = parameters.length === 0 ? path : `${path}?${parameters.join('&')}`;
 }
 
-/** Percent signs are left unchanged, so that the router validates them. */
+/** Re-encodes a query value for use in a path. Percent signs are left unchanged, so that the router validates them. */
 function asInPath(inQuery: string): string {
   return inQuery.replaceAll(/[+/?#;]/g, (character) => encodeURIComponent(character === '+' ? ' ' : character));
 }

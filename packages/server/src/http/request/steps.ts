@@ -10,9 +10,11 @@ const STEP_LENGTH_MAX = 100;
 const NAME_LENGTH_SHOWN = 120;
 const EXAMPLE = '{"items":{"tea":2}}';
 
-const inner: { others?: JsonShape } = {};
-inner.others = inner;
-const STEPS: JsonShape = { others: inner, partsMax: PATCH_FIELDS_MAX };
+// Tells the JSON reader to accept objects with any member names, nested to any depth. `partsMax` limits the total
+// number of members, and the reader throws `PartError` above it.
+const nestedObjects: { others?: JsonShape } = {};
+nestedObjects.others = nestedObjects;
+const STEPS: JsonShape = { others: nestedObjects, partsMax: PATCH_FIELDS_MAX };
 
 /**
  * Parses the step of an increment from raw JSON. An integer that a double represents exactly becomes a number, which

@@ -13,9 +13,9 @@ type WithHeaders = Pick<IncomingMessage, 'headers'>;
 export function traceParentOf({ headers: { traceparent } }: WithHeaders): TraceParent | undefined {
   const found = typeof traceparent === 'string' && TRACE_PARENT.exec(traceparent);
   if (!found) return undefined;
-  const [, version, traceId = '', spanId = '', flags = '', more] = found;
+  const [, version, traceId = '', spanId = '', flags = '', furtherFields] = found;
   // Only later versions may have further fields.
-  if (version === '00' && more !== undefined) return undefined;
+  if (version === '00' && furtherFields !== undefined) return undefined;
   return { traceId, spanId, isSampled: (Number.parseInt(flags, 16) & SAMPLED) !== 0 };
 }
 

@@ -7,6 +7,7 @@ import type { FastifySchema } from 'fastify';
 /** The names allowed in one part of a request: its query, headers or body. */
 interface Place {
   readonly names: readonly string[];
+  /** The sentence that tells the client to use this name in this part. */
   readonly advice: (name: string) => string;
 }
 
@@ -88,8 +89,8 @@ export function spellingOf(unknown: string, places: readonly Place[]): string | 
   const same = known.find((one) => one.word === word);
   if (same) return same.advice(same.name);
   const meaning = MEANINGS.find(({ words }) => words.test(word));
-  const meant = known.find(({ name }) => meaning?.names?.includes(name));
-  if (meant) return sentences(meant.advice(meant.name), meaning?.remark);
+  const synonym = known.find(({ name }) => meaning?.names?.includes(name));
+  if (synonym) return sentences(synonym.advice(synonym.name), meaning?.remark);
   if (meaning) return undefined;
   // Allow only one edit in a short word, because two can make a different word, such as "purge" from "prune".
   const similar = nearest(

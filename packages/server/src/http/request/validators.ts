@@ -65,22 +65,24 @@ export function compileValidator(part: CompiledPart): Check {
 function compile({ schema, httpPart, contentType }: CompiledPart): Check {
   const part = (httpPart ?? 'body') as HttpPart;
   if (part === 'body' && contentType !== undefined && contentType !== 'application/json') return () => true;
-  // The router passes exactly the parameters of the route, as text.
-  if (part === 'params' && hasOnlyTexts(schema as WithProperties)) return () => true;
-  const sent = part === 'headers' ? inLowerCase(schema as WithProperties) : (schema as WithProperties);
+  // The router passes exactly the route's path parameters, as strings. So plain strings need no validation.
+  if (part === 'params' && hasOnlyUnconstrainedStrings(schema as WithProperties)) return () => true;
+  const effectiveSchema = part === 'headers' ? inLowerCase(schema as WithProperties) : (schema as WithProperties);
   // Compiled lazily on the first request, because compiling the schemas of all routes would take a sixth of a node's startup time.
   let validate: ValidateFunction | undefined;
-  const whole = part === 'body' ? [] : wholeNumbersOf(sent);
-  const booleans = part === 'querystring' ? booleansOf(sent) : [];
-  /** The last valid input. Most requests have the same headers as the previous request, and no query. */
+  const integerParameters = part === 'body' ? [] : wholeNumbersOf(effectiveSchema);
+  const booleans = part === 'querystring' ? booleansOf(effectiveSchema) : [];
+  /** The last valid input, which is not validated again. Requests often share one headers or query object. */
   let valid: unknown = {};
   return (data) => {
     if (data === valid) return true;
-    const wrong = whole.length === 0 ? undefined : notWhole(data, whole);
-    if (wrong !== undefined)
-      return { error: new MeridianError(CODES[part], `"${wrong}" must be a whole number.`, { parameter: wrong }) };
+    const invalidName = integerParameters.length === 0 ? undefined : findNonInteger(data, integerParameters);
+    if (invalidName !== undefined)
+      return {
+        error: new MeridianError(CODES[part], `"${invalidName}" must be a whole number.`, { parameter: invalidName }),
+      };
     for (const name of booleans) lowerBoolean(data as Record<string, unknown>, name);
-    validate ??= (part === 'body' ? strict : coercing).compile(sent);
+    validate ??= (part === 'body' ? strict : coercing).compile(effectiveSchema);
     if (!validate(data)) {
       const error = errorOf(part, validate, data);
       // The errors reference the body, which must not stay in memory.
@@ -93,7 +95,7 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
   };
 }
 
-function hasOnlyTexts({ properties = {} }: WithProperties): boolean {
+function hasOnlyUnconstrainedStrings({ properties = {} }: WithProperties): boolean {
   return Object.values(properties).every((of) =>
     Object.keys(of).every((key) => key === 'type' || key === 'description'),
   );
@@ -142,7 +144,7 @@ function wholeNumbersOf({ properties = {} }: WithProperties): readonly WholeNumb
   });
 }
 
-function notWhole(data: unknown, numbers: readonly WholeNumber[]): string | undefined {
+function findNonInteger(data: unknown, numbers: readonly WholeNumber[]): string | undefined {
   const fields = data as Record<string, unknown>;
   for (const { name, words } of numbers) {
     const value = fields[name];

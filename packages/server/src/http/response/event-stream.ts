@@ -13,7 +13,7 @@ import { NOT_EMBEDDABLE, pairsOf, sendFailure } from './send.ts';
 const HEADERS = `Content-Type: text/event-stream\r\nCache-Control: no-cache, no-store, no-transform\r\nX-Accel-Buffering: no\r\nX-Content-Type-Options: nosniff\r\n${NOT_EMBEDDABLE}`;
 /**
  * Backpressure: a connection accepts no more events while this many bytes wait in memory because the
- * kernel's buffer is full. TLS always buffers the latest writes.
+ * kernel's buffer is full. The limit is higher for TLS, which buffers the latest writes even if the kernel has room.
  */
 const UNSENT_BYTES_MAX = { plain: 1, tls: 64 * 1024 };
 
@@ -21,13 +21,15 @@ const UNSENT_BYTES_MAX = { plain: 1, tls: 64 * 1024 };
  * Sends the events of a watch to a client as server-sent events. Before the first event, a failure is sent as an ordinary error response.
  */
 export class EventStream implements WatchSink {
+  /** Authenticates the client again, because its token may expire or be revoked during the watch. */
   readonly reidentify: Reidentify;
   readonly #http: HttpContext;
   readonly #raw: ServerResponse;
   readonly #socket: Socket;
   readonly #requestId: string;
   readonly #withValues: boolean;
-  readonly #finish: () => void;
+  /** Removes this stream from the server's long-running requests, which are ended when the node stops. */
+  readonly #unregister: () => void;
   #watch: Watch | undefined;
   #isOver = false;
 
@@ -40,14 +42,15 @@ export class EventStream implements WatchSink {
     this.#withValues = withValues;
     const end = (): void =>
       this.fail(new MeridianError('SHUTTING_DOWN', 'This node is stopping. Reconnect to another node.'));
-    this.#finish = http.longRequests.begin(this.#socket, end);
+    this.#unregister = http.longRequests.begin(this.#socket, end);
     if (http.closesConnections) end();
-    // A client that half-closes the connection has disconnected, unless it did so only to end its request
-    // and is still waiting for the first response.
+    // Treat a half-closed connection as a disconnect, but only once the response has begun. Before that, the client may
+    // only be signalling the end of its request. A pipelined response has no `socket` yet.
     else if (raw.socket) this.#socket.once('end', () => raw.headersSent && this.#socket.destroy());
     else this.fail(new MeridianError('INVALID_REQUEST', 'A watch needs a dedicated connection. Do not pipeline it.'));
   }
 
+  /** Attaches the opened watch, so that it is closed when this stream ends. */
   follow(watch: Watch): void {
     this.#watch = watch;
     if (this.#isOver) watch.close();
@@ -57,6 +60,7 @@ export class EventStream implements WatchSink {
     return this.#socket.writableLength < ('encrypted' in this.#socket ? UNSENT_BYTES_MAX.tls : UNSENT_BYTES_MAX.plain);
   }
 
+  /** Calls `then` once the buffered bytes have been flushed, unless the stream has ended. */
   onRoom(then: () => void): void {
     this.#socket.write('', () => this.#isOver || then());
   }
@@ -118,7 +122,7 @@ export class EventStream implements WatchSink {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#watch?.close();
-    this.#finish();
+    this.#unregister();
     const [http, raw, requestId] = [this.#http, this.#raw, this.#requestId];
     if (this.#socket.destroyed) return;
     if (!raw.headersSent) {

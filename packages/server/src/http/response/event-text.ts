@@ -1,4 +1,4 @@
-// Renders watch events as the text of server-sent events.
+// Renders watch events as the text of server-sent events. The result is *binary text*: one character per UTF-8 byte.
 
 import { runToCompletion } from '@meridian/core/base/coroutine';
 import type { WatchEvent } from '../../node/service/watch.ts';
@@ -9,7 +9,7 @@ import { versionText, writeEnvelope } from './envelope.ts';
 const TEXT_BYTES_MAX = 16 * 1024;
 const LINE_BREAKS = /[\r\n]/g;
 
-const [withValuesOf, withoutValuesOf] = [
+const [cacheWithValues, cacheWithoutValues] = [
   new WeakMap<WatchEvent, string | Buffer>(),
   new WeakMap<WatchEvent, string | Buffer>(),
 ];
@@ -17,12 +17,12 @@ const [withValuesOf, withoutValuesOf] = [
 /** The `event` and `data` lines of a server-sent event, as binary text. They are rendered once and cached for all watchers. */
 export function eventText(event: WatchEvent, withValues: boolean): string | Buffer {
   if (!('key' in event)) return linesOf(event.type, JSON.stringify({ ...event, type: undefined }));
-  const known = withValues ? withValuesOf : withoutValuesOf;
-  let text = known.get(event);
+  const cache = withValues ? cacheWithValues : cacheWithoutValues;
+  let text = cache.get(event);
   if (text === undefined) {
     const lines = linesOf(event.type, dataOf(event, withValues));
     text = lines.length > TEXT_BYTES_MAX ? Buffer.from(lines, 'latin1') : lines;
-    known.set(event, text);
+    cache.set(event, text);
   }
   return text;
 }
@@ -40,6 +40,7 @@ function dataOf(event: Extract<WatchEvent, { readonly key: string }>, withValues
   writeEnvelope(json, { ...event, context }, withValues);
   const parts = (json.isFinished ? json : runToCompletion(json.finish())).take();
   const text = parts.map((part) => (typeof part === 'string' ? part : asBuffer(part).toString('latin1'))).join('');
-  // JSON is stored as it was sent. It can contain line breaks only between tokens, and they would end the event.
+  // Stored JSON keeps the line breaks that it was sent with, and they would end the event's `data` line. Replacing them
+  // is safe, because JSON allows them only between tokens.
   return text.replace(LINE_BREAKS, ' ');
 }

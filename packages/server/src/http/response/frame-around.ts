@@ -1,4 +1,5 @@
-// Wraps a stored zstd frame in a prefix and a suffix, without decompressing it.
+// Large values are stored as zstd frames, and a response needs JSON before and after the value. This file builds a
+// compressed response by adding that text as uncompressed (raw) blocks around the stored blocks, without decompressing.
 
 import type { Frame } from '@meridian/core/record/values/compressed-value';
 import { asBuffer, JsonWriter } from '../json/writer.ts';
@@ -14,20 +15,21 @@ const REPEATED_BYTE = 1;
 
 /**
  * Builds a single zstd frame from `before`, the content of a stored frame, and `after`, without decompressing anything. Both
- * strings are binary text of at most 128 KiB. The result must be a single frame, because some clients read only the first.
+ * strings have one character per byte, and at most 128 KiB.
+ * The result must be a single frame, because some clients read only the first.
  * The stored blocks expect the decoder's initial state. Raw blocks preserve that state, but another
  * value's stored blocks would not, so this works for only one value.
  */
 export function frameAround(before: string, { frame, plainBytes }: Frame, after: string): JsonWriter {
   const { first, last, end } = blocksOf(asBuffer(frame));
-  const whole = new JsonWriter();
-  whole.ascii(MAGIC + DESCRIPTORS + littleEndian(before.length + plainBytes + after.length, 4));
-  whole.ascii(littleEndian(before.length << 3, BLOCK_HEADER_BYTES) + before);
-  whole.bytes(frame.subarray(first, last));
-  whole.ascii(String.fromCharCode((frame[last] as number) & ~LAST_BLOCK));
-  whole.bytes(frame.subarray(last + 1, end));
-  whole.ascii(littleEndian((after.length << 3) | LAST_BLOCK, BLOCK_HEADER_BYTES) + after);
-  return whole;
+  const output = new JsonWriter();
+  output.ascii(MAGIC + DESCRIPTORS + littleEndian(before.length + plainBytes + after.length, 4));
+  output.ascii(littleEndian(before.length << 3, BLOCK_HEADER_BYTES) + before);
+  output.bytes(frame.subarray(first, last));
+  output.ascii(String.fromCharCode((frame[last] as number) & ~LAST_BLOCK));
+  output.bytes(frame.subarray(last + 1, end));
+  output.ascii(littleEndian((after.length << 3) | LAST_BLOCK, BLOCK_HEADER_BYTES) + after);
+  return output;
 }
 
 /** The offsets at which the first and the last block start, and at which the last block ends. */

@@ -1,4 +1,7 @@
 // Writes HTTP responses: headers, bodies, compression and errors. Small responses are batched per event loop iteration.
+// Bodies are *binary text*: strings with one character per byte. Two budgets limit the memory that clients can occupy:
+// `http.arriving` for request bodies, which a response releases, and `http.unsent` for responses that are not sent yet.
+// `unsent.admit` throws RATE_LIMITED if that budget is exhausted, whereas `unsent.count` only records the size.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
@@ -42,9 +45,9 @@ interface QueuedResponse {
 let queue: QueuedResponse[] = [];
 
 /**
- * Formats one response header. All headers are kept in wire format, because Node would parse and
- * validate each again, which takes a tenth of the time of a small read. Names are constants of this
- * server, and tokens that the server generated need no validation.
+ * Formats one response header, and validates its value. All headers are kept in wire format, because Node would parse
+ * and validate each again, which takes a tenth of the time of a small read. The name is not validated, because it is a
+ * constant. Headers whose values the server generated, such as tokens, may bypass this function.
  * @throws RangeError if the value is not allowed in a header
  */
 export function headerLine(name: string, value: string): string {
@@ -89,6 +92,7 @@ export function writeResponses(): void {
   let bytes = 0;
   for (const response of responses) {
     const { http, raw, status, headers, body } = response;
+    // Above the byte limit for one event loop iteration, the remaining responses wait for the next iteration.
     if (bytes >= TURN_WRITTEN_BYTES) {
       enqueue(response);
       continue;
@@ -97,6 +101,7 @@ export function writeResponses(): void {
     // Only the first response to a request is sent.
     if (raw.headersSent) continue;
     try {
+      // A `PlainResponse` belongs to Meridian's own HTTP reader, and takes the headers in wire format.
       if (raw instanceof PlainResponse) {
         raw.writeWhole(status, headers, body, date);
       } else {
@@ -129,8 +134,9 @@ export function pairsOf(headers: string): string[] {
 }
 
 /**
- * Closes the connection after this response, on a node that is stopping or cut off. A connection with further
- * requests stays open until they have their responses, unless the node already rejects new requests.
+ * Closes the connection after this response, so that the client moves away from a node that is stopping or cut off from
+ * its region. A connection with further pipelined requests stays open until they have their responses, unless the node
+ * already rejects new requests.
  */
 function closeAfterResponse({ isStopping }: HttpContext, raw: ServerResponse): void {
   if (isStopping || !isFollowed(raw)) raw.shouldKeepAlive = false;
@@ -152,9 +158,9 @@ export function sendRead(
   http.unsent.admit(raw, byteLength);
   const finished = finishInTimeSlices(body);
   if (!(finished instanceof Promise)) return sendCoded(http, raw, headers, finished, deliver);
-  return finished.then((later) => {
-    http.unsent.count(raw, later.byteLength);
-    return sendCoded(http, raw, headers, later, deliver);
+  return finished.then((finishedBody) => {
+    http.unsent.count(raw, finishedBody.byteLength);
+    return sendCoded(http, raw, headers, finishedBody, deliver);
   });
 }
 
@@ -188,7 +194,7 @@ export function sendFrame(http: HttpContext, raw: ServerResponse, headers: strin
   sendBody(http, raw, codedHeaders(headers, 'zstd'), frame);
 }
 
-/** Each content encoding of a value has its own ETag. */
+/** Adds `Content-Encoding`, and appends the encoding to the ETag, because each encoding of a value needs its own. */
 function codedHeaders(headers: string, coding: Coding): string {
   return `${headers.replace(/^ETag: "(.*)"\r$/m, `ETag: "$1-${coding}"\r`)}Content-Encoding: ${coding}\r\n`;
 }
@@ -230,11 +236,11 @@ export function sendJson(
   requestId: string,
   status: number,
   value: unknown,
-  more = '',
+  extraHeaders = '',
 ): void {
   const body = binaryText(JSON.stringify(value));
   if (isRead(raw.req)) http.unsent.admit(raw, body.length);
-  send(http, raw, status, commonHeaders(requestId, JSON_TYPE) + more, body);
+  send(http, raw, status, commonHeaders(requestId, JSON_TYPE) + extraHeaders, body);
 }
 
 /** Sends the problem response for any thrown value. Information that clients must not see is logged. */
@@ -243,7 +249,7 @@ export function sendFailure(
   raw: ServerResponse,
   requestId: string,
   thrown: unknown,
-  more = '',
+  extraHeaders = '',
 ): void {
   const error = publicError(thrown);
   const { status, retry } = ERRORS[error.code];
@@ -258,11 +264,12 @@ export function sendFailure(
   if ((status >= 500 || retry === 'retry' || retry === 'later') && isOfEventSource(raw.req)) {
     // An `EventSource` gives up permanently on any status other than 200, but reconnects when a stream ends.
     const event = `retry: ${Number(delay) * 1_000}\nevent: error\ndata: ${renderProblem(error, requestId)}\n\n`;
-    send(http, raw, 200, commonHeaders(requestId, 'text/event-stream') + more, binaryText(event));
+    send(http, raw, 200, commonHeaders(requestId, 'text/event-stream') + extraHeaders, binaryText(event));
     return;
   }
-  const hints = hintsFor(http, status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
-  const headers = commonHeaders(requestId, PROBLEM_TYPE) + more + hints;
+  const statusHeaders =
+    headersForStatus(http, status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
+  const headers = commonHeaders(requestId, PROBLEM_TYPE) + extraHeaders + statusHeaders;
   send(http, raw, status, headers, binaryText(renderProblem(error, requestId)));
 }
 
@@ -273,8 +280,8 @@ const WATCH_PATH = /^(?:\/namespaces\/[^/?]+)?\/watch\/?(?:\?|$)/;
  * status to fail over to its next node. It is recognized by the timeout header, which it always sends.
  */
 function isOfEventSource({ method, url = '', headers }: IncomingMessage): boolean {
-  const isAsked = headers.accept === 'text/event-stream' && headers['meridian-timeout'] === undefined;
-  return isAsked && method === 'GET' && WATCH_PATH.test(url);
+  const isEventSource = headers.accept === 'text/event-stream' && headers['meridian-timeout'] === undefined;
+  return isEventSource && method === 'GET' && WATCH_PATH.test(url);
 }
 
 /** Rejects a request that has not reached the router yet. */
@@ -291,7 +298,7 @@ export function reject(
 }
 
 /** Headers that some statuses require, besides those added where the error is thrown. */
-function hintsFor({ compressor }: HttpContext, status: number, { method, headers }: IncomingMessage): string {
+function headersForStatus({ compressor }: HttpContext, status: number, { method, headers }: IncomingMessage): string {
   const { authorization, ...sent } = headers;
   // RFC 6750, 3: include an error code only if the request had a token.
   const hasToken = authorization !== undefined && /^bearer /i.test(authorization);
@@ -324,6 +331,7 @@ function logFailure(
     );
     return;
   }
+  // `UnknownWrite` is normal: a client asked for the result of a write that this node never received.
   if (error.status < 500 || UNLOGGED.has(error.code) || error instanceof UnknownWrite) return;
   const nowMs = performance.now();
   if (nowMs - (rejectionLoggedMs.get(error.code) ?? -Infinity) < REJECTION_LOG_INTERVAL_MS) return;

@@ -10,6 +10,7 @@ export function addWarning(response: ServerResponse, warning: string): void {
 
 /** Adds a header to whichever response is sent later, including an error response. */
 export function addHeader(response: ServerResponse, name: string, value: string): void {
+  // A `PlainResponse` belongs to Meridian's own HTTP reader. Any other response belongs to Node's.
   if (response instanceof PlainResponse) response.extraHeaders += headerLine(name, value);
   else addToHead(response, [name, value]);
 }

@@ -1,4 +1,6 @@
 // The HTTP routes that start and monitor erasure: the physical removal of deleted and expired data from a node's store.
+// It has two steps. `remove` waits until garbage collection has removed the rows of deleted and expired keys. `erase`
+// does the same, blanks the old values of replaced fields, and then rewrites the store's files.
 
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
@@ -6,6 +8,7 @@ import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
 import { model, NoQuery, nullable, oneOf, strictModel } from './schemas.ts';
 
+/** What an erasure had to leave in the store. */
 const Unerased = model('Unerased', {
   keyCount: Type.Integer({ description: 'The number of keys that may hold values that no read returns.' }),
   keys: Type.Array(model('UnerasedKey', { namespace: Type.String(), key: Type.String() }), {

@@ -1,4 +1,6 @@
 // The HTTP routes that read and change the cluster layout, retire or refill a store, accept data loss, and start a node without peers.
+// To *retire* a store is to declare it lost, so that the others stop waiting for it. To *refill* a store is to copy its
+// keys from the other replicas again.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
@@ -124,7 +126,7 @@ function loneStartRoute(app: App, http: HttpContext): void {
       operationId: 'startAlone',
       summary: 'Let this node serve before it has contacted a peer',
       description:
-        'For the first node of a new or renamed cluster. Does not carry over to a replacement disk of this node.',
+        'For the first node of a new or renamed cluster. Applies only to the current disk of this node, not to a replacement.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('LoneStartRequest', { action: oneOf(['alone']) }),
@@ -240,7 +242,7 @@ function versionIn(tag: string | undefined): number {
   if (digits !== undefined) return Number(digits);
   throw new MeridianError(
     'INVALID_PARAMETER',
-    'Send the ETag of GET /admin/layout as If-Match, such as "3". So two changes cannot overwrite each other.',
+    'Send the ETag of GET /admin/layout as If-Match, such as "3". This prevents concurrent changes from overwriting each other.',
   );
 }
 

@@ -124,7 +124,7 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
       const { dryRun = true, layout, action } = body;
       if (action !== undefined) {
         if (Object.keys(body).length > 1)
-          throw invalidBody('Send "action" without other fields: it is for the present change.');
+          throw invalidBody('Send "action" without other fields: it applies to the layout change in progress.');
         return { body: await service.layout.steer(action, options) };
       }
       if (dryRun) {
@@ -154,20 +154,20 @@ function progressRoute(app: App, http: HttpContext): void {
 
 function versionOf({ version }: Static<typeof RebalanceBody>): number {
   if (version !== undefined) return version;
-  throw invalidBody('To change the layout, send the "version" from the plan. "dryRun": true makes the plan.');
+  throw invalidBody('To change the layout, send the "version" from the plan. To get a plan, send "dryRun": true.');
 }
 
 function summaryOf({ moves, version }: LayoutPlanResult, hasLayout: boolean): string {
   const fields = `"dryRun":false,"version":${version}`;
-  const begin = `send {${fields}}${hasLayout ? ' with the same "layout"' : ''}.`;
+  const howToStart = `send {${fields}}${hasLayout ? ' with the same "layout"' : ''}.`;
   if (moves.length === 0)
     return hasLayout
-      ? `No data would move. This is only a plan: to change the layout, ${begin}`
+      ? `No data would move. This is only a plan: to change the layout, ${howToStart}`
       : `No data would move, so there is nothing to do. To plan for other stores or regions, send them as "layout", in the form of GET /admin/layout. To begin such a change, add ${fields}.`;
   const keys = moves.reduce((sum, move) => sum + move.keys, 0);
   const stores = new Set(moves.map(({ to }) => to.store)).size;
   const amount = `about ${keys} ${keys === 1 ? 'key' : 'keys'}, to ${stores} ${stores === 1 ? 'store' : 'stores'}`;
-  return `Data would move: ${amount}. This is only a plan: to begin, ${begin}`;
+  return `Data would move: ${amount}. This is only a plan: to begin, ${howToStart}`;
 }
 
 function planBody({ regions, ...plan }: LayoutPlanResult): JsonOf<typeof Plan> {

@@ -1,4 +1,6 @@
 // The HTTP routes for restoring a backup: preparing a namespace, and writing the backed-up records.
+// A namespace's *generation* distinguishes it from earlier namespaces of the same name. A strong key's *past* is its
+// version and the idempotency keys of its recent writes, which a restore preserves so that retries are still detected.
 
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { invalidBody } from '@meridian/core/base/errors';
@@ -176,6 +178,7 @@ function* decode(
   const decoded: RestoredRecord[] = [];
   for (const [at, { key, values, past, includes }] of records.entries()) {
     yield;
+    // A transaction's idempotency record has a reserved key, which `checkKey` would reject. It has only a past.
     if (past === undefined || values.length > 0 || !isIdempotencyRecord(key)) checkKey(key);
     const checked: RestoredValue[] = [];
     for (const { body, ...value } of values)

@@ -105,6 +105,8 @@ const SlowRequest = model('SlowRequest', {
   count: Type.Integer({
     description: 'The number of similar slow operations with this id. This entry is the slowest.',
   }),
+  // A receipt is the trace of one operation that a client can request with `Meridian-Receipt`. Each hop is one call to
+  // another node: `round` counts the sequential rounds of calls, `atMs` is the call's offset, and `ms` its duration.
   hops: Type.Array(
     model('Hop', {
       node: Type.String(),

@@ -79,14 +79,14 @@ function readPage(origins: readonly string[]): Page {
 
 /** The content security policy. It allows the page's own script and style, and requests to this node and to `origins`. */
 function policyOf(html: string, origins: readonly string[]): string {
-  const own = (element: string): string => {
+  const hashSourceOf = (element: string): string => {
     const [, text = ''] = new RegExp(`<${element}[^>]*>(.*?)</${element}>`, 's').exec(html) ?? [];
     return `'sha256-${hashOf(text)}'`;
   };
   return [
     "default-src 'none'",
-    `script-src ${own('script')}`,
-    `style-src ${own('style')}`,
+    `script-src ${hashSourceOf('script')}`,
+    `style-src ${hashSourceOf('style')}`,
     ["connect-src 'self'", ...origins].join(' '),
     'img-src data:',
     "base-uri 'none'",

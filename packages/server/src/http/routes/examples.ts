@@ -1,4 +1,4 @@
-// A request that "Try it out" in `/docs` sends. The examples work on the demo cluster, and write only
+// The example requests that "Try it out" in `/docs` sends. They work on the demo cluster, and write only
 // keys and names that begin with "example".
 
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
@@ -43,7 +43,7 @@ const FOREIGN_RECORD = {
 const GRANTS = [{ verbs: ['read', 'list'], namespace: 'default', prefix: 'example:' }];
 const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 
-const WRITE_KEY = 'Create the key with `POST` or `PUT` first.';
+const CREATE_KEY_FIRST = 'Create the key with `POST` or `PUT` first.';
 const SECURE_DEMO = 'Start the demo with `--secure`, and enter its administrator token under "Authorize".';
 
 /** Examples for the calls that exist with and without a namespace. Each variant has its own key to create, get, update and delete. */
@@ -58,13 +58,13 @@ function keyExamples(suffix: string, user: string, namespace: { ns?: string }): 
       first: 'If the key exists already, remove it with `DELETE` first.',
     },
     putValue: { parameters: ofKey, body: { value }, otherBodies: { '*/*': 'Any bytes' } },
-    getValue: { parameters: ofKey, first: WRITE_KEY },
+    getValue: { parameters: ofKey, first: CREATE_KEY_FIRST },
     patchValue: {
       parameters: ofKey,
       body: { increment: { items: { tea: 1 } } },
       otherBodies: { [MERGE_PATCH_MEDIA]: { items: { milk: 1 } } },
     },
-    deleteValue: { parameters: ofKey, first: WRITE_KEY },
+    deleteValue: { parameters: ofKey, first: CREATE_KEY_FIRST },
     listKeys: { parameters: namespace },
     deletePrefix: { parameters: { ...namespace, prefix: 'example:', dryRun: true } },
     batch: {

@@ -12,10 +12,13 @@ declare module 'fastify' {
     isIdempotent?: boolean | ((request: FastifyRequest) => boolean);
     /**
      * Whether to reject an unsupported `Idempotency-Key`. Other routes that cannot honor the header only
-     * warn, because released programs send it with every write.
+     * warn, because existing applications send it with every write.
      */
     rejectsIdempotencyKey?: boolean;
-    /** Set if a write with a context never replaces values that its client has not seen, so that `Meridian-Overlap` is unnecessary. */
+    /**
+     * Set if a write with a context never replaces values that its client has not seen. The route may then ignore
+     * `Meridian-Overlap`, the header that asks to reject a write if the key was written since the client's read.
+     */
     keepsUnseenWrites?: boolean;
     /** Advice on where the route accepts conditions, if not in headers. */
     conditionAdvice?: string;
@@ -56,9 +59,9 @@ export function rejectIgnoredConditions(route: RouteOptions): void {
     .filter(([name]) => !honoured.includes(name))
     .map(([name, isHarmless]) => ({ name, header: name.toLowerCase(), isHarmless }));
   const advice = dryRunAdvice(route);
-  // The schemas of these bodies may allow unknown fields.
-  const isLoose = config.body === 'context' || config.body === 'json';
-  const fields = isLoose ? DRY_RUN_FIELDS.filter((name) => !namesIn(schema?.body).includes(name)) : [];
+  // With these kinds of body, the schema may allow unknown fields, so it would not reject a `dryRun` field.
+  const mayAllowUnknownFields = config.body === 'context' || config.body === 'json';
+  const fields = mayAllowUnknownFields ? DRY_RUN_FIELDS.filter((name) => !namesIn(schema?.body).includes(name)) : [];
   route.handler = function (request, reply) {
     for (const { name, header, isHarmless } of ignored) {
       const value = request.headers[header];
@@ -81,7 +84,9 @@ function notSupported(parameter: string, config: FastifyContextConfig): Meridian
 
 function dryRunAdvice({ schema }: RouteOptions): string {
   if (namesIn(schema?.querystring).includes('dryRun')) return 'Send it as "dryRun" in the query.';
-  return namesIn(schema?.body).includes('dryRun') ? 'Send it as "dryRun" in the body.' : 'This call has none.';
+  return namesIn(schema?.body).includes('dryRun')
+    ? 'Send it as "dryRun" in the body.'
+    : 'This call does not support dry runs.';
 }
 
 /** @throws INVALID_PARAMETER, INVALID_BODY */
@@ -91,7 +96,7 @@ function rejectMisplacedDryRun(request: FastifyRequest, fields: readonly string[
   const header = DRY_RUN_HEADERS.find((name) => (headers[name] ?? 'false') !== 'false');
   const field = fields.find((name) => body?.[name]);
   if ((header ?? field) === undefined || (request.query as { dryRun?: boolean }).dryRun) return;
-  const detail = `A dry run cannot be asked for in ${header ? 'a header' : 'the body'}. Nothing was changed. ${advice}`;
+  const detail = `A dry run cannot be requested in ${header ? 'a header' : 'the body'}. Nothing was changed. ${advice}`;
   throw header
     ? new MeridianError('INVALID_PARAMETER', detail, { parameter: 'dryRun' })
     : invalidBody(detail, { field: String(field) });

@@ -47,13 +47,15 @@ const Address = Type.String({ pattern: '^(\\[[0-9a-fA-F:.]+\\]|[^\\s:/]+):[0-9]{
 const StoreFields = {
   name: Name,
   capacity: Type.Optional(Type.Number({ exclusiveMinimum: 0, maximum: 1_000, default: 1 })),
+  /** The layout version that added the store. */
   joined: Type.Optional(Type.Integer({ minimum: 1, default: 1 })),
 };
 const Correction = Type.Number({
   minimum: 0.01,
   maximum: 1,
   description:
-    'A factor on the capacity, which the next rebalance adjusts. With 0.01, a new store joins almost empty. ' +
+    "The hash ring multiplies the store's capacity by this factor. A rebalance adjusts the factor to even out the " +
+    'data. With 0.01, a new store joins almost empty. ' +
     'If omitted, an existing store keeps its factor.',
 });
 
@@ -73,6 +75,7 @@ export const WantedLayout = model(
           }),
           { minItems: 1 },
         ),
+        /** Stores that were removed from the region. `left` is the layout version that removed each. */
         formerStores: Type.Optional(
           Type.Array(strictModel('WantedFormerStore', { ...StoreFields, left: LayoutVersion })),
         ),
@@ -92,18 +95,21 @@ export const WantedLayout = model(
 
 const NAME = new RegExp(NAME_PATTERN);
 
-/** @throws INVALID_BODY for a name that is not valid in a cluster file */
+/**
+ * Converts a requested layout to the regions that the layout service takes, and fills in defaults.
+ * @throws INVALID_BODY for a name that is not valid in a cluster file
+ */
 export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly RequestedRegion[] {
-  const named = regions.flatMap((region) => [
+  const namedItems = regions.flatMap((region) => [
     region,
     ...region.stores,
     ...(region.formerStores ?? []),
     ...(region.nodes ?? []),
   ]);
-  const wrong = named.find(({ name }) => !NAME.test(name));
-  if (wrong)
+  const invalidItem = namedItems.find(({ name }) => !NAME.test(name));
+  if (invalidItem)
     throw invalidBody(
-      `${JSON.stringify(wrong.name)} cannot be a name. Names have 1 to 63 of the characters a-z, 0-9 and "-".`,
+      `${JSON.stringify(invalidItem.name)} cannot be a name. Names have 1 to 63 of the characters a-z, 0-9 and "-".`,
     );
   return regions.map(({ stores, formerStores = [], nodes, ...region }) => {
     const storeOf = <Store extends object>(store: Store) => ({

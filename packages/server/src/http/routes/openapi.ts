@@ -14,10 +14,10 @@ import { MetricsSummary } from './metrics.ts';
 import { extractModels, type OpenApiOperation } from './openapi-models.ts';
 import { NoQuery, strictObject } from './schemas.ts';
 
-/** Must be called before any route is declared, because it collects their schemas. */
+/** Installs the document's generator and `/docs`. Must precede the routes, because it collects their schemas. */
 export async function installOpenApi(app: App, version: string): Promise<void> {
   /** The ids of operations whose body is optional. */
-  const withoutBody = new Set<string | undefined>();
+  const withOptionalBody = new Set<string | undefined>();
   await app.register(fastifySwagger, {
     openapi: {
       openapi: '3.1.0',
@@ -47,7 +47,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       security: [{}, { token: [] }],
     },
     transform: ({ schema, url, route }) => {
-      if (route.preValidation === allowNoBody) withoutBody.add(schema.operationId);
+      if (route.preValidation === allowNoBody) withOptionalBody.add(schema.operationId);
       return namedOperation(url.endsWith('/kv/*') ? namedKey(schema, url) : { schema, url }, route.method === 'HEAD');
     },
     transformObject: (document) => {
@@ -56,7 +56,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       const operations = paths.flatMap((path) => Object.values(path ?? {}) as OpenApiOperation[]);
       // The plugin marks every body as required.
       for (const { operationId, requestBody } of operations)
-        if (requestBody && withoutBody.has(operationId)) requestBody.required = false;
+        if (requestBody && withOptionalBody.has(operationId)) requestBody.required = false;
       for (const response of operations.flatMap(({ responses }) => Object.values(responses)))
         response.headers = { ...response.headers, 'Meridian-Warning': { $ref: '#/components/headers/Warning' } };
       for (const operation of operations) addExample(operation);
@@ -86,7 +86,7 @@ function namedKey(schema: FastifySchema, url: string): Described {
   return { schema: { ...schema, params }, url: url.replace(/\*$/, ':key') };
 }
 
-/** The document is built on the first request for it, so that it does not delay startup. */
+/** Serves `/openapi.json`. The document is built on the first request for it, so that it does not delay startup. */
 export function openApiRoute(app: App, http: HttpContext): void {
   let text: string | undefined;
   rawRoute(app, http, {

@@ -23,6 +23,7 @@ export const Vector = (description: string) =>
     maxProperties: STORES_MAX,
     propertyNames: { pattern: STORE_PATTERN },
   });
+/** The fields of one stored value. `store` and `sequence` are the dot of the write that created it. */
 const SIBLING = {
   store: Type.String({ pattern: STORE_PATTERN }),
   sequence: Sequence,
@@ -48,7 +49,11 @@ const PortableSibling = strictModel('PortableSibling', {
     }),
   ),
 });
-const PortableHidden = strictModel('PortableLedgerEntry', { ...SIBLING, hiddenAtMs: Instant, keepUntilMs: Instant });
+const PortableLedgerEntry = strictModel('PortableLedgerEntry', {
+  ...SIBLING,
+  hiddenAtMs: Instant,
+  keepUntilMs: Instant,
+});
 export const Portable = strictModel(
   'PortableRecord',
   {
@@ -57,7 +62,7 @@ export const Portable = strictModel(
     vector: Vector('For each store, the highest sequence that the record includes.'),
     siblings: Type.Array(PortableSibling, { maxItems: SIBLINGS_MAX }),
     ledger: Type.Optional(
-      Type.Array(PortableHidden, {
+      Type.Array(PortableLedgerEntry, {
         maxItems: LEDGER_ENTRIES_MAX,
         description: 'Values hidden by a later concurrent write.',
       }),

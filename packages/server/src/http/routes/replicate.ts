@@ -15,7 +15,7 @@ import { model, OptionsHeaders, OptionsQuery, strictModel, strictObject } from '
 const CHANGES_LIMIT_DEFAULT = 100;
 const CHANGES_LIMIT_MAX = 1000;
 
-const Whole = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
+const NonNegativeInteger = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const Merged = model('MergedRecordCounts', {
   applied: Type.Integer({ description: 'Records that changed this store.' }),
   ignored: Type.Integer({ description: 'Records that this store already had.' }),
@@ -56,8 +56,9 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       description:
         'Merges records as replication between regions does, such as those of another cluster. Idempotent. ' +
         '`records` takes the `record` of each change from `GET /replicate/changes`.\n\n' +
-        'It cannot carry writes across a network partition. A new write of a store of this cluster is checked ' +
-        'with that store, so the request fails with `503 REPLICA_UNAVAILABLE` while the store is unreachable.',
+        'It cannot carry writes across a network partition. If a record contains a write by a store of this cluster ' +
+        'that this node does not know of yet, the node verifies it with that store. So the request fails with ' +
+        '`503 REPLICA_UNAVAILABLE` while the store is unreachable.',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: PortableRecords,
@@ -106,7 +107,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       operationId: 'getChanges',
       summary: 'List the changes of this store after a sequence number',
       querystring: strictObject({
-        since: Type.Optional(Type.Integer({ ...Whole, default: 0 })),
+        since: Type.Optional(Type.Integer({ ...NonNegativeInteger, default: 0 })),
         limit: Type.Optional(Type.Integer({ minimum: 1, maximum: CHANGES_LIMIT_MAX, default: CHANGES_LIMIT_DEFAULT })),
         namespace: Type.Optional(Type.String()),
       }),

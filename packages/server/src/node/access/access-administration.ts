@@ -59,18 +59,23 @@ export class AccessAdministration implements AccessService {
   }
 
   tokens(): readonly TokenInfo[] {
-    const ofFile = (this.#rules?.tokens ?? []).map(({ name, roles }) => ({ id: name, name, roles, expiresAtMs: null }));
-    return [...ofFile, ...this.#live(this.#context.catalog.access).map(infoOf)];
+    const fromFile = (this.#rules?.tokens ?? []).map(({ name, roles }) => ({
+      id: name,
+      name,
+      roles,
+      expiresAtMs: null,
+    }));
+    return [...fromFile, ...this.#unexpiredTokens(this.#context.catalog.access).map(infoOf)];
   }
 
-  #live({ tokens }: AccessDefinition): readonly StoredToken[] {
+  #unexpiredTokens({ tokens }: AccessDefinition): readonly StoredToken[] {
     const nowMs = this.#context.clusterClock.wallMs();
     return tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > nowMs);
   }
 
   roles(): readonly RoleInfo[] {
-    const ofFile = [...BUILT_IN_ROLES, ...(this.#rules?.roles ?? [])].map(([name, grants]) => ({ name, grants }));
-    return [...ofFile, ...this.#context.catalog.access.roles];
+    const fromFile = [...BUILT_IN_ROLES, ...(this.#rules?.roles ?? [])].map(([name, grants]) => ({ name, grants }));
+    return [...fromFile, ...this.#context.catalog.access.roles];
   }
 
   async createToken(
@@ -87,8 +92,8 @@ export class AccessAdministration implements AccessService {
       roles,
       expiresAtMs: ttlSeconds === null ? null : this.#context.clusterClock.wallMs() + ttlSeconds * 1_000,
     };
-    await this.#change(options, (found) => {
-      return this.#checked({ ...found, tokens: [...found.tokens, token] }, [token]);
+    await this.#change(options, (current) => {
+      return this.#checked({ ...current, tokens: [...current.tokens, token] }, [token]);
     }).catch((error: unknown) => {
       throw isUnknown(error) ? tokenLost(token, error) : error;
     });
@@ -112,15 +117,15 @@ export class AccessAdministration implements AccessService {
 
   async restore(access: AccessDefinition, options: RequestOptions): ReturnType<AccessService['restore']> {
     let counts = { roles: 0, tokens: 0 };
-    await this.#change(options, (found) => {
+    await this.#change(options, (current) => {
       const roles = [...new Map(access.roles.map((role) => [role.name, role])).values()].filter(
-        ({ name }) => !this.#hasRole(found, name),
+        ({ name }) => !this.#hasRole(current, name),
       );
-      const tokens = [...new Map(this.#live(access).map((token) => [token.id, token])).values()].filter(
-        ({ id, sha256 }) => !found.tokens.some((token) => token.id === id || token.sha256 === sha256),
+      const tokens = [...new Map(this.#unexpiredTokens(access).map((token) => [token.id, token])).values()].filter(
+        ({ id, sha256 }) => !current.tokens.some((token) => token.id === id || token.sha256 === sha256),
       );
       counts = { roles: roles.length, tokens: tokens.length };
-      return this.#checked({ roles: [...found.roles, ...roles], tokens: [...found.tokens, ...tokens] }, tokens);
+      return this.#checked({ roles: [...current.roles, ...roles], tokens: [...current.tokens, ...tokens] }, tokens);
     });
     return counts;
   }
@@ -133,38 +138,38 @@ export class AccessAdministration implements AccessService {
   async revokeToken(id: string, options: RequestOptions): Promise<void> {
     if (this.#rules?.tokens.some(({ name }) => name === id))
       throw conflict(`The token "${id}" is in the cluster file. Remove it there, and restart the nodes one at a time.`);
-    await this.#change(options, (found) => {
-      const tokens = found.tokens.filter((token) => token.id !== id);
-      if (tokens.length === found.tokens.length) throw tokenNotFound(id, this.#live(found));
-      return { ...found, tokens };
+    await this.#change(options, (current) => {
+      const tokens = current.tokens.filter((token) => token.id !== id);
+      if (tokens.length === current.tokens.length) throw tokenNotFound(id, this.#unexpiredTokens(current));
+      return { ...current, tokens };
     });
   }
 
   async putRole(name: string, grants: readonly Grant[], options: RequestOptions): Promise<{ readonly isNew: boolean }> {
     this.#rejectFixedRole(name);
     let isNew = false;
-    await this.#change(options, (found) => {
-      const others = found.roles.filter((role) => role.name !== name);
-      isNew = others.length === found.roles.length;
-      return this.#checked({ ...found, roles: [...others, { name, grants }] }, []);
+    await this.#change(options, (current) => {
+      const others = current.roles.filter((role) => role.name !== name);
+      isNew = others.length === current.roles.length;
+      return this.#checked({ ...current, roles: [...others, { name, grants }] }, []);
     });
     return { isNew };
   }
 
   async deleteRole(name: string, options: RequestOptions): Promise<void> {
     this.#rejectFixedRole(name);
-    await this.#change(options, (found) => {
-      const roles = found.roles.filter((role) => role.name !== name);
-      if (roles.length === found.roles.length)
+    await this.#change(options, (current) => {
+      const roles = current.roles.filter((role) => role.name !== name);
+      if (roles.length === current.roles.length)
         throw new MeridianError(
           'ROLE_NOT_FOUND',
           'There is no role with this name. It was deleted before, or the name is wrong: list the roles to see their names.',
         );
       // Reject the deletion of a role that a token still has. A later role with the same name would give
       // that token unintended permissions.
-      const user = this.#live(found).find((token) => token.roles.includes(name));
-      if (user) throw conflict(`The token "${user.name}" (id ${user.id}) has this role. Revoke it first.`);
-      return { ...found, roles };
+      const holder = this.#unexpiredTokens(current).find((token) => token.roles.includes(name));
+      if (holder) throw conflict(`The token "${holder.name}" (id ${holder.id}) has this role. Revoke it first.`);
+      return { ...current, roles };
     });
   }
 
@@ -180,13 +185,13 @@ export class AccessAdministration implements AccessService {
    * Changes the stored tokens and roles by consensus, and removes expired tokens in the same change.
    * @throws ACCESS_CONFLICT, QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and whatever `change` throws
    */
-  async #change(options: RequestOptions, change: (found: AccessDefinition) => AccessDefinition): Promise<void> {
+  async #change(options: RequestOptions, change: (current: AccessDefinition) => AccessDefinition): Promise<void> {
     // Reject changes on an open cluster (one without access control), because anybody could create a token
     // there that would still work after access control is enabled.
     if (!this.#rules)
       throw conflict('This cluster has no access control. Add the section "access" to the cluster file first.');
-    await this.#definitions.change(ACCESS_NAME, options, (found = NO_ACCESS_DEFINITION) =>
-      change({ ...found, tokens: this.#live(found) }),
+    await this.#definitions.change(ACCESS_NAME, options, (current = NO_ACCESS_DEFINITION) =>
+      change({ ...current, tokens: this.#unexpiredTokens(current) }),
     );
   }
 }
@@ -199,7 +204,7 @@ function infoOf({ id, name, roles, expiresAtMs }: StoredToken): TokenInfo {
 function tokenLost({ id }: StoredToken, { figures: details }: MeridianError): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
-    `The token ${id} may have been created, but its text is lost. Create another one, and revoke ${id} if it is in the list of tokens.`,
+    `The token ${id} may have been created, but its secret cannot be retrieved. Create another one, and revoke ${id} if it is in the list of tokens.`,
     { ...details, id },
   );
 }
@@ -211,7 +216,7 @@ function conflict(detail: string): MeridianError {
 /** Tokens are revoked by id, because several may share a name during rotation. */
 function tokenNotFound(given: string, live: readonly StoredToken[]): MeridianError {
   const ids = live.filter(({ name }) => name === given).map(({ id }) => id);
-  const named =
+  const description =
     ids.length === 1
       ? 'a token that still works. Revoke it by its id'
       : 'tokens that still work. Revoke each by its id';
@@ -219,6 +224,6 @@ function tokenNotFound(given: string, live: readonly StoredToken[]): MeridianErr
     'TOKEN_NOT_FOUND',
     ids.length === 0
       ? 'No token has this id. It was revoked before or has expired, or the id is wrong: list the tokens to see their ids.'
-      : `Nothing was revoked: "${given}" is the name of ${named}: ${ids.map((id) => `"meridian token revoke ${id}"`).join(', ')}.`,
+      : `Nothing was revoked: "${given}" is the name of ${description}: ${ids.map((id) => `"meridian token revoke ${id}"`).join(', ')}.`,
   );
 }

@@ -32,7 +32,7 @@ export class AccessLog {
   readonly #clock: Clock;
   readonly #mode: AccessMode;
   readonly #rejections = new Map<string, RejectionCount>();
-  #cancel: CancelTimer | undefined;
+  #cancelPeriodTimer: CancelTimer | undefined;
 
   constructor(log: Log, clock: Clock, mode: AccessMode) {
     this.#log = log;
@@ -57,12 +57,13 @@ export class AccessLog {
       verb: wanted?.verb,
       namespace: sanitizeForLog(wanted?.namespace),
     };
+    // In access mode `log`, permissions are not enforced, and the request is served anyway.
     if (this.#mode === 'log') this.#log.warn({ event: 'audit.would_deny', ...fields }, 'access would be refused');
     else this.#log.warn({ event: 'audit.denied', ...fields }, 'access refused');
   }
 
   #countedFor(client: string, address: string | undefined): RejectionCount {
-    this.#cancel ??= this.#clock.timer(PERIOD_MS, () => this.stop());
+    this.#cancelPeriodTimer ??= this.#clock.timer(PERIOD_MS, () => this.stop());
     const key = `${client} ${address}`;
     let counted = this.#rejections.get(key);
     if (!counted) {
@@ -73,6 +74,7 @@ export class AccessLog {
     return counted;
   }
 
+  /** The counter for all clients beyond `CLIENTS_MAX`. It starts at the limit, so their rejections are only counted. */
   #others(): RejectionCount {
     return this.#rejections.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
   }
@@ -83,8 +85,8 @@ export class AccessLog {
   }
 
   /**
-   * Logs an administrative action. A restore to a time before `beganAt` undoes the action. `target` is
-   * the namespace, token or role that was changed.
+   * Logs an administrative action. `act` names it, and `target` is the namespace, token or role that was changed.
+   * `beganAt` is logged so that an operator can undo the action, by restoring a backup to an earlier time.
    */
   logAction(
     { requestId, traceId, address }: Caller,
@@ -100,8 +102,8 @@ export class AccessLog {
 
   /** Ends the current period, and logs how many rejections were not logged individually. The next rejection starts a new period. */
   stop(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
+    this.#cancelPeriodTimer?.();
+    this.#cancelPeriodTimer = undefined;
     for (const { client, address, count } of this.#rejections.values()) {
       const rejectionsNotLogged = count - LINES_MAX;
       if (rejectionsNotLogged > 0)

@@ -63,6 +63,7 @@ type Roles = ReadonlyMap<string, readonly Grant[]>;
  */
 export class ClosedAccess implements ServiceAccess {
   readonly isOpen = false;
+  /** The view of the service for calls that need no credentials. It has no permissions. */
   readonly publicService: Service;
   readonly #service: Service;
   readonly #rules: AccessRules;
@@ -80,6 +81,7 @@ export class ClosedAccess implements ServiceAccess {
   /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. Invalid ones are never cached. */
   #byHeader = new BoundedMap<string, Client>(CACHED_HEADERS_MAX);
   #byCertificate = new WeakMap<ClientCertificate, Identity>();
+  /** The tokens that were created through the API, as opposed to those in the cluster file. */
   #created: AccessDefinition['tokens'] = [];
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #lastRefresh: Promise<boolean> = Promise.resolve(false);
@@ -106,10 +108,10 @@ export class ClosedAccess implements ServiceAccess {
     this.#roles = new Map([...roles.map(({ name, grants }) => [name, grants] as const), ...this.#rules.roles]);
     this.#byHash = new Map();
     this.#created = tokens;
-    for (const { id, name, sha256, roles: its, expiresAtMs } of tokens)
-      this.#byHash.set(sha256, this.#client(`token ${name} (id ${id})`, its, expiresAtMs ?? Infinity));
-    for (const { name, sha256, roles: its } of this.#rules.tokens)
-      this.#byHash.set(sha256, this.#client(`token ${name}`, its, Infinity));
+    for (const { id, name, sha256, roles: tokenRoles, expiresAtMs } of tokens)
+      this.#byHash.set(sha256, this.#client(`token ${name} (id ${id})`, tokenRoles, expiresAtMs ?? Infinity));
+    for (const { name, sha256, roles: tokenRoles } of this.#rules.tokens)
+      this.#byHash.set(sha256, this.#client(`token ${name}`, tokenRoles, Infinity));
     this.#clearCaches();
   }
 
@@ -130,6 +132,7 @@ export class ClosedAccess implements ServiceAccess {
   /**
    * The identity of a client without permissions. It has no service, so all its requests are rejected. In access mode `log`
    * it does have a service, which serves its requests and logs that they would have been rejected.
+   * `isUnchecked` means that the credentials may be valid, but could not be verified at the moment.
    */
   #withoutPermissions(name: string, isUnchecked = false): Identity {
     return { name, isUnchecked, service: this.#rules.mode === 'log' ? this.#serviceWith(name, [], false) : undefined };
@@ -152,6 +155,7 @@ export class ClosedAccess implements ServiceAccess {
       if (authorization === `Bearer ${token}`) this.#byHeader.set(authorization, client);
       return client;
     }
+    // The token has the format of those created through the API, so this node may not have learned it yet.
     if (CREATED_TOKEN.test(token)) return this.#lookUp(token);
     const { jwtVerifier } = this.#dependencies;
     return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknown;
@@ -239,6 +243,7 @@ export class ClosedAccess implements ServiceAccess {
     this.#byCertificate = new WeakMap();
   }
 
+  /** Logs the rejection of a client without valid credentials, and returns the error to send. */
   refuse({ name, isUnchecked }: Identity, caller: Caller): MeridianError {
     this.#log.rejected(name, caller);
     return isUnchecked ? uncheckable() : unauthenticated();

@@ -119,6 +119,7 @@ export function guardedService(service: Service, client: GuardedClient, mode: Ac
   };
 }
 
+/** Checks one client's permissions. In access mode `enforce` a failed check throws. In mode `log` it is only logged. */
 class ClientGuard implements Guard {
   readonly mode: AccessMode;
   readonly #client: GuardedClient;
@@ -130,7 +131,14 @@ class ClientGuard implements Guard {
     this.#log = log;
   }
 
-  /** Wraps one service method in its permission check. The method's last argument must be the `Caller` that sent the request. */
+  /**
+   * Wraps one service method in its permission check. The method's last argument must be the `Caller` that sent the
+   * request. Each part of the rule is optional:
+   * - `check` runs before the call, and `checkEach` checks each item of a list separately;
+   * - `guardArguments` adds checks to the callbacks among the arguments;
+   * - `show` filters the result down to what the client may see;
+   * - `act` names the call in the audit log, and `target` is the index of the argument that names what it changes.
+   */
   guarded(service: Service, part: ServicePart, call: string, rule: PermissionRule): ServiceMethod {
     const { check, checkEach, guardArguments, show, act, target } = rule;
     return (...args) => {
@@ -142,13 +150,14 @@ class ClientGuard implements Guard {
       const result: unknown = Reflect.apply(subService[call] as ServiceMethod, subService, passed);
       if (show) return show(this, result as never);
       if (act === undefined) return result;
-      const what = typeof act === 'string' ? act : act(...(args as never[]));
-      if (what === undefined) return result;
-      const of = target === undefined ? undefined : (args[target] as string | undefined);
-      return this.#logged(what, of, caller, result as Promise<unknown>);
+      const actionName = typeof act === 'string' ? act : act(...(args as never[]));
+      if (actionName === undefined) return result;
+      const targetName = target === undefined ? undefined : (args[target] as string | undefined);
+      return this.#logged(actionName, targetName, caller, result as Promise<unknown>);
     };
   }
 
+  /** Runs the call with only the permitted items. Returns an outcome per item, which is an error for a denied item. */
   async #permittedOnly(
     checkEach: NonNullable<PermissionRule['checkEach']>,
     call: ServiceMethod,
@@ -177,6 +186,7 @@ class ClientGuard implements Guard {
     return this.mode === 'log' ? ALL_GRANTS : grantsOf(this.#client.permissions);
   }
 
+  /** Whether the client may know that this namespace exists. */
   sees({ name }: { readonly name: string }): boolean {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, name);
   }
@@ -198,6 +208,7 @@ class ClientGuard implements Guard {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, namespace, ['write', 'delete']);
   }
 
+  /** With `strict`, a missing permission throws even in mode `log`. */
   check(wanted: RequiredPermission, caller: Caller, strict = false): void {
     const { verb, namespace, key, prefix } = wanted;
     const { permissions } = this.#client;
@@ -213,6 +224,7 @@ class ClientGuard implements Guard {
       this.#reject({ verb: 'read', namespace }, caller, false);
   }
 
+  /** An early check, before a request's body is read. `somewhereIn` needs a permission on any key of that namespace. */
   checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
     // Mode `log` only logs rejections. Skip this early check in that mode, because the call that follows is checked and logged anyway.
     if (this.mode === 'log') return;

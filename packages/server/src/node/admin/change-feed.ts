@@ -14,15 +14,22 @@ import { toPortable } from './portable-record.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor' | 'store'>;
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
-/** Applying partial updates to their object costs about as much as listing this many times their size. */
-const CHANGES_COST = 16;
+/**
+ * A record's partial updates count toward the page's byte limit with this weight, because applying them to their object
+ * takes about this many times as long as listing the same number of bytes.
+ */
+const PARTIAL_UPDATE_WEIGHT = 16;
 /**
  * The maximum number of tracked readers of the change feed, each identified by the sequence that it
  * has reached. An evicted reader may have to restart from sequence 0.
  */
 const READERS_MAX = 10_000;
 
-/** Serves the change feed: this store's changes in sequence order. A key whose tombstone was removed stays listed for an hour. */
+/**
+ * Serves the change feed: this store's changes in sequence order. A *removed* key is one whose tombstone was garbage
+ * collected, so the store no longer lists it. `removedKeys` remembers such keys for an hour, and the feed merges them
+ * in, so that readers still learn of the deletion. A reader that may have missed one gets CHANGES_FORGOTTEN.
+ */
 export class ChangeFeed implements ChangeService {
   readonly #context: Dependencies;
   readonly #removedKeys: Gc['removedKeys'];
@@ -45,6 +52,7 @@ export class ChangeFeed implements ChangeService {
    */
   async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesResult> {
     const { store, catalog } = this.#context;
+    // The catalog is the store's list of namespaces. It may not know yet which namespace is the live `default`.
     if (catalog.isDefaultWithheld) throw defaultUnknown();
     if (namespaceName !== undefined && !catalog.get(namespaceName))
       throw namespaceNotFound(namespaceName, catalog.restorable());
@@ -61,9 +69,9 @@ export class ChangeFeed implements ChangeService {
       limit,
     );
     const { changes, read } = this.#changesOf(rows.slice(0, limit), namespaceName);
-    const isCut = read < rows.length;
-    const upTo = isCut ? (rows[read - 1] as StoredRow).sequence : page.upTo;
-    const isComplete = page.isComplete && !isCut;
+    const isTruncated = read < rows.length;
+    const upTo = isTruncated ? (rows[read - 1] as StoredRow).sequence : page.upTo;
+    const isComplete = page.isComplete && !isTruncated;
     this.#remember(upTo, isComplete ? now : readSince);
     return { store: store.id, changes, upTo, isComplete };
   }
@@ -106,13 +114,15 @@ export class ChangeFeed implements ChangeService {
         localStore.onCorrupt(key);
         throw corruptRecord(key);
       }
-      const shown = decodeStored(record);
-      if (!shown) continue;
+      const decoded = decodeStored(record);
+      if (!decoded) continue;
       // A record with partial updates is listed in two forms: as stored, and with the updates applied.
-      bytes += shown.changes ? 2 * plainBytesIn(shown) + CHANGES_COST * shown.changes.bytes : plainBytesIn(shown);
+      bytes += decoded.changes
+        ? 2 * plainBytesIn(decoded) + PARTIAL_UPDATE_WEIGHT * decoded.changes.bytes
+        : plainBytesIn(decoded);
       changes.push({
         sequence,
-        record: toPortable(name, plainKeyOf(key), shown, valueCompressor.synchronous.decompress),
+        record: toPortable(name, plainKeyOf(key), decoded, valueCompressor.synchronous.decompress),
       });
     }
     return { changes, read: rows.length };
@@ -136,8 +146,8 @@ type Change = ChangesResult['changes'][number];
 function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], limit: number): readonly StoredRow[] {
   if (removed.length === 0) return rows;
   const inPage = new Set(rows.map(({ sequence }) => sequence));
-  const more = removed.filter(({ sequence }) => !inPage.has(sequence)).slice(0, limit + 1);
-  return [...rows, ...more].sort((left, right) => left.sequence - right.sequence);
+  const missingFromPage = removed.filter(({ sequence }) => !inPage.has(sequence)).slice(0, limit + 1);
+  return [...rows, ...missingFromPage].sort((left, right) => left.sequence - right.sequence);
 }
 
 function forgotten(): MeridianError {

@@ -18,6 +18,7 @@ type Dependencies = Pick<
   'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'store' | 'valueCompressor'
 >;
 
+/** The id of the `default` namespace with which every store starts. A restore gives `default` another id. */
 const BUILT_IN = namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation);
 /**
  * The metadata entry that lists the ids under which this store may have written to `BUILT_IN` without
@@ -28,9 +29,9 @@ const PAGE = { rowsMax: 128, bytesMax: 1024 * 1024 };
 const IMPORT: RequestOptions = { requestId: 'early-writes', level: 'eventual', timeoutMs: 10_000 };
 
 /**
- * Preserves the writes that a new store acknowledged before its first contact with its cluster. They are
- * in the built-in `default` namespace, which the cluster may have replaced by a restore. They are
- * imported into the live `default`, as concurrent with its existing values.
+ * Preserves *early writes*: those that a new store acknowledged before its first contact with its cluster. They are in
+ * the built-in `default` namespace. If the cluster has replaced that namespace by a restore, they would be lost.
+ * In that case they are *carried over*: imported into the live `default`, as concurrent with its existing values.
  */
 export class EarlyWrites {
   readonly job: Job;
@@ -75,6 +76,7 @@ export class EarlyWrites {
     return entry ? (entry.split(' ') as StoreId[]) : [];
   }
 
+  /** Whether the store may make early writes under its current id, and `WRITERS_ENTRY` does not list that id yet. */
   get #isUnrecorded(): boolean {
     const { bootstrap, catalog, peers, store } = this.#context;
     if (this.#writers.length > 0) return !this.#writers.includes(store.id);
@@ -87,7 +89,10 @@ export class EarlyWrites {
     return (this.#context.catalog.get(DEFAULT_NAMESPACE)?.id ?? BUILT_IN) !== BUILT_IN;
   }
 
-  /** Once the built-in `default` is known to be live, a later restore is meant to replace these writes too. */
+  /**
+   * Whether the store knows enough to either carry the early writes over or stop tracking them. Tracking stops as soon
+   * as the built-in `default` is known to be live, because a later restore is meant to replace these writes too.
+   */
   get #isDecided(): boolean {
     const { bootstrap, catalog } = this.#context;
     return bootstrap.isBootstrapped() || (catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && !this.#isReplaced);
@@ -121,8 +126,8 @@ export class EarlyWrites {
   }
 
   /**
-   * Converts a row to a record for import. A store that is not bootstrapped accepts no partial updates,
-   * so only whole values have to be carried over.
+   * Converts a row's early writes to a record for import, or returns `undefined` if it has none. A store that is not
+   * bootstrapped accepts no partial updates, so only complete values have to be carried over.
    */
   #carried({ key, record: bytes }: StoredRow): PortableRecord | undefined {
     const { catalog, clusterClock, valueCompressor } = this.#context;

@@ -34,7 +34,9 @@ type Dependencies = Pick<
 
 /** Rows that go to the same replicas. */
 interface RowGroup {
+  /** Whether this store is one of the replicas. */
   readonly isHere: boolean;
+  /** The other replicas that can be reached. */
   readonly others: readonly Peer[];
   /** Replicas that cannot be reached. */
   readonly missing: readonly StoreName[];
@@ -51,7 +53,7 @@ interface ImportCounts extends SentRows {
 /** Imports versioned records (POST /replicate): from an export, a backup or another cluster. */
 export class RecordImport implements ImportService {
   readonly #context: Dependencies;
-  #spreading = 0;
+  #importsInProgress = 0;
   readonly #namespaces: Namespaces;
   readonly #quotaCheck: QuotaCheck;
 
@@ -69,8 +71,8 @@ export class RecordImport implements ImportService {
    */
   async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult> {
     const rows: RowToMerge[] = [];
-    const taken: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
-    const named = new Map<StoreId, Sequence>();
+    const imported: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
+    const highestSequences = new Map<StoreId, Sequence>();
     const planned = new Map<Namespace, PlannedWrite[]>();
     for (const portable of records) {
       const namespace = await this.#namespaces.find(portable.namespace, options);
@@ -81,9 +83,9 @@ export class RecordImport implements ImportService {
           { namespace: namespace.name },
         );
       const record = fromPortable(portable);
-      collectSequences(record, named);
+      collectSequences(record, highestSequences);
       const key = recordKey(namespace.id, portable.key);
-      taken.push({ key, record });
+      imported.push({ key, record });
       if (holdsValue(record)) {
         const writes = planned.get(namespace) ?? [];
         planned.set(namespace, writes);
@@ -91,12 +93,12 @@ export class RecordImport implements ImportService {
       }
       rows.push({ key, bytes: encodeRecord(record) });
     }
-    await this.#rejectFutureWrites(named, options);
+    await this.#rejectFutureWrites(highestSequences, options);
     for (const [namespace, writes] of planned) {
       const rejection = await this.#quotaCheck.rejectionOf(namespace, writes, options);
       if (rejection) throw rejection;
     }
-    await Promise.all(taken.map(({ key, record }) => this.#rejectForeignWrites(key, record)));
+    await Promise.all(imported.map(({ key, record }) => this.#rejectForeignWrites(key, record)));
     const { applied, concurrent, unconfirmed } = await this.#mergeEverywhere(rows, options);
     if (unconfirmed > 0)
       throw new MeridianError(
@@ -113,8 +115,8 @@ export class RecordImport implements ImportService {
    * Rejects imported records that reference a write (store id, sequence) that the store has not made yet. Otherwise that store's
    * next writes would appear superseded, and no replica could serve a session that has read such a record.
    */
-  async #rejectFutureWrites(named: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
-    for (const [store, sequence] of named) {
+  async #rejectFutureWrites(highestSequences: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
+    for (const [store, sequence] of highestSequences) {
       const issued = await this.#lastSequenceOf(store, sequence, options);
       if (issued !== undefined && sequence > issued) {
         throw invalidBody('A record contains a write that its store has not made. Check where the records come from.', {
@@ -137,11 +139,11 @@ export class RecordImport implements ImportService {
     const { catalog, appliedSequences, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
     const written = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
-    const claimed = written.filter(({ dot }) => appliedSequences.appliedOf(dot.store) >= dot.sequence);
-    if (claimed.length === 0) return;
+    const alreadyMerged = written.filter(({ dot }) => appliedSequences.appliedOf(dot.store) >= dot.sequence);
+    if (alreadyMerged.length === 0) return;
     const bytes = await localStore.readBytes(key);
     const known = bytes ? decodeVector(bytes) : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
-    const foreign = claimed.find(({ dot }) => !covers(known, dot));
+    const foreign = alreadyMerged.find(({ dot }) => !covers(known, dot));
     if (foreign === undefined) return;
     const { store, sequence } = foreign.dot;
     throw invalidBody(
@@ -162,13 +164,13 @@ export class RecordImport implements ImportService {
     if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
     const known = Math.max(appliedSequences.appliedOf(store), peer.storeId === store ? peer.sequence : 0) as Sequence;
     if (known >= atLeast) return known;
-    const cannotBeAsked = new MeridianError(
+    const unreachableError = new MeridianError(
       'REPLICA_UNAVAILABLE',
       'A record contains a write of a store that cannot be reached, so the write cannot be checked. Nothing was written. Try again later.',
       { store },
     );
     // This peer has not announced its store id since this node started, so it may be the store in question.
-    if (peer.storeId === undefined) throw cannotBeAsked;
+    if (peer.storeId === undefined) throw unreachableError;
     // Ask all live nodes of the store, because nodes that share a store may know different sequences.
     const nodes = peers.nodesOf(peer.storeName).filter((node) => node === peer || peers.isLive(node));
     const responses = await Promise.allSettled(
@@ -177,7 +179,7 @@ export class RecordImport implements ImportService {
     const sequences = responses
       .filter((response) => response.status === 'fulfilled')
       .map(({ value }) => value[statusResult.field.sequence]);
-    if (sequences.length === 0) throw cannotBeAsked;
+    if (sequences.length === 0) throw unreachableError;
     return Math.max(...sequences) as Sequence;
   }
 
@@ -216,18 +218,19 @@ export class RecordImport implements ImportService {
 
   /** Whether an import is in progress, so that some replicas may have imported records that others still lack. */
   get isSpreading(): boolean {
-    return this.#spreading > 0;
+    return this.#importsInProgress > 0;
   }
 
   async #mergeEverywhere(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
-    this.#spreading += 1;
+    this.#importsInProgress += 1;
     try {
       return await this.#spread(rows, options);
     } finally {
-      this.#spreading -= 1;
+      this.#importsInProgress -= 1;
     }
   }
 
+  /** Merges the rows into this store where it is a replica, and sends them to the other replicas. */
   async #spread(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
     const { localStore } = this.#context;
     const groups = this.#groupsOf(rows);
@@ -254,6 +257,7 @@ export class RecordImport implements ImportService {
     return counts;
   }
 
+  /** Durably schedules anti-entropy with the stores that missed some of the records. */
   async #scheduleComparisons(stores: readonly StoreName[]): Promise<void> {
     await scheduleComparisons(this.#context.store, stores).catch(() => {
       throw new MeridianError('OUTCOME_UNKNOWN', 'Some replicas may lack some of the records. Import them again.', {
@@ -274,6 +278,7 @@ export class RecordImport implements ImportService {
     if (isHere) return { applied: 0, concurrent: 0, unconfirmed: 0, behind: [...missing, ...failed] };
     const confirmed = outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value);
     if (confirmed.length === 0) return { applied: 0, concurrent: 0, unconfirmed: rows.length, behind: [] };
+    // The replicas may report different counts. Use those of the replica that applied the most rows.
     const most = confirmed.reduce((one, other) => (other.applied > one.applied ? other : one));
     return { ...most, unconfirmed: 0, behind: [] };
   }
@@ -293,15 +298,16 @@ function addCounts(left: ImportCounts, right: ImportCounts): ImportCounts {
 }
 
 /**
- * Collects in `named`, per store, the highest sequence that imported records reference. Examines this
+ * Collects in `highestSequences`, per store, the highest sequence that imported records reference. Examines this
  * record's version vector, and the session tokens of its values.
  */
-function collectSequences(record: VersionedRecord, named: Map<StoreId, Sequence>): void {
+function collectSequences(record: VersionedRecord, highestSequences: Map<StoreId, Sequence>): void {
   const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
   const sessions = [...siblings, ...(record.changes?.ofKey ?? [])].flatMap((one) =>
     'session' in one ? one.session : [],
   );
   for (const vector of [record.vector, ...sessions]) {
-    for (const [store, sequence] of vector) if (sequence > sequenceIn(named, store)) named.set(store, sequence);
+    for (const [store, sequence] of vector)
+      if (sequence > sequenceIn(highestSequences, store)) highestSequences.set(store, sequence);
   }
 }

@@ -38,11 +38,12 @@ type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock
 
 /** Kept short, because an operator needs the other replicas' responses promptly, especially during a network partition. */
 const WAIT_MS_MAX = 2_000;
+/** A `DescribeResult` has the version vector, whether a write is pending, the number of values, and their previews. */
 const NO_RECORD: DescribeResult = [[], false, 0, []];
 
 /** Compares the replicas of a key. It reads their stores directly, because an ordinary read would merge and repair them. */
 export class Inspection implements InspectionService {
-  readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeOwn(key) };
+  readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeLocal(key) };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   readonly #registers: Strong['view'];
@@ -59,7 +60,12 @@ export class Inspection implements InspectionService {
     const key = recordKey(namespace.id, plainKey);
     const replicas = catalog.holders(key).map(async ({ store, region }) => {
       try {
-        return { store, region, problem: null, copy: this.#copyOf(namespace, await this.#ask(store, key, options)) };
+        return {
+          store,
+          region,
+          problem: null,
+          copy: this.#copyOf(namespace, await this.#describeAt(store, key, options)),
+        };
       } catch (error) {
         return {
           store,
@@ -79,30 +85,36 @@ export class Inspection implements InspectionService {
     };
   }
 
-  async #ask(store: StoreName, key: RecordKey, { requestId, timeoutMs }: RequestOptions): Promise<DescribeResult> {
+  async #describeAt(
+    store: StoreName,
+    key: RecordKey,
+    { requestId, timeoutMs }: RequestOptions,
+  ): Promise<DescribeResult> {
     const { calls, clock, peers, self } = this.#context;
     const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
     const unreachable = () => new CallFailed(`${self.node} cannot reach it`, false);
-    if (store === self.store) return within(clock, waitMs, this.#describeOwn(key), unreachable);
+    if (store === self.store) return within(clock, waitMs, this.#describeLocal(key), unreachable);
     const peer = peers.ofStore(store);
     if (!peer || !peers.isLive(peer)) throw unreachable();
     if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
       return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
+    // An older peer does not support `DESCRIBE`, so fetch its whole row and describe it here.
     const rows = await calls.call(peer.node, requestId, waitMs, [FETCH, [key]], fetchResult);
     return this.#describe(key, new Map(rows).get(key), false);
   }
 
-  async #describeOwn(key: RecordKey): Promise<DescribeResult> {
+  async #describeLocal(key: RecordKey): Promise<DescribeResult> {
     return this.#describe(key, await this.#context.localStore.readBytes(key), true);
   }
 
-  async #describe(key: RecordKey, row: Uint8Array | undefined, isOwn: boolean): Promise<DescribeResult> {
+  async #describe(key: RecordKey, row: Uint8Array | undefined, isLocal: boolean): Promise<DescribeResult> {
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
     if (!isReadable(row)) throw corruptRecord(key);
-    // A register's stored row may not yet show that its latest value is committed.
-    const record = decodeStored(isOwn ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
+    // A register's stored row may not yet show that its latest value is committed. For a local row, `ofBytes` adds what
+    // this node knows about that.
+    const record = decodeStored(isLocal ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
     const live = shownValues(record, viewOptionsOf(this.#context, namespace, record));
     const values = [];
     // Values are decompressed one at a time, and only a copy of the first bytes is kept, because each may be megabytes in size.
@@ -147,6 +159,7 @@ function latestVersionIn(row: Uint8Array): number {
   if (!isRegisterBytes(row)) return 0;
   const { accepted, committed } = decodeRegister(row);
   const value = (accepted ?? committed)?.value;
+  // If a transaction has placed an intent on the key, `next` is the value that the transaction would write.
   const latest = value?.markers?.intent?.next ?? value;
   return latest && !isBlank(latest) ? latest.version : 0;
 }

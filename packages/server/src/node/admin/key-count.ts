@@ -13,7 +13,8 @@ const RECOUNT_WAIT_MS = 250;
 
 /**
  * Counts the user keys in this node's store: the keys that have a value. The store's own record count
- * also includes deleted keys, idempotency records and the catalog.
+ * also includes deleted keys, idempotency records and the catalog (the cluster's own definitions). So the keys are
+ * summed over *chunks*: key ranges whose sizes a background scan keeps up to date.
  */
 export class KeyCount {
   readonly #context: Dependencies;

@@ -21,12 +21,16 @@ import type { LedgerResult, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
+// A losing value is either stored in the record's ledger already, or still among the record's current values, *hidden*
+// behind the winner until a later write moves it to the ledger. Both kinds are listed. If concurrent writes conflict
+// in fields of an object, the losing values are *versions* of the object, each with the fields that one writer lost.
+
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
   /**
    * The value's dot. If the value will get a new dot when it is moved to the ledger, the id also
-   * contains its timestamp, for `movedEntry`.
+   * contains its timestamp, by which `movedEntry` can still find it after the move.
    */
   readonly id: string;
   readonly sibling: WholeValue;
@@ -103,13 +107,13 @@ export class Ledger implements LedgerService {
     const { record } = await this.#reads.read(key, token, begin(this.#context.clock, options));
     if (!record) return { entries: [], token };
     const wallMs = this.#context.clusterClock.wallMs();
-    const shown = new ShownKey(record, { ...viewOptionsOf(this.#context, namespace, record), nowMs: wallMs });
+    const keyView = new ShownKey(record, { ...viewOptionsOf(this.#context, namespace, record), nowMs: wallMs });
     const kept = record.ledger
       .filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs))
       .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));
-    const hiddenAtMs = record.changes ? lastTimeOf(record) : shown.parts.siblings[0]?.timeMs;
-    const hiddenNow = hiddenValues(shown).map((sibling) => ({
-      id: idOf(shown, sibling),
+    const hiddenAtMs = record.changes ? lastTimeOf(record) : keyView.parts.siblings[0]?.timeMs;
+    const hiddenNow = hiddenValues(keyView).map((sibling) => ({
+      id: idOf(keyView, sibling),
       sibling,
       hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
     }));
@@ -117,8 +121,11 @@ export class Ledger implements LedgerService {
     // still losing in another field. The kept entry contains everything that the version had lost.
     const isKept = ({ id }: Entry): boolean => kept.some((entry) => entry.id === id);
     const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
-    const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
-    return { entries, token: after, vector: record.vector };
+    const tokenWithEntries = kept.reduce(
+      (seen, { sibling }) => join(seen, sibling.session),
+      tokenAfterRead(token, record),
+    );
+    return { entries, token: tokenWithEntries, vector: record.vector };
   }
 
   /**
@@ -130,6 +137,11 @@ export class Ledger implements LedgerService {
   }
 }
 
+/**
+ * The id of a hidden value that is not in the stored ledger yet. It is the value's dot, if no other value can have that
+ * dot. Otherwise it is `dot~timestamp`, with suffixes that distinguish one writer's losses at different nesting levels.
+ * The version with a put's outermost losses uses the dot of that put.
+ */
 function idOf(key: ShownKey, value: WholeValue): string {
   const { dot, version, timeMs } = value;
   if (!version || !needsNewDot(key, value)) return dotText(dot);

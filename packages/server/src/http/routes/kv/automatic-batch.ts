@@ -12,14 +12,15 @@ import type { SentOperation } from './operations.ts';
 const STALLED_MS = 50;
 
 /**
- * Checks that a batch may be automatic. Strong calls need their own ids and retries. Reads from other regions would take
- * several round trips, because a batch runs only a few reads concurrently until their sizes are known.
+ * Rejects an automatic batch in two cases. In a strong namespace, each call needs its own write id and retries.
+ * And if this region has no replica, a batch of reads would take several round trips to another region, because it
+ * runs only a few reads concurrently until their sizes are known.
  * @throws INVALID_BODY
  */
-export function checkAutomatic({ mode, placement }: Namespace, region: string, isOfReads: boolean): void {
+export function checkAutomatic({ mode, placement }: Namespace, region: string, isReadOnly: boolean): void {
   if (mode === 'strong') throw invalidBody('"automatic" needs an eventual namespace. Nothing was done.');
-  if (isOfReads && placement !== 'all' && !(Object.hasOwn(placement, region) && placement[region]))
-    throw invalidBody('"automatic" reads need a replica in this region. Send them singly.');
+  if (isReadOnly && placement !== 'all' && !(Object.hasOwn(placement, region) && placement[region]))
+    throw invalidBody('"automatic" reads need a replica in this region. Send each read as a separate request.');
 }
 
 /** Like `performAll`, but the read of a slow key does not delay the others. That read gets status 408, and the client retries it. */

@@ -35,7 +35,9 @@ export interface BatchContext {
   readonly http: HttpContext;
   readonly service: Service;
   readonly namespace: string;
+  /** Applies the writes. If the client only asks for the results of an earlier attempt, this is a `ResultLookup`. */
   readonly writes: WriteCalls;
+  /** The id that the client gave the batch, so that the node can detect a duplicate. */
   readonly writeId?: WriteId | undefined;
   readonly reads: BatchReads;
   /** The deadline for starting an operation, in terms of `performance.now()`. */
@@ -101,13 +103,17 @@ function* beginAll(
 
 /** The sequence of operations on a key that occurs several times in the batch. */
 interface Chain {
+  /** Resolves when the operation that was queued last has finished. */
   last: Promise<unknown> | undefined;
+  /** The session after the latest operation that returned one. */
   seen: WithSession | undefined;
 }
 
 function repeatedKeysOf(operations: readonly SentOperation[]): KeyMap<Chain> {
-  const [named, repeated] = [new KeyMap<true>(), new KeyMap<Chain>()];
-  for (const { key } of operations) if (named.set(key, true)) repeated.set(key, { last: undefined, seen: undefined });
+  const [encountered, repeated] = [new KeyMap<true>(), new KeyMap<Chain>()];
+  // `KeyMap.set` returns the previous value, so the condition holds from a key's second occurrence on.
+  for (const { key } of operations)
+    if (encountered.set(key, true)) repeated.set(key, { last: undefined, seen: undefined });
   return repeated;
 }
 
@@ -196,8 +202,8 @@ async function performRun(
   if (batch.failure) return;
   try {
     checkTime(batch);
-    const identified = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
-    const outcomes = await writes.writeEach(namespace, run, identified);
+    const optionsWithId = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
+    const outcomes = await writes.writeEach(namespace, run, optionsWithId);
     run.forEach((planned, place) => {
       const outcome = outcomes[place] as Outcome<KeyWriteResult>;
       results[planned.at] =
@@ -233,22 +239,24 @@ function performGet(
   at: number,
 ): FinishedOperation | Promise<FinishedOperation> {
   const { http, service, namespace, reads } = batch;
-  const ended = (readResult: KeyReadResult | undefined): FinishedOperation | Promise<FinishedOperation> => {
+  const toFinishedOperation = (
+    readResult: KeyReadResult | undefined,
+  ): FinishedOperation | Promise<FinishedOperation> => {
     if (!readResult) return { at, result: noRoom(http, key, options) };
     const { head, values } = readResult;
     if (values.length === 0) return { at, result: notFound(key, head, options) };
-    const unfinished = statusText(200);
-    writeEnvelope(unfinished, { key, context: head.context, version: head.version, values });
+    const json = statusText(200);
+    writeEnvelope(json, { key, context: head.context, version: head.version, values });
     const withBody = (body: JsonWriter): FinishedOperation => ({
       at,
       result: { body, seen: head, head, hasTag: true },
     });
-    const body = finishInTimeSlices(unfinished);
+    const body = finishInTimeSlices(json);
     return body instanceof Promise ? body.then(withBody) : withBody(body);
   };
   const readResult = reads.get(({ onDecompress, onSmallRead }) => {
     checkTime(batch);
     return service.keyValues.get(namespace, key, { ...options, onDecompress, onSmallRead });
   });
-  return readResult instanceof Promise ? readResult.then(ended) : ended(readResult);
+  return readResult instanceof Promise ? readResult.then(toFinishedOperation) : toFinishedOperation(readResult);
 }

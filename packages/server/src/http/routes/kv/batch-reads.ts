@@ -25,9 +25,10 @@ export class BatchReads {
   #admit: (bytes: number) => void;
   /** Reads from the local store are synchronous, so the queue yields to other requests between them. */
   readonly #queue = new WorkQueue();
+  /** The size of the values that were accepted for the response. */
   #bytes = 0;
   /** The size of the values that are being decompressed or measured. */
-  #heldBytes = 0;
+  #reservedBytes = 0;
   #isFull = false;
   #running = 0;
   #runningMax = READS_MIN;
@@ -45,35 +46,36 @@ export class BatchReads {
     if (this.#running >= this.#runningMax)
       return new Promise<void>((resolve) => this.#waiting.push(resolve)).then(() => this.get(read));
     this.#running++;
-    let isCounted = true;
-    const leave = (): void => {
-      if (isCounted) this.#running--;
-      isCounted = false;
+    let holdsSlot = true;
+    const releaseSlot = (): void => {
+      if (holdsSlot) this.#running--;
+      holdsSlot = false;
       this.#wake();
     };
-    let heldBytes = 0;
-    const hold = (bytes: number): void => {
-      if (bytes <= heldBytes) return;
-      this.#admit(this.#bytes + this.#heldBytes + bytes - heldBytes);
-      this.#heldBytes += bytes - heldBytes;
-      heldBytes = bytes;
+    // The memory that this read has reserved while its values are decompressed and measured.
+    let reservedBytes = 0;
+    const reserve = (bytes: number): void => {
+      if (bytes <= reservedBytes) return;
+      this.#admit(this.#bytes + this.#reservedBytes + bytes - reservedBytes);
+      this.#reservedBytes += bytes - reservedBytes;
+      reservedBytes = bytes;
     };
     const end = (): void => {
-      this.#heldBytes -= heldBytes;
-      leave();
+      this.#reservedBytes -= reservedBytes;
+      releaseSlot();
     };
     const measure = (result: Found): Found | Promise<Found> => {
       if (!result) return undefined;
-      hold(plainBytesOf(result.values));
+      reserve(plainBytesOf(result.values));
       const bytes = this.#queue.run(bytesInEnvelope(result.values, this.#bytesMax - this.#bytes));
-      const admitted = (known: number): Found => (this.#admits(known) ? result : undefined);
+      const admitted = (known: number): Found => (this.#tryAdd(known) ? result : undefined);
       return bytes instanceof Promise ? bytes.then(admitted) : admitted(bytes);
     };
     // Reads from the local store avoid a promise, which would cost as much as the read itself.
     let found: Found | Promise<Found>;
     try {
       const result = this.#queue.call(() =>
-        this.#isFull ? undefined : read({ onDecompress: hold, onSmallRead: leave }),
+        this.#isFull ? undefined : read({ onDecompress: reserve, onSmallRead: releaseSlot }),
       );
       found = result instanceof Promise ? result.then(measure) : measure(result);
     } catch (error) {
@@ -92,7 +94,8 @@ export class BatchReads {
     this.#wake();
   }
 
-  #admits(bytes: number): boolean {
+  /** Adds a value's size to the response, or returns `false` if it does not fit. Also adapts the concurrency limit. */
+  #tryAdd(bytes: number): boolean {
     // Small enough that `READS_MAX` values of this size fit in the response.
     const isSmall = bytes * READS_MAX <= this.#bytesMax;
     this.#runningMax = isSmall ? Math.min(this.#runningMax + 1, READS_MAX) : READS_MIN;
@@ -113,8 +116,8 @@ export class BatchReads {
 }
 
 /**
- * The size of the values in an envelope, computed without rendering it. In a conflict, the envelope
- * contains the winner twice. Stops counting above `bytesMax`.
+ * The size of a key's values in its envelope (the JSON object that a read returns), computed without rendering it.
+ * In a conflict, the envelope has the winner twice: as `value` and among `siblings`. Stops counting above `bytesMax`.
  */
 function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Coroutine<number> {
   // No encoding is shorter than the raw value, and measuring text requires scanning all of it.

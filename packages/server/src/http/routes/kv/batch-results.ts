@@ -10,12 +10,15 @@ import { keyNotFound, versionText, writtenText } from '../../response/envelope.t
 import { publicError, renderProblem } from '../../response/problem.ts';
 import { statusText } from './operations.ts';
 
-/** The result of one operation: its JSON, and the resulting session if the operation has revealed any data to the client. */
+/** The result of one operation of a batch. */
 export interface Result {
+  /** The operation's JSON object in the response. */
   readonly body: JsonWriter;
+  /** The session token after the operation. The response merges the tokens of all results. Unset for most failures. */
   readonly seen?: WithSession | undefined;
-  /** The data for the headers that the response to a separate request would have, and whether they would include `ETag`. */
+  /** The metadata that a request outside a batch would get in headers, such as the ETag and the serving region. */
   readonly head?: ResultHead;
+  /** Whether `head.etag` is reported to the client. It is not for a key that was not found. */
   readonly hasTag?: boolean;
 }
 
@@ -75,27 +78,31 @@ function problemText(error: MeridianError, requestId: string): JsonWriter {
 }
 
 export function bodyOf(results: readonly Result[]): JsonWriter {
-  const whole = new JsonWriter();
-  whole.ascii('{"results":[');
+  const json = new JsonWriter();
+  json.ascii('{"results":[');
   results.forEach((result, index) => {
-    if (index > 0) whole.ascii(',');
-    whole.append(result.body);
+    if (index > 0) json.ascii(',');
+    json.append(result.body);
   });
-  whole.ascii(']}');
-  return whole;
+  json.ascii(']}');
+  return json;
 }
 
-/** The response body of an automatic batch, whose results also contain what the headers of separate responses would. */
+/**
+ * The response body of an automatic batch, which the client library assembles from separate calls. Each call would have
+ * received its ETag and serving region in headers, so its result gets them as the members `etag` and `servedIn`.
+ */
 export function bodyWithHeads(results: readonly Result[], ownRegion: string): JsonWriter {
-  const whole = new JsonWriter();
-  whole.ascii('{"results":[');
+  const json = new JsonWriter();
+  json.ascii('{"results":[');
   results.forEach(({ body, head, hasTag }, index) => {
     const region = head?.receipt.region ?? ownRegion;
     const members =
       (head && hasTag ? `"etag":"${head.etag}",` : '') + (region === ownRegion ? '' : `"servedIn":"${region}",`);
-    whole.ascii(index > 0 ? `,{${members}` : `{${members}`);
-    whole.append(body, 1);
+    json.ascii(index > 0 ? `,{${members}` : `{${members}`);
+    // Skip the body's opening brace, which was written above.
+    json.append(body, 1);
   });
-  whole.ascii(']}');
-  return whole;
+  json.ascii(']}');
+  return json;
 }

@@ -74,9 +74,9 @@ async function create(
   const idempotencyKey = conditions?.idempotencyKey;
   const value = await valueOfEnvelope(envelope, http.limits.valueBytesMax);
   const namespace = namespaceOf(request);
-  const kept = idempotencyKey === undefined ? options : { ...options, conditions: { idempotencyKey } };
+  const createOptions = idempotencyKey === undefined ? options : { ...options, conditions: { idempotencyKey } };
   warnOfIgnoredRegion(reply, [envelope]);
-  const result = await writes.create(namespace, key, value, contextOf(request), kept);
+  const result = await writes.create(namespace, key, value, contextOf(request), createOptions);
   const path =
     (request.params as { ns?: string }).ns === undefined ? '' : `/namespaces/${encodeURIComponent(namespace)}`;
   sendWritten(http, request, reply, 201, key, result, `${path}/kv/${encodeURIComponent(key)}`);

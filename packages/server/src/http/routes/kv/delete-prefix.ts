@@ -85,7 +85,7 @@ async function deletePrefix(
   try {
     do {
       if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping.');
-      // The request was already counted as one operation on arrival.
+      // Charge the previous page's keys to the client's rate limit. On arrival, the request counted as one operation.
       if (page) countOperations(http, service, options, page.deleted);
       const range = { prefix, cursor: page?.cursor, limit: Math.min(LIST_LIMIT_MAX, limit - deleted) };
       page = await pageOf({ ...range, withBodies: false });

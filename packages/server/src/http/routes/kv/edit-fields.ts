@@ -8,8 +8,8 @@ const SafeInteger = (description: string) =>
   Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER, description });
 
 /**
- * Schemas of partial updates, in single requests and in batches. An increment or a merge reaches
- * validation as raw bytes, which pass as an object. `editOf` validates their content.
+ * The schemas below are used in single requests and in batches. The body parser leaves an increment or a merge as a
+ * `Buffer` of raw JSON, which the schema accepts as an object. `editOf` validates its content afterwards.
  */
 export const Increment = Type.Union(
   [

@@ -6,7 +6,10 @@ export const IGNORED = Type.Optional(
   Type.Unknown({ description: 'Ignored. Accepted so that a response can be sent back as a request.' }),
 );
 
-/** The schema of an envelope in a request. It accepts all fields of a response, so that a client can send back what it has read. */
+/**
+ * The schema of an envelope in a request: the JSON object that wraps a value and its metadata. It accepts all fields of
+ * a response, so that a client can send back what it has read.
+ */
 export const ENVELOPE_FIELDS = {
   value: AnyValue,
   ttl: Type.Optional(

@@ -1,4 +1,6 @@
 // `GET /kv/{key}`: reads a value as an envelope or as raw bytes, with support for conditional requests and long polls.
+// An *envelope* is a JSON object with the value and its metadata. If a key has concurrent values, the first is the
+// *winner*. A value that is stored with zstd is sent without decompressing it, if the client prefers that encoding.
 
 import { namesTag, namesVersion, rawTag, tagsIn, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -107,12 +109,12 @@ function read(
   const takesCompressed = (type: string): boolean =>
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&
     wantedCodings(codings as string).codings[0] === 'zstd';
-  const asked = codings === undefined ? options : { ...options, takesCompressed };
+  const readOptions = codings === undefined ? options : { ...options, takesCompressed };
   const { wait } = request.query;
   const result =
     wait === undefined
-      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withOptimisticRead(asked, request))
-      : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), asked);
+      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withOptimisticRead(readOptions, request))
+      : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), readOptions);
   return result instanceof Promise
     ? result.then((later) => sendReadResult(http, request, reply, key, later))
     : sendReadResult(http, request, reply, key, result);
@@ -125,19 +127,20 @@ async function readWhenChanged(
   waitMs: number,
   options: RequestOptions,
 ): Promise<LongPollResult> {
-  const known = request.headers['if-none-match'];
-  if (options.turn !== undefined && known !== '*' && waitMs > 0)
+  const ifNoneMatch = request.headers['if-none-match'];
+  // `turn` is the header `Meridian-Turn`, which requests a reservation of a hot key.
+  if (options.turn !== undefined && ifNoneMatch !== '*' && waitMs > 0)
     throw new MeridianError(
       'INVALID_PARAMETER',
       'With "Meridian-Turn", a read can only wait until the key is free. Send "If-None-Match: *", or leave out "wait".',
       { parameter: 'Meridian-Turn' },
     );
   const hasChanged = ({ values, head }: KeyReadResult): boolean =>
-    known === undefined ? values.length > 0 : values.length === 0 || !namesVersion(known, head.etag);
+    ifNoneMatch === undefined ? values.length > 0 : values.length === 0 || !namesVersion(ifNoneMatch, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const waiting = {
     waitMs: http.closesConnections ? 0 : waitMs,
-    tags: tagsIn(known ?? '')
+    tags: tagsIn(ifNoneMatch ?? '')
       .slice(0, TAGS_MAX)
       .map(versionTagOf),
     isNews: hasChanged,
@@ -160,10 +163,11 @@ function sendReadResult(
   result: LongPollResult,
 ): void | Promise<void> {
   if (result.isBehind) {
-    // The client keeps its newer version, so it gets neither the ETag nor the context of the older version.
-    const [known = ''] = tagsIn(request.headers['if-none-match'] ?? '');
+    // The long poll ended before this replica had the version that the client already has. The client keeps its newer
+    // version, so it gets neither the ETag nor the context of the older one.
+    const [knownTag = ''] = tagsIn(request.headers['if-none-match'] ?? '');
     const { session, receipt } = result.head;
-    const headers = headersWithoutBody(request, known) + VARY + keyHeaders(request, { session, receipt });
+    const headers = headersWithoutBody(request, knownTag) + VARY + keyHeaders(request, { session, receipt });
     return send(http, reply.raw, 304, headers);
   }
   const winner = result.values[0];
@@ -174,14 +178,16 @@ function sendReadResult(
   const wanted = formOf(request, winner.contentType);
   const etag = wanted === 'bytes' ? rawTag(result.head.etag) : result.head.etag;
   const head = wanted === 'bytes' ? headOfWinner(result.head, winner) : result.head;
+  // The uncompressed size. It is set only if the value is still compressed.
   const { plainBytes } = winner;
   let deliver = sendBody;
   if (isUnchanged(request, result, etag)) {
     // A 304 needs the `Vary` and the `ETag` of the full response (RFC 9110, 15.4.5).
     const sendUnchanged = (tag: string): void =>
       send(http, reply.raw, 304, headersWithoutBody(request, tag) + VARY + keyHeaders(request, head));
-    const known = plainBytes === undefined ? evidentTag(http, request, etag) : `${etag}-zstd`;
-    if (known !== undefined) return sendUnchanged(known);
+    const knownTag = plainBytes === undefined ? tagWithoutCompressing(http, request, etag) : `${etag}-zstd`;
+    if (knownTag !== undefined) return sendUnchanged(knownTag);
+    // Build and compress the full response only to learn its ETag, and send a 304 in its place.
     deliver = (_http, _raw, headers) => sendUnchanged(ETAG.exec(headers)?.[1] ?? etag);
   }
   if (wanted === 'envelope') {
@@ -190,6 +196,7 @@ function sendReadResult(
     return sendFrame(http, reply.raw, headers, compressedEnvelope(key, result, winner, plainBytes));
   }
   const common = commonHeaders(request.id, winner.contentType);
+  // Pages of allowed origins may embed a raw value, e.g. as an image.
   const forPage = isAllowedPage(http.corsOrigins, request.raw) ? common.replace(NOT_EMBEDDABLE, '') : common;
   const headers = `${forPage}ETag: "${etag}"\r\n${VARY}${RAW_POLICY}${keyHeaders(request, head)}`;
   const body = JsonWriter.of(winner.body);
@@ -203,7 +210,11 @@ function sendReadResult(
  * compression, or already has this version in its preferred encoding. Otherwise the ETag depends on
  * whether compression is worthwhile, which is known only after compressing.
  */
-function evidentTag({ compressor }: HttpContext, { headers }: FastifyRequest, etag: string): string | undefined {
+function tagWithoutCompressing(
+  { compressor }: HttpContext,
+  { headers }: FastifyRequest,
+  etag: string,
+): string | undefined {
   const accept = headers['accept-encoding'];
   const best = accept && wantedCodings(accept).codings.find((coding) => compressor.codings.includes(coding));
   if (!best) return etag;
@@ -225,7 +236,7 @@ function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
 function isUnchanged(request: FastifyRequest, { head }: KeyReadResult, etag: string): boolean {
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
   if (match !== undefined && !namesVersion(match, head.etag)) {
-    throw new MeridianError('CONDITION_FAILED', 'The value has changed: its tag is not in "If-Match".');
+    throw new MeridianError('CONDITION_FAILED', 'The value has changed: its ETag is not in "If-Match".');
   }
   return noneMatch !== undefined && namesTag(noneMatch, etag);
 }

@@ -9,8 +9,9 @@ const CONDITION_FIELDS = ['context', 'valueContext', 'ifMatch', 'ifNoneMatch'];
 const CONDITION_HEADERS = ['if-match', 'if-none-match', 'meridian-context'];
 
 /**
- * Warns if a write has a `version` and no condition, which looks like optimistic locking, or a `region` that looks like a destination.
- * Neither is rejected, because programs send back what they have read.
+ * Warns about two ignored fields that a client may expect to have an effect: a `version` without any condition, which
+ * looks like optimistic locking, and a `region`, which looks like a destination. Neither is rejected, because both are
+ * fields of a read response, and programs send back what they have read.
  * @param writes the request's body, or its operations
  */
 export function warnOfIgnoredFields(request: FastifyRequest, reply: FastifyReply, writes: readonly unknown[]): void {
@@ -23,7 +24,7 @@ export function warnOfIgnoredRegion(reply: FastifyReply, writes: readonly unknow
   if (writes.some(hasChosenRegion)) addWarning(reply.raw, REGION_WARNING);
 }
 
-/** In a response, `region` always comes with `time`. */
+/** Whether the client set `region` itself. If it had copied the field from a response, `time` would be there too. */
 function hasChosenRegion(write: unknown): boolean {
   const fields = write as Readonly<Record<string, unknown>> | null | undefined;
   return fields?.region !== undefined && fields.time === undefined;

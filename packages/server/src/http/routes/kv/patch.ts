@@ -126,9 +126,11 @@ async function patch(
   const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
   const edit = checked instanceof Promise ? await checked : checked;
   if (!options.rejectsOverlap) rejectContext(request, edit);
-  // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it for an increment or a TTL change.
-  const isChecked = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
-  const result = await (isChecked
+  // `Meridian-Overlap` asks to reject the update if the key was written since the client's read. `rejectsOverlap` is
+  // `true` for its value `refuse`, which applies only to a merge: programs may send `refuse` with every write, and
+  // releases up to 0.5.0 ignored it for an increment or a TTL change. Its stricter values apply to every update.
+  const checksOverlap = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
+  const result = await (checksOverlap
     ? editIfUnchanged(writes, request, edit, options)
     : writes.edit(
         namespaceOf(request),
@@ -155,7 +157,8 @@ async function editIfUnchanged(
 }
 
 /**
- * The update in the body, combined with the options in the query. A merge patch has no other place for options.
+ * The update in the body, combined with the options in the query. The query accepts options because a body of type
+ * `application/merge-patch+json` contains only the fields to merge.
  * @throws INVALID_PARAMETER
  */
 function sentEditOf({ body, query }: FastifyRequest): CheckedEdit {
@@ -164,12 +167,16 @@ function sentEditOf({ body, query }: FastifyRequest): CheckedEdit {
   if (create === undefined && ttl === undefined) return sent;
   return {
     ...sent,
-    create: agreed('create', create, sent.create),
-    ttl: agreed('ttl', ttl === 'null' ? null : ttl, sent.ttl),
+    create: fromQueryOrBody('create', create, sent.create),
+    ttl: fromQueryOrBody('ttl', ttl === 'null' ? null : ttl, sent.ttl),
   };
 }
 
-function agreed<Value>(parameter: string, inQuery: Value | undefined, inBody: Value | undefined): Value | undefined {
+function fromQueryOrBody<Value>(
+  parameter: string,
+  inQuery: Value | undefined,
+  inBody: Value | undefined,
+): Value | undefined {
   if (inQuery === undefined) return inBody;
   if (inBody === undefined || inBody === inQuery) return inQuery;
   throw new MeridianError('INVALID_PARAMETER', `The query and the body have different "${parameter}" values.`, {

@@ -1,4 +1,6 @@
-// Under `/result-of`, a client resends a write to look up its result (docs/internals/retries.md).
+// A client that lost the response to a write does not know whether it was applied. It can resend the request, with the
+// same write id, under the path prefix `/result-of`. That *lookup* applies nothing, and only returns the result of the
+// original write (docs/internals/retries.md). This file declares both routes of each write.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { RESULT_OF } from '@meridian/core/base/write-id';
@@ -25,7 +27,7 @@ type Writes<Schema> = (
 /**
  * Declares the route of a write that can have an id, and the matching lookup route under `/result-of`.
  * The handler must write only through `writes`, which cannot apply anything in the lookup route.
- * Stripping the prefix before the router instead would expose every route.
+ * The prefix is not simply stripped before routing, because every route could then be reached under it.
  */
 export function writeRoute<Schema extends FastifySchema>(
   app: App,
@@ -45,7 +47,7 @@ export function writeRoute<Schema extends FastifySchema>(
   });
 }
 
-/** Returns the result that each call had when the node first received it. */
+/** Stands in for the write calls during a lookup. Each call writes nothing, and returns the original write's result. */
 export class ResultLookup implements WriteCalls {
   readonly #service: Pick<KeyValueService, 'resultsOf'>;
   readonly #reply: FastifyReply;
@@ -78,10 +80,12 @@ export class ResultLookup implements WriteCalls {
 
   async writeEach(namespace: string, mutations: readonly KeyMutation[], options: RequestOptions) {
     const outcomes = await this.#service.resultsOf(namespace, mutations, options);
-    // A denied write was not looked up, and the client may have had the permission when it sent the original.
+    // A permission error must fail the whole lookup, and not be reported as the write's result. That write was not
+    // looked up, and the client may still have had the permission when it sent the original.
     const denial = outcomes.find(isDenial);
     if (denial) throw denial;
     this.#hasFound = true;
+    // A batch makes several calls, and its handler marks the response after the last one.
     if (options.batchPart === undefined) this.markReplayed();
     return outcomes;
   }

@@ -34,7 +34,9 @@ const WatchHeaders = Type.Object({
   ),
   'Meridian-Reach-Above': Type.Optional(
     Type.String({
-      description: "The `reach` of the watcher's current node. A node whose own reach is not higher returns `503`.",
+      description:
+        'For a watcher that looks for a better-connected node: the `reach` that its current node reports, which is the ' +
+        "fraction of the namespace's replicas that it can reach. A node whose own reach is not higher returns `503`.",
     }),
   ),
 });

@@ -25,7 +25,9 @@ import {
 const LedgerPage = model('Ledger', {
   items: Type.Array(
     model('LedgerEntry', {
-      id: Type.String({ description: 'Pass this to `restore`.' }),
+      id: Type.String({
+        description: 'To restore this value, send this id to `POST /namespaces/{ns}/ledger/restore`.',
+      }),
       key: Type.String(),
       value: AnyValue,
       encoding: Type.Optional(oneOf(['base64'])),
