@@ -30,7 +30,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   Calls: '#executed #permits',
   CatalogMonitor: '#differing',
   CatchUp: '#backlogs',
-  ClaimReports: '#down #reports #reportsBesideDown',
+  ClaimReports: '#down #reports #reportsIgnoringDown',
   ClaimsOfLostStores: '#compared',
   ClusterClock: '#rough',
   ClusterGate: '#versions',

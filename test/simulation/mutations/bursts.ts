@@ -50,7 +50,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'loser-retries-alone': {
     rule: 'an update that loses a conflict shares its next attempt with those that wait',
-    edits: [{ file: QUEUES, find: 'hasReturned = !expectsConflict &&', replacement: 'hasReturned = false &&' }],
+    edits: [{ file: QUEUES, find: 'isRequeued = !expectsConflict &&', replacement: 'isRequeued = false &&' }],
     foundBy: scenario('bursts', 'aSlidingWindowOnBusyNodes'),
   },
   'hot-key-resolved-anywhere': {

@@ -261,7 +261,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/kv/listing/listed-items.ts',
-        find: '!doubts.includes(true)',
+        find: '!needsRead.includes(true)',
         replacement: 'true',
       },
     ],

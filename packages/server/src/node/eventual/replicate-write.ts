@@ -29,7 +29,7 @@ import type { AwaitedClaims } from './awaited-claims.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'status'>;
 
-/** How long a write waits for the calls within its region before other regions may stand in. */
+/** How long a write waits for the calls within its region before it also asks replicas in other regions. */
 const REGION_HEDGE_DELAY_MS = 250;
 
 export interface WriteToReplicate {
@@ -39,7 +39,7 @@ export interface WriteToReplicate {
   /** Replicas that are known to have the record on disk. */
   readonly durable: readonly StoreName[];
   readonly quorum: Quorum;
-  /** The number of this message round within the request, for the client's receipt. */
+  /** The number of this message round within the request, for the receipt, which tells the client how it was served. */
   readonly round: number;
   readonly request: RunningRequest;
 }
@@ -95,6 +95,7 @@ export function confirmersOf(
   );
 }
 
+/** Requires the same number of confirmations, but accepts them from the key's replicas in any region. */
 function withStandIns({ catalog }: Dependencies, key: RecordKey, { required }: Quorum): Confirmers {
   return { replicas: catalog.replicas(key), quorum: { required } };
 }
@@ -123,7 +124,10 @@ export async function replicateStored(
   return served;
 }
 
-/** Waits for the replication streams to deliver the write to a quorum. `undefined` if they cannot, or take too long. */
+/**
+ * Waits for the replication streams to deliver the write to a quorum, as the replicas' claims show. `undefined` if the
+ * streams cannot do that, or take too long.
+ */
 function byClaims(
   claims: AwaitedClaims,
   { key, stored: { store, sequence, bytes }, served, request: { deadline } }: StoredWrite,

@@ -7,15 +7,17 @@ import { attemptAt, type ReplicaRead } from '../routing/replica-reads.ts';
 import type { HedgedAttempt } from '../runtime/timing.ts';
 
 /**
- * How long a replica in this region may take, beyond its round trip, if its last ping did not cover the session. It responds
- * immediately unless it really lacks a write, so a session that comes from another region loses only this much time.
+ * The extra time, beyond its round trip, given to a replica in this region whose last ping did not show all of the
+ * session's writes. Then the next replica is asked too. The replica responds immediately unless it really lacks a
+ * write, so a client that has moved here from another region loses only this much time.
  */
 const NEAR_WAIT_MS = 10;
 
 /**
- * The hedged attempts to read a key for a session from the other replicas. Replicas in this region come
- * first regardless of their pings, because a ping is older than the session's latest writes. Within each
- * group, replicas that are known to cover the session come first.
+ * Orders the other replicas for a hedged read with a session token. A replica *covers* the session if it has all
+ * writes in the token, and its pings report which writes it has. Replicas in this region come first regardless of
+ * their pings, because the last ping may predate the session's latest writes. Among the near replicas, and among the
+ * distant ones, those that are known to cover the session come first.
  */
 export function sessionAttempts(
   context: Parameters<typeof attemptAt>[0],
@@ -40,6 +42,10 @@ export function sessionAttempts(
   ];
 }
 
+/**
+ * The sequence up to which the peer has reported having the writes of store `id`. The pseudo-id `SETTLED` stands for
+ * writes that every store had, which any bootstrapped peer therefore has.
+ */
 function reportedBy(peer: Peer, id: StoreId): number {
   if (id === SETTLED) return Number(peer.isBootstrapped);
   return id === peer.storeId ? peer.sequence : (peer.applied.get(id) ?? 0);

@@ -25,8 +25,8 @@ interface Comparisons {
 
 /**
  * Tracks how far each other store has merged all writes (its claims), which determines when a tombstone
- * may be removed. A store's report counts only once this store has merged everything that the report
- * covers, so that any write concurrent with the delete has arrived here.
+ * may be removed. Each ping of a store is a *report* of its claims. Removal relies on a report (it *counts*) only once
+ * this store has merged everything that the report covers, so that any write concurrent with the delete has arrived.
  * The last writes of a store that is down may have reached only some stores. Those writes cannot affect a
  * key that the store does not hold, so for such keys a report counts without them.
  */
@@ -34,9 +34,10 @@ export class ClaimReports {
   readonly #context: Dependencies;
   readonly #comparisons: Comparisons;
   readonly #reports = new Map<StoreName, Reports>();
-  /** A vector that treats all writes of the stores that are down as merged, and the reports that count under that assumption. */
+  /** A vector that treats all writes of the stores that are down as merged. */
   #down = EMPTY_VECTOR;
-  readonly #reportsBesideDown = new Map<StoreName, Reports>();
+  /** Like `#reports`, but ignoring the writes of the stores that are down. Valid for keys that those do not hold. */
+  readonly #reportsIgnoringDown = new Map<StoreName, Reports>();
 
   constructor(context: Dependencies, comparisons: Comparisons) {
     this.#context = context;
@@ -49,19 +50,19 @@ export class ClaimReports {
     const claims = appliedSequences.allClaims();
     const uncompared = this.#comparisons.pendingStores();
     const down = this.#downStores();
-    if (!sameVector(down, this.#down)) this.#reportsBesideDown.clear();
+    if (!sameVector(down, this.#down)) this.#reportsIgnoringDown.clear();
     this.#down = down;
-    const besideDown = join(claims, down);
+    const ignoringDown = join(claims, down);
     for (const [store] of peers.otherStores()) {
       const peer = peers.ofStore(store);
       if (!peer) continue;
       const isUncompared = uncompared.includes(store);
       this.#update(this.#reports, peer, claims, isUncompared);
-      if (down.size > 0) this.#update(this.#reportsBesideDown, peer, besideDown, isUncompared);
+      if (down.size > 0) this.#update(this.#reportsIgnoringDown, peer, ignoringDown, isUncompared);
     }
   }
 
-  /** A retired store is excluded, because it may have missed the layout change that moved a key away from it. */
+  /** Builds `#down`. Omits a retired store, which may have missed the layout change that moved a key away from it. */
   #downStores(): VersionVector {
     const { catalog, peers } = this.#context;
     const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isRetiredAndAway(name);
@@ -70,17 +71,21 @@ export class ClaimReports {
   }
 
   #update(reports: Map<StoreName, Reports>, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): void {
-    reports.set(peer.storeName, this.#after(reports.get(peer.storeName) ?? NO_REPORTS, peer, ownClaims, isUncompared));
+    reports.set(
+      peer.storeName,
+      this.#withLatestReport(reports.get(peer.storeName) ?? NO_REPORTS, peer, ownClaims, isUncompared),
+    );
   }
 
-  #after(before: Reports, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): Reports {
+  #withLatestReport(before: Reports, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): Reports {
     const report = claimsOf(peer);
     // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
     if (!report || !peer.isBootstrapped) return NO_REPORTS;
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);
     // While an anti-entropy comparison with the peer is pending, ignore the peer's expiry promise,
-    // `pastMs`. A value's TTL may already have been extended by a lost disk's write that reached the peer
+    // `pastMs`: its promise never to extend the TTL of a value that had expired by that time.
+    // A value's TTL may already have been extended by a lost disk's write that reached the peer
     // but not this store. Only the comparison would bring that write here.
     const latest = isUncompared ? { ...report, pastMs: 0 } : report;
     return addReport(before, latest, merged);
@@ -92,9 +97,9 @@ export class ClaimReports {
    * yet. If the question is about a specific key, pass its `replicas`.
    */
   of(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
-    const besideDown = replicas && this.#reportsBesideDown.get(store)?.counted;
-    const isApart =
-      besideDown && [...this.#down.keys()].every((id) => replicas.every((one) => one.store !== storeNameOf(id)));
-    return isApart ? besideDown : this.#reports.get(store)?.counted;
+    const ignoringDown = replicas && this.#reportsIgnoringDown.get(store)?.counted;
+    const hasNoDownReplica =
+      ignoringDown && [...this.#down.keys()].every((id) => replicas.every((one) => one.store !== storeNameOf(id)));
+    return hasNoDownReplica ? ignoringDown : this.#reports.get(store)?.counted;
   }
 }

@@ -1,3 +1,7 @@
+// Decides which deleted or expired ("dead") rows garbage collection may remove. Every replica must have reported that
+// it has merged the row's writes. For an expired row, every replica must also have given an *expiry promise*: that it
+// will never extend the TTL of a value that had expired by a certain time, `pastMs`.
+
 import { namespaceIdOf, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -39,7 +43,7 @@ export function sortDeadRows(
   rows: readonly StoredRow[],
 ) {
   const ownClaims = appliedSequences.allClaims();
-  const own = { id: store.id, claims: ownClaims, pastMs: recordedPromise(store).pastMs };
+  const ownReport = { id: store.id, claims: ownClaims, pastMs: recordedPromise(store).pastMs };
   const isLost = (id: StoreId) =>
     id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);
   const hasLostWrite = (vector: VersionVector) =>
@@ -51,12 +55,13 @@ export function sortDeadRows(
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
     const endMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    // This list includes a replica that was retired a moment ago, and whose writes the reports still omit.
+    // A peer's report may ignore the writes of stores that are down, unless one of them is a replica of the key. So
+    // pass all replicas, including one that was retired a moment ago, whose writes the reports may still ignore.
     const replicas = catalog.replicas(row.key);
     const waitsFor = catalog
       .replicasRequiredForGc(row.key)
       .map(({ store: name }) => name)
-      .filter((name) => !allowsRemoval(name === self.store ? own : reports.of(name, replicas), vector, endMs));
+      .filter((name) => !allowsRemoval(name === self.store ? ownReport : reports.of(name, replicas), vector, endMs));
     if (waitsFor.length === 0) removable.push({ ...row, vector });
     else waiting.push({ ...row, waitsFor, hasLostWrite: hasLostWrite(vector) });
   }

@@ -1,4 +1,5 @@
-// The erasure step for live keys: blanks replaced field values that their records still contain.
+// The step of an erasure (`meridian erase`) for keys that still exist. After a partial update, a record can still
+// contain the old value of a field, although no read returns it. This file blanks such *hidden data* where it can.
 
 import { plainKeyOf, type Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -16,7 +17,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'li
 
 /** Pages are small, because their objects are parsed without yielding to the event loop. */
 const PAGE = { rowsMax: 256, bytesMax: 256 * 1024 };
-/** Bounds the size of the status. */
+/** How many keys with remaining hidden data the erasure's status lists by name. */
 const KEYS_NAMED_MAX = 100;
 
 /**
@@ -68,7 +69,10 @@ async function erasePage(
   return after.filter(hasHiddenData);
 }
 
-/** A register keeps its former value until it learns that the next value is chosen, or that a transaction is committed. */
+/**
+ * Whether a register still stores its former value beside the next one. It does so until it learns that Paxos has
+ * chosen the next value, or that the transaction that wrote it is committed.
+ */
 function hasTwoValues(bytes: Uint8Array): boolean {
   const { accepted, committed } = decodeRegister(bytes);
   const isReplaced = accepted?.value?.version !== committed?.value?.version || accepted?.value?.markers?.intent?.next;

@@ -24,6 +24,10 @@ type Dependencies = Pick<
 interface Collaborators {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
+  /**
+   * `markerSweep` removes the markers (such as intents) that transactions leave on strong keys. `chosenFlags` records
+   * on disk that Paxos has chosen a value. `watchPresent` returns a test of whether their current backlog is done.
+   */
   readonly markerSweep: { watchPresent(): () => boolean };
   readonly chosenFlags: { watchPresent(): () => boolean };
   readonly purge: Purge;
@@ -39,13 +43,16 @@ const POLL_INTERVAL_MS = 1_000;
 const STUCK_MS = 70_000;
 /** The same timeout while some rows wait for a store that is down. That is one normal interval between passes. */
 const ABSENT_MS = 12_000;
-/** A transaction's markers are removed within this time. If a key has markers for longer, new transactions keep using it. */
+/**
+ * How long an erasure waits for transactions' markers to be removed, which is enough for any one transaction. A key
+ * has markers for longer only if new transactions keep using it.
+ */
 const SETTLE_MS = 30_000;
 
 /**
  * Physically erases the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its
- * usual rules, except that it does not keep them for watchers. Then replaced fields are blanked, and the store rewrites its
- * files.
+ * usual rules, except that it skips the retention period that lets watchers see deletions. Then the old values of
+ * updated fields are blanked in live keys, and the store rewrites its files.
  * Replicas merge their ledgers, so an erasure is complete only when every node has done it.
  */
 export class Erasure implements ErasureService {
@@ -59,8 +66,9 @@ export class Erasure implements ErasureService {
   };
   /** The number of requested steps that have not ended. They run sequentially. */
   #pendingSteps = 0;
+  /** Until when some tombstones of strong keys must stay, because they store responses for clients that may retry. */
   #responsesUntilMs: number | null = null;
-  #last: Promise<void> = Promise.resolve();
+  #lastStep: Promise<void> = Promise.resolve();
 
   constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
@@ -86,7 +94,7 @@ export class Erasure implements ErasureService {
 
   async begin(step: ErasureStep): Promise<ErasureStatus> {
     if (this.#pendingSteps++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
-    this.#last = this.#last.then(() => this.job.track(() => this.#runStep(step)));
+    this.#lastStep = this.#lastStep.then(() => this.job.track(() => this.#runStep(step)));
     // Omit the key names, because only `status` checks who may see them.
     return { ...this.status(), unerased: undefined };
   }
@@ -128,7 +136,10 @@ export class Erasure implements ErasureService {
     return problems.join('; ') || null;
   }
 
-  /** The row of a strong key keeps its former value until a transaction's markers are gone, and the next value is marked as chosen. */
+  /**
+   * Waits for strong keys to drop their former values. A row keeps its former value until a transaction's markers are
+   * gone, and the next value is marked as chosen.
+   */
   async #untilSettled(): Promise<void> {
     const { clock } = this.#context;
     for (const part of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
@@ -171,7 +182,7 @@ export class Erasure implements ErasureService {
     });
     this.#responsesUntilMs = answersUntilMs > atMs ? answersUntilMs : null;
     const upTo: Sequence = store.sequence;
-    let [fewest, fellAtMs] = [Number.POSITIVE_INFINITY, 0];
+    let [fewest, lastProgressMs] = [Number.POSITIVE_INFINITY, 0];
     for (;;) {
       let keysLeft = 0;
       await this.#eachPage(atMs, async (rows) => {
@@ -180,21 +191,21 @@ export class Erasure implements ErasureService {
         keysLeft += ofClients.filter(({ sequence, record }) => sequence <= upTo || deadFromMs(record) !== 0).length;
       });
       this.#state = { ...this.#state, keysLeft };
-      if (keysLeft < fewest) [fewest, fellAtMs] = [keysLeft, clock.monotonicMs()];
-      const isHeldUp = this.status().waitingFor.some((name) => !peers.isStoreLive(name));
-      if (keysLeft === 0 || clock.monotonicMs() - fellAtMs > (isHeldUp ? ABSENT_MS : STUCK_MS)) return;
+      if (keysLeft < fewest) [fewest, lastProgressMs] = [keysLeft, clock.monotonicMs()];
+      const waitsForDownStore = this.status().waitingFor.some((name) => !peers.isStoreLive(name));
+      if (keysLeft === 0 || clock.monotonicMs() - lastProgressMs > (waitsForDownStore ? ABSENT_MS : STUCK_MS)) return;
       await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 
-  async #eachPage(atMs: number, take: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
+  async #eachPage(atMs: number, onPage: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
     const { clock, lifecycle, store } = this.#context;
     let place: DeadPlace | undefined;
     do {
       if (lifecycle.isStopping) throw new Error('the node is stopping');
       const startedAtMs = clock.monotonicMs();
       const page = await store.deadRows(atMs, place, PAGE);
-      await take(page.rows);
+      await onPage(page.rows);
       place = page.next;
       await restAfter(clock, startedAtMs);
     } while (place !== undefined);

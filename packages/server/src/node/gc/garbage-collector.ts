@@ -45,6 +45,7 @@ const ROWS_WHEN_BEHIND = { min: 1_024, max: 2 * WRITES_PENDING_MAX };
 const REMOVAL_BATCH_ROWS = 1_024;
 /** A pass counts as behind once it has run for this long. */
 const BEHIND_MS = 2_000;
+/** The number of rows to which a page is enlarged if it contains Paxos registers. See `#pageFrom`. */
 const REGISTERS_AT_ONCE = 4_096;
 /**
  * The estimated CPU time per row, which determines the pause after a page. Most of a page's elapsed time is spent waiting for
@@ -60,7 +61,7 @@ interface Pass {
   readonly waiting: WaitingRows;
   /** The number of rows that were removed, or that will be removable within seconds. */
   useful: number;
-  /** The number of rows that were read and that the next pass must read again. */
+  /** The number of rows that were read but not removed, and that the next pass must read again. */
   futile: number;
   /** The number of registers that were due for removal, but whose removal failed. */
   failed: number;
@@ -93,10 +94,10 @@ export class GarbageCollector {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
-  readonly #deleted = new WaitingPages();
-  readonly #expired = new WaitingPages();
+  readonly #skippedDeletedPages = new WaitingPages();
+  readonly #skippedExpiredPages = new WaitingPages();
   #waiting = new WaitingRows();
-  #removed = 0;
+  #removedCount = 0;
   /** The start time of the last pass that completed its work. Everything that was due before then has been handled. */
   #doneUpToMs: number;
 
@@ -117,7 +118,7 @@ export class GarbageCollector {
     const { clock, clusterClock } = this.#context;
     const { keys, bytes } = this.#waiting;
     return {
-      removed: this.#removed,
+      removed: this.#removedCount,
       lagMs: Math.max(0, clock.monotonicMs() - this.#doneUpToMs - this.#collaborators.everyMs),
       waitingKeys: keys,
       waitingBytes: bytes,
@@ -149,13 +150,13 @@ export class GarbageCollector {
   }
 
   async #pass(pass: Pass): Promise<void> {
-    const isDoneHere = this.#collaborators.linkOwner.isDoneHere(TASK);
-    if (isDoneHere && this.#mayRemove()) {
+    const isAssignedHere = this.#collaborators.linkOwner.isDoneHere(TASK);
+    if (isAssignedHere && this.#mayRemove()) {
       this.#collaborators.keptRows.sample();
-      const end = await this.#scanSection(this.#deleted, 0, undefined, pass);
+      const end = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
       const { dueMs } = this.#collaborators.promises;
-      if (dueMs > 0) await this.#scanSection(this.#expired, dueMs, end, pass);
-    } else if (isDoneHere && (await this.#hasDeadRows())) return;
+      if (dueMs > 0) await this.#scanSection(this.#skippedExpiredPages, dueMs, end, pass);
+    } else if (isAssignedHere && (await this.#hasDeadRows())) return;
     this.#waiting = pass.waiting;
     // The lag grows only if most removals failed. A few always fail, because clients write the keys again.
     if (pass.failed <= pass.useful) this.#doneUpToMs = pass.startedAtMs;
@@ -224,16 +225,16 @@ export class GarbageCollector {
     const upTo = this.#collaborators.mayRemoveUpTo();
     const byAge = Map.groupBy(rows, (row) => keptRows.has(row));
     const [kept, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
-    const copied = old.filter(({ sequence }) => sequence <= upTo);
+    const backedUp = old.filter(({ sequence }) => sequence <= upTo);
     // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL. The other
     // replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
     const { pastMs } = promises;
-    if (copied.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
+    if (backedUp.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
       await promises.raiseTo(atMs);
-    const { left, isDone } = await this.#removeFrom(copied, atMs, pass);
-    const uncopied = old.filter(({ sequence }) => sequence > upTo);
+    const { left, isDone } = await this.#removeFrom(backedUp, atMs, pass);
+    const notBackedUp = old.filter(({ sequence }) => sequence > upTo);
     const waiting = new WaitingRows();
-    waiting.add([...kept, ...uncopied].map((row) => ({ ...row, waitsFor: [] })));
+    waiting.add([...kept, ...notBackedUp].map((row) => ({ ...row, waitsFor: [] })));
     waiting.add(left);
     const isStuck = left.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isAbsent(name)));
     if (!isDone || !isStuck) {
@@ -241,12 +242,18 @@ export class GarbageCollector {
       return { waiting };
     }
     const absent = [...new Set(left.flatMap(({ waitsFor }) => waitsFor))].filter((name) => this.#isAbsent(name));
-    const firstUncopied = uncopied.reduce((first, { sequence }) => Math.min(first, sequence), Number.POSITIVE_INFINITY);
-    return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(kept), absent, firstUncopied) };
+    const firstNotBackedUp = notBackedUp.reduce(
+      (first, { sequence }) => Math.min(first, sequence),
+      Number.POSITIVE_INFINITY,
+    );
+    return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(kept), absent, firstNotBackedUp) };
   }
 
-  /** A separate method, so that the returned closure does not keep the page's rows in memory. */
-  #endOfWait(kept: KeptWait, absent: readonly StoreName[], firstUncopied: number): () => boolean {
+  /**
+   * Returns a test of whether a skipped page must be scanned again, because what its rows waited for may have happened.
+   * This is a separate method, so that the returned closure does not keep the page's rows in memory.
+   */
+  #endOfWait(kept: KeptWait, absent: readonly StoreName[], firstNotBackedUp: number): () => boolean {
     const { catalog, clock } = this.#context;
     const { fingerprint } = catalog;
     const againAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, kept.slackMs);
@@ -255,13 +262,13 @@ export class GarbageCollector {
       catalog.fingerprint !== fingerprint ||
       kept.isOver() ||
       absent.some((store) => !this.#isAbsent(store)) ||
-      firstUncopied <= this.#collaborators.mayRemoveUpTo();
+      firstNotBackedUp <= this.#collaborators.mayRemoveUpTo();
   }
 
   /**
    * Reads the next page of deleted or expired rows. Pages that contain Paxos registers are joined into a
    * larger page, because removing a page's registers costs a round trip to all replicas. Registers within
-   * their retention period do not count, because each pass rereads the last page.
+   * their retention period do not enlarge a page, because each pass rereads the last page.
    */
   async #pageFrom(atMs: number, place: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
     const { store } = this.#context;
@@ -288,13 +295,13 @@ export class GarbageCollector {
   ): Promise<{ readonly left: readonly WaitingRow[]; readonly isDone: boolean }> {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
     const ofRegisters = await this.#collaborators.registerGc.removeFrom(registers, () => this.#mayRemove());
-    this.#removed += ofRegisters.removed;
+    this.#removedCount += ofRegisters.removed;
     pass.failed += ofRegisters.failed;
-    const sorted = sortDeadRows(this.#context, this.#collaborators.reports, rows);
-    const confirmed = await confirmOverdue(this.#context, this.#collaborators.reports, sorted.waiting, atMs);
-    const removable = [...sorted.removable, ...confirmed];
+    const classified = sortDeadRows(this.#context, this.#collaborators.reports, rows);
+    const confirmed = await confirmOverdue(this.#context, this.#collaborators.reports, classified.waiting, atMs);
+    const removable = [...classified.removable, ...confirmed];
     const confirmedKeys = new Set(confirmed.map(({ key }) => key));
-    const left = [...sorted.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...ofRegisters.left];
+    const left = [...classified.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...ofRegisters.left];
     pass.useful += ofRegisters.removed + ofRegisters.onTheirWay + removable.length;
     const removals: Promise<boolean>[] = [];
     for (let at = 0; at < removable.length; at += REMOVAL_BATCH_ROWS)
@@ -306,7 +313,7 @@ export class GarbageCollector {
   async #removeRecords(removable: readonly RemovableRow[], atMs: number): Promise<boolean> {
     const keys = removable.map(({ key }) => key);
     const removed = await this.#context.store.update(keys, (view) => this.#decide(view, removable, atMs));
-    this.#removed += removed.length;
+    this.#removedCount += removed.length;
     this.#context.storeChunks.onRemoved(removed.map(({ key }) => key));
     this.#collaborators.removedKeys.add(
       removed.map(({ key, sequence, vector }) => ({

@@ -107,7 +107,8 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     throttle,
     removedKeys,
     async removeAbsent(heldData, mayLack) {
-      // An empty disk may have copied deleted values from a store that was retired or rolled back.
+      // A store that had data before the bootstrap may hold values that were deleted since, so it runs anti-entropy.
+      // So does a disk that started empty, if it may have copied such values from a retired or rolled-back store.
       const mayHaveCopiedDeleted =
         [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
         hasReadRenewedStore(context.store);

@@ -42,6 +42,8 @@ export interface KeptWait {
 /**
  * Retains deleted and expired rows for their namespace's `keepDeletedSeconds`, so that disconnected watchers can still see
  * the deletions. The period starts when the row reaches this store, which can be long after the delete.
+ * A row has a sequence, but no arrival time. So this class periodically *samples* the store's sequence with the time,
+ * and estimates a row's age from those samples.
  */
 export class KeptRows {
   /** Suspends retention. Set while the store erases its deleted keys at an operator's request. */
@@ -61,7 +63,7 @@ export class KeptRows {
   sample(): void {
     const { store, clusterClock, clock, catalog, log } = this.#context;
     const nowMs = clusterClock.wallMs();
-    // The clock may have gone back, and the database may have been restored.
+    // Drop samples that lie in the future, because the clock has gone back or the database has been restored.
     const known = (
       this.#samples ?? (JSON.parse(store.metadataEntry(METADATA_NAME) ?? '[]') as readonly Sample[])
     ).filter(([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence);
@@ -77,11 +79,15 @@ export class KeptRows {
     );
   }
 
+  /** Whether the row is still within its retention period. */
   has(row: StoredRow): boolean {
     return this.#isYoung(ageOf(row));
   }
 
-  /** The wait ends as soon as the retention of any namespace's first row ends. `rows` must be in the order of `Store.deadRows`. */
+  /**
+   * Returns the wait until the first of these rows may be removed. It checks only the first row of each namespace, so
+   * `rows` must be in the order of `Store.deadRows`.
+   */
   waitOf(rows: readonly StoredRow[]): KeptWait {
     const byNamespace = Map.groupBy(rows, ({ key }) => namespaceIdOf(key));
     const firsts = [...byNamespace.values()].map(([first]) => ageOf(first as StoredRow));
@@ -92,7 +98,7 @@ export class KeptRows {
   #isYoung({ id, sequence, expiredAtMs }: Age): boolean {
     const keepMs = this.#keepMsOf(id);
     if (keepMs === 0) return false;
-    // Erasure and disk space take priority over avoiding a reset of watchers.
+    // An erasure or a full disk overrides retention, although watchers that miss a deletion must then start over.
     if (this.isWaived || this.#context.status.isStoreFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[SEQUENCE] ?? NO_SEQUENCE)) return true;

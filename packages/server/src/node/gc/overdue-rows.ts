@@ -31,18 +31,18 @@ export async function confirmOverdue(
   dueMs: number,
 ): Promise<readonly RemovableRow[]> {
   const overdue = waiting
-    .filter(({ record }) => endOf(record) > 0 && endOf(record) <= dueMs - OVERDUE_MS)
+    .filter(({ record }) => expiryMsOf(record) > 0 && expiryMsOf(record) <= dueMs - OVERDUE_MS)
     .map((row) => ({ ...row, vector: decodeVector(row.record) }))
     .filter((row) => row.waitsFor.every((store) => hasPromised(context, reports, store, row)));
-  const doubted = new Set<RecordKey>();
+  const possiblyChanged = new Set<RecordKey>();
   for (const store of new Set(overdue.flatMap(({ waitsFor }) => waitsFor))) {
     const asked = overdue.filter(({ waitsFor }) => waitsFor.includes(store));
-    for (const key of await mayBeChangedAt(context, store, asked)) doubted.add(key);
+    for (const key of await mayBeChangedAt(context, store, asked)) possiblyChanged.add(key);
   }
-  return overdue.filter(({ key }) => !doubted.has(key));
+  return overdue.filter(({ key }) => !possiblyChanged.has(key));
 }
 
-function endOf(record: Uint8Array): number {
+function expiryMsOf(record: Uint8Array): number {
   return deadFromMs(record) ?? Number.POSITIVE_INFINITY;
 }
 
@@ -51,7 +51,7 @@ function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: Stor
   const peer = peers.ofStore(store);
   const counted = reports.of(store);
   if (!peer || !counted || !peers.isLive(peer) || !peer.isBootstrapped || peer.storeId !== counted.id) return false;
-  return descends(counted.claims, row.vector) && peer.promisedPastMs >= endOf(row.record);
+  return descends(counted.claims, row.vector) && peer.promisedPastMs >= expiryMsOf(row.record);
 }
 
 /**
@@ -71,9 +71,9 @@ async function mayBeChangedAt(
       .call(peer.node, 'removal', { timeoutMs: TIMEOUT_MS }, [FETCH, keys], fetchResult)
       .catch(() => undefined));
   if (!response) return keys;
-  const held = new Map(response);
+  const peerRecords = new Map(response);
   const isChanged = ({ key, vector }: RemovableRow): boolean => {
-    const bytes = held.get(key);
+    const bytes = peerRecords.get(key);
     return bytes !== undefined && !descends(vector, decodeVector(bytes));
   };
   return rows.filter(isChanged).map(({ key }) => key);

@@ -45,12 +45,13 @@ const EXPIRY_CONCURRENCY = 1_024;
 const REMOVAL_BATCH_SIZE = 256;
 /**
  * While large requests are arriving, a row that holds only a Paxos promise is retained for this long.
- * The accept may take minutes on a low-bandwidth link.
+ * The Paxos accept message that follows the promise may take minutes on a low-bandwidth link.
  */
 const PROMISES_KEPT_MS_MAX = 15 * 60_000;
 
 /** Tracks which rows were written at least `keptMs` ago. */
 class OldRows {
+  /** Rows with a sequence up to this one are old enough. */
   upTo = NO_SEQUENCE;
   readonly #keptMs: number;
   #next: { readonly atMs: number; readonly sequence: Sequence } | undefined;
@@ -102,6 +103,8 @@ interface Collaborators {
  * Garbage-collects this store's registers (the Paxos state of keys in strong namespaces) that no longer hold a live value. A tombstone is
  * removed only after all replicas of its key have agreed; `consensus/paxos/removal.ts` has the rules. An expired value is first
  * replaced by a tombstone, through consensus.
+ * Removing a row would erase its Paxos promise. So each removal raises the namespace's *floor*: the ballot that this
+ * store treats as promised for every key without a row.
  */
 export class RegisterGc {
   readonly #context: Dependencies;
@@ -126,8 +129,8 @@ export class RegisterGc {
   ): Promise<Outcome & { readonly onTheirWay: number; readonly failed: number }> {
     const { clock, store, links } = this.#context;
     for (const old of [this.#old, this.#veryOld]) old.sample(clock.monotonicMs(), store.sequence);
-    // If its row were removed, a promise could be superseded by a higher floor, and the store would reject
-    // the value that is still in flight.
+    // Keep promise-only rows longer while large requests are arriving. If such a row were removed, a higher floor could
+    // supersede its promise, and the store would reject the value that is still in flight.
     const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#veryOld : this.#old).upTo;
     const left: WaitingRow[] = [];
     const groups = new Map<string, Group>();
@@ -143,7 +146,7 @@ export class RegisterGc {
       if (tombstone && row.sequence > this.#old.upTo) young += 1;
       const isEarly =
         row.sequence > (state.accepted ? this.#old.upTo : promisesUpTo) ||
-        (tombstone?.value && this.#isRemembering(tombstone.value));
+        (tombstone?.value && this.#holdsRetryResults(tombstone.value));
       if (isEarly || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
@@ -163,7 +166,8 @@ export class RegisterGc {
     };
   }
 
-  #isRemembering(value: RegisterValue): boolean {
+  /** Whether the tombstone must stay, because it stores the results of requests that clients may still retry. */
+  #holdsRetryResults(value: RegisterValue): boolean {
     const { clusterClock } = this.#context;
     const untilMs = rememberedUntilMs(value);
     return untilMs > 0 && (!clusterClock.isAgreed || clusterClock.wallMs() <= untilMs);
@@ -179,16 +183,16 @@ export class RegisterGc {
    */
   async #deleteExpired(keys: readonly RecordKey[]): Promise<{ readonly replaced: number; readonly failed: number }> {
     const { clock, self, peers } = this.#context;
-    const own = keys.filter(
+    const assignedKeys = keys.filter(
       (key) => this.#storesOf(key).find((store) => store === self.store || peers.isStoreLive(store)) === self.store,
     );
     let failed = 0;
-    await inParallel(own, EXPIRY_CONCURRENCY, async (key) => {
+    await inParallel(assignedKeys, EXPIRY_CONCURRENCY, async (key) => {
       await this.#collaborators.proposer
         .read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS))
         .catch(() => failed++);
     });
-    return { replaced: own.length - failed, failed };
+    return { replaced: assignedKeys.length - failed, failed };
   }
 
   #absentOf(stores: readonly StoreName[]): readonly StoreName[] {
@@ -214,6 +218,7 @@ export class RegisterGc {
     return { left: left.map(({ row }) => ({ ...row, waitsFor: absent })), removed: removed.size };
   }
 
+  /** Whether the stores still have the disks (`members`) that were asked about the removal. */
   #isCurrent(members: Members | undefined, stores: readonly StoreName[]): boolean {
     const now = this.#collaborators.questions.membersOf(stores);
     return members?.every(({ id }, at) => id === now?.[at]?.id) ?? false;
@@ -223,8 +228,8 @@ export class RegisterGc {
     // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A floor is the Paxos ballot that
     // counts as promised for every key without a row. A store with a much higher floor than the others would reject their ballots for new
     // keys.
-    const own = floorOfNamespace(this.#context.store, id);
-    const floor = highestFloor([own, ...tombstones.map(({ state }) => floorFor(state))]);
+    const ownFloor = floorOfNamespace(this.#context.store, id);
+    const floor = highestFloor([ownFloor, ...tombstones.map(({ state }) => floorFor(state))]);
     const asked = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
     const agreements = await this.#collaborators.questions.ask(members, floor, asked);
     return new Map(

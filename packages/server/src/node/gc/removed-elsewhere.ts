@@ -1,3 +1,10 @@
+// The last step of a bootstrap, before this store counts in quorums: it learns what its peers have garbage-collected.
+// Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on
+// the ballots and versions of the removed Paxos registers. The other summary is one version vector that
+// covers all removed records. This store adopts both from its peers.
+// It then removes any local registers that its peers have already removed. Such a register may be left over from
+// before the bootstrap, or come from a peer that was being bootstrapped at the same time.
+
 import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import {
@@ -43,15 +50,6 @@ const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;
 
 /**
- * The last step of a bootstrap, before this store counts in quorums: it learns what its peers have garbage-collected.
- * Every store keeps two summaries of its removed keys, per namespace. The *floor* is an upper bound on
- * the ballots and versions of the removed Paxos registers. The other summary is one version vector that
- * covers all removed records. This store adopts both from its peers.
- * It then removes any local registers that its peers have already removed. Such a register may be left over from
- * before the bootstrap, or come from a peer that was being bootstrapped at the same time.
- */
-
-/**
  * Reports to a bootstrapping peer what this store has garbage-collected. The response has two summaries per namespace. The floor
  * is an upper bound on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
  */
@@ -77,16 +75,16 @@ export async function handleRemovedCall(
  */
 export async function learnRemovals(
   context: Dependencies,
-  mayLack: (stores: readonly StoreName[]) => boolean,
+  mayFinishWithout: (stores: readonly StoreName[]) => boolean,
 ): Promise<void> {
   const { catalog, store } = context;
-  const held = catalog.held();
+  const namespaces = catalog.held();
   await adoptPeerFloors(
     context,
-    held.map(({ id }) => id),
-    mayLack,
+    namespaces.map(({ id }) => id),
+    mayFinishWithout,
   );
-  for (const { id, mode } of held)
+  for (const { id, mode } of namespaces)
     if (mode === 'strong' && floorOfNamespace(store, id).round > 0) await removeStaleRegisters(context, id);
 }
 
@@ -95,18 +93,18 @@ export async function learnRemovals(
  * Each namespace has two summaries. The floor is an upper bound on the ballots and versions of the
  * removed Paxos registers. The version vector covers all removed records.
  * Peers that are still bootstrapping are asked too, because after a change to the cluster file all stores bootstrap
- * simultaneously. `mayLack` returns whether it is safe to continue without the unreachable peers.
+ * simultaneously. `mayFinishWithout` returns whether it is safe to continue without the unreachable peers.
  */
 export async function adoptPeerFloors(
   context: Dependencies,
   ids: readonly NamespaceId[],
-  mayLack: (stores: readonly StoreName[]) => boolean,
+  mayFinishWithout: (stores: readonly StoreName[]) => boolean,
 ): Promise<void> {
   if (ids.length === 0) return;
   const { peers, store, calls, localStore } = context;
   const others = peers.otherStores().map(([name]) => name);
   const unreachable = others.filter((name) => !sourceOf(context, name));
-  if (!mayLack(unreachable))
+  if (!mayFinishWithout(unreachable))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
       `This store must ask the other stores which keys were deleted, but cannot reach ${unreachable.join(', ')}.`,
@@ -141,8 +139,8 @@ export async function adoptPeerFloors(
 
 /**
  * The node to query for the contents of store `name`. A bootstrap also accepts a retired store that is
- * rejoining, because the majority that readmits that store may need this one. The exception is when no
- * intact store can say which of the old values were deleted.
+ * rejoining. Waiting for its readmission could deadlock, because the majority that readmits it may need this store.
+ * The retired store is not accepted if no intact store could say which of its old values have been deleted.
  */
 function sourceOf(context: Dependencies, name: StoreName): Peer | undefined {
   const { peers, bootstrap } = context;
@@ -160,36 +158,37 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
   if (lostKeys.isWithoutReplica(recordKey(id, ''), endOfNamespace(id))) return;
   for await (const page of pagesOf(store, id, PAGE)) {
     const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
+    // A store that is recopying its data (a refill) has missed no delete, so it keeps the values that it already had.
     const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.currentUpTo ?? 0) && hasValue(row);
     const registers = page.filter((row) => isRegisterBytes(row.record) && !isCurrent(row));
-    const lacking = await lackingAt(
+    const absentFrom = await storesWithoutKeys(
       context,
       registers.filter(hasValue).map(({ key }) => key),
     );
     // Also remove registers that hold only a Paxos promise and no value. That promise may be too low: the peers may have used higher
     // ballots for the key, and then removed it. Once the row is gone, the key falls under the namespace's floor, which covers those
     // ballots.
-    const removable = registers.filter((row) => !hasValue(row) || isRemoved(context, row.key, lacking.get(row.key)));
+    const removable = registers.filter((row) => !hasValue(row) || isRemoved(context, row.key, absentFrom.get(row.key)));
     if (removable.length > 0) await remove(context, id, removable);
     const suspects = registers.filter(
-      (row) => mayHaveMissedRemoval(context, row.key, lacking.get(row.key)) && !removable.includes(row),
+      (row) => mayHaveMissedRemoval(context, row.key, absentFrom.get(row.key)) && !removable.includes(row),
     );
-    const doubtful = await belowFloors(context, id, suspects, lacking);
-    if (doubtful.length > 0) await removeAndRecordLoss(context, id, doubtful, lacking);
+    const probablyRemoved = await belowFloors(context, id, suspects, absentFrom);
+    if (probablyRemoved.length > 0) await removeAndRecordLoss(context, id, probablyRemoved, absentFrom);
   }
 }
 
 /**
- * Whether a register that is missing from too few replicas to prove its removal may still have been
- * removed, while one of the other replicas was retired.
+ * For a register that too few replicas lack to prove its removal: whether it may have been removed nevertheless. That
+ * is possible if one of the remaining replicas was once retired, because removal does not wait for a retired store.
  */
 function mayHaveMissedRemoval(
   { catalog }: Dependencies,
   key: RecordKey,
-  lacking: ReadonlySet<StoreName> | undefined,
+  absentFrom: ReadonlySet<StoreName> | undefined,
 ): boolean {
-  if (!lacking?.size) return false;
-  return catalog.replicas(key).some(({ store: name }) => !lacking.has(name) && catalog.layout.wasRetired(name));
+  if (!absentFrom?.size) return false;
+  return catalog.replicas(key).some(({ store: name }) => !absentFrom.has(name) && catalog.layout.wasRetired(name));
 }
 
 /**
@@ -200,15 +199,15 @@ async function belowFloors(
   { calls, peers }: Dependencies,
   id: NamespaceId,
   rows: readonly StoredRow[],
-  lacking: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
+  absentFrom: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
 ): Promise<readonly StoredRow[]> {
   let left = rows;
-  for (const name of new Set(rows.flatMap(({ key }) => [...(lacking.get(key) ?? [])]))) {
+  for (const name of new Set(rows.flatMap(({ key }) => [...(absentFrom.get(key) ?? [])]))) {
     const { node } = peers.ofStore(name) as Peer;
     const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], scopedRemovedResult);
     const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
     const isAbove = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
-    left = left.filter((row) => !(lacking.get(row.key)?.has(name) && isAbove(row)));
+    left = left.filter((row) => !(absentFrom.get(row.key)?.has(name) && isAbove(row)));
   }
   return left;
 }
@@ -221,12 +220,12 @@ async function removeAndRecordLoss(
   context: Dependencies,
   id: NamespaceId,
   rows: readonly StoredRow[],
-  lacking: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
+  absentFrom: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
 ): Promise<void> {
   const { catalog, losses } = context;
   const stores = rows
     .filter(({ record }) => !isAbsent(decodeRegister(record).accepted?.value ?? null))
-    .flatMap(({ key }) => catalog.replicas(key).flatMap(({ store }) => (lacking.get(key)?.has(store) ? [] : store)));
+    .flatMap(({ key }) => catalog.replicas(key).flatMap(({ store }) => (absentFrom.get(key)?.has(store) ? [] : store)));
   if (stores.length > 0) await losses.add([...new Set(stores)], [id]);
   await remove(context, id, rows);
 }
@@ -256,43 +255,43 @@ async function remove(context: Dependencies, id: NamespaceId, removable: readonl
  * Asks the other replicas that are fully bootstrapped whether they hold `keys`. The result has the keys that none of them holds, each with
  * the stores that confirmed its absence.
  */
-async function lackingAt(
+async function storesWithoutKeys(
   context: Dependencies,
   keys: readonly RecordKey[],
 ): Promise<ReadonlyMap<RecordKey, ReadonlySet<StoreName>>> {
   const { calls, catalog, peers } = context;
-  const lacking = new Map<RecordKey, Set<StoreName>>(keys.map((key) => [key, new Set()]));
+  const absentFrom = new Map<RecordKey, Set<StoreName>>(keys.map((key) => [key, new Set()]));
   for (const [name] of peers.otherStores()) {
     const peer = peers.ofStore(name);
-    const held = keys.filter((key) => lacking.has(key) && catalog.isHeldBy(name, key));
-    if (!peer?.isBootstrapped || !peers.isStoreServing(name) || held.length === 0) continue;
+    const sharedKeys = keys.filter((key) => absentFrom.has(key) && catalog.isHeldBy(name, key));
+    if (!peer?.isBootstrapped || !peers.isStoreServing(name) || sharedKeys.length === 0) continue;
     const [id, claims, areAbsent] = await calls.call(
       peer.node,
       'fill',
       { timeoutMs: TIMEOUT_MS },
-      [ABSENT, held],
+      [ABSENT, sharedKeys],
       absentResult,
     );
-    held.forEach((key, at) => {
-      if (areAbsent[at] !== true) lacking.delete(key);
-      else if (claims.length > 0 && !context.incompleteStores.has(id)) lacking.get(key)?.add(name);
+    sharedKeys.forEach((key, at) => {
+      if (areAbsent[at] !== true) absentFrom.delete(key);
+      else if (claims.length > 0 && !context.incompleteStores.has(id)) absentFrom.get(key)?.add(name);
     });
   }
-  return lacking;
+  return absentFrom;
 }
 
 /**
  * Whether the other replicas have garbage-collected a Paxos register that this store still holds.
- * `lacking` lists the replicas that confirmed that they do not have it.
+ * `absentFrom` lists the replicas that confirmed that they do not have it.
  * True if every possible quorum includes one of those replicas. One of them then helped to choose the value, and can lack it only
  * because it has removed it. This holds even if this store's lost disk was in the quorum that chose the value.
  * @throws REPLICA_UNAVAILABLE if the result depends on an unreachable replica
  */
-function isRemoved(context: Dependencies, key: RecordKey, lacking: ReadonlySet<StoreName> | undefined): boolean {
+function isRemoved(context: Dependencies, key: RecordKey, absentFrom: ReadonlySet<StoreName> | undefined): boolean {
   const { catalog, self } = context;
-  if (!lacking || lacking.size === 0) return false;
+  if (!absentFrom || absentFrom.size === 0) return false;
   const replicas = catalog.replicas(key);
-  const others = replicas.filter(({ store }) => !lacking.has(store)).map(({ store }) => store);
+  const others = replicas.filter(({ store }) => !absentFrom.has(store)).map(({ store }) => store);
   if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
   const unreachable = replicas.filter(({ store }) => store !== self.store && !sourceOf(context, store));
   // The replicas that have not responded are up, but are bootstrapping too. Waiting for them could

@@ -1,6 +1,9 @@
 /** The number of short-lived keys per node that are exempt from throttling. They add only seconds of garbage collection work. */
 const FREE_KEYS = 10_000;
-/** After this time all new keys are throttled, because clients may delete them through another node, or shorten their TTL. */
+/**
+ * Once garbage collection has been behind for this long, even keys with a long TTL or none are throttled. Clients may
+ * be deleting them through another node, or shortening their TTL.
+ */
 const LASTING_MS = 300_000;
 
 /**
@@ -16,6 +19,7 @@ export type KeyEffect = number | 'delete' | undefined;
 export class ThrottlePeriod {
   readonly #sinceMs: number;
   #freeKeys = FREE_KEYS;
+  /** The number of deletes in this period that no new key has been matched with yet. */
   #deletes = 0;
 
   /** `sinceMs` is the time of garbage collection's last pause. */
@@ -25,7 +29,7 @@ export class ThrottlePeriod {
 
   /**
    * Records an operation, and returns whether to throttle it. A new key is throttled if its TTL is
-   * shorter than this period so far, or if it replaces a deleted key.
+   * shorter than this period so far, or if it follows a delete: each delete makes one new key count as short-lived.
    */
   limits(effect: KeyEffect, nowMs: number): boolean {
     if (effect === 'delete') this.#deletes += 1;

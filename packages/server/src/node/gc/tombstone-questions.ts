@@ -119,11 +119,11 @@ export class TombstoneQuestions {
         const namespaces = new Set<NamespaceId>();
         const writes: RecordWrite[] = [];
         let promisedRound = 0;
-        const agreed = tombstones.map(([key, of, proposer], at) => {
+        const agreed = tombstones.map(([key, tombstoneRound, proposer], at) => {
           if (!catalog.isHeldHere(key) || !this.#includesAllReplicas(ids, key)) return false;
-          if (!this.#agrees(key, view.record(at), { round: of, proposer })) return false;
+          if (!this.#agrees(key, view.record(at), { round: tombstoneRound, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
-          localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, of]]);
+          localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, tombstoneRound]]);
           const bytes = view.record(at);
           const state = bytes && decodeRegister(bytes);
           promisedRound = Math.max(promisedRound, promisedRoundOf(state, floorOf(view, key)));

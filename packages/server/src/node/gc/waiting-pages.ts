@@ -3,8 +3,9 @@ import { compareDeadOrder, type DeadOrder, parseDeadPlace } from '../../ports/de
 import type { DeadPage, DeadPlace } from '../../ports/store.ts';
 import type { WaitingRows } from './waiting-rows.ts';
 
-/** A page of `Store.deadRows` in which no row could be removed, and none can be until `mayBeDue` returns true. */
+/** A page of deleted or expired rows in which no row could be removed, and none can be until `mayBeDue` is true. */
 export interface WaitingPage {
+  /** The scan positions at which the page starts (exclusive) and ends. */
   readonly after: DeadPlace | undefined;
   readonly next: DeadPlace;
   readonly rows: WaitingRows;
@@ -18,6 +19,7 @@ export interface WaitingPage {
 export class WaitingPages {
   /** The waiting pages from the previous pass that the current pass has not reached yet, last page first. */
   #ahead: WaitingPage[] = [];
+  /** The waiting pages that the current pass has skipped or found so far, in scan order. */
   #passed: WaitingPage[] = [];
 
   beginPass(): void {

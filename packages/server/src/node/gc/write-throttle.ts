@@ -14,7 +14,7 @@ const ROWS_MIN = 256;
  * The number of processed rows that earns writers one new key. A deleted or expired key is processed
  * twice at each of its replicas, and each replica may have its own writers.
  */
-const ROWS_FOR_A_KEY = 16;
+const ROWS_PER_NEW_KEY = 16;
 /** The minimum allowance of new keys per second, even while garbage collection waits for a slow replica. */
 const KEYS_PER_SECOND_MIN = 100;
 const WAIT_MS_MAX = 2_000;
@@ -30,6 +30,7 @@ const REPORT_MS = 2_000;
  */
 export class WriteThrottle {
   readonly #clock: Clock;
+  /** The namespaces that cause this node's backlog. */
   readonly #namespaces = new Set<NamespaceId>();
   /** Rises while garbage collection works on registers that are due, and falls while it works on other rows. */
   #busyMs = 0;
@@ -54,10 +55,10 @@ export class WriteThrottle {
     const many = [...Map.groupBy(due, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
     for (const [id] of many) this.#namespaces.add(id);
     this.#isBusy = many.length > 0;
-    this.#earn(due.length / ROWS_FOR_A_KEY);
+    this.#earn(due.length / ROWS_PER_NEW_KEY);
   }
 
-  /** Called when garbage collection has time to pause. */
+  /** Ends the throttling that this node's own backlog causes. Called when garbage collection has time to pause. */
   release(): void {
     this.#namespaces.clear();
     [this.#busyMs, this.#isBusy, this.#keysToReport] = [0, false, 0];

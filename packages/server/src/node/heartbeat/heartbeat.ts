@@ -84,8 +84,8 @@ export class Heartbeat {
 
   /**
    * Whether this node may send hellos and pings to the peer. Nodes that share this node's database get
-   * neither until this node has verified that the database lost no writes. Before that, its report would
-   * prove nothing: it would only repeat the database's state, even after a loss.
+   * neither until this node has verified that the database lost no writes. They use its messages as evidence of how
+   * far the database had got. Before the check, a message would only repeat the database's state, even after a loss.
    */
   #maySendTo(peer: Peer): boolean {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
@@ -104,8 +104,8 @@ export class Heartbeat {
       claims,
     ]);
     // Ping immediately, without waiting for the next tick. Only a ping carries this node's clock, which
-    // the peer may need for its first write. This ping also lists accepted losses, so that a node that has
-    // missed an acceptance issues no versions before learning of it.
+    // the peer may need for its first write. This ping also lists the data losses that an operator has accepted, so
+    // that a peer that missed such a decision learns of it before it assigns versions to new writes.
     this.#ping(peer, this.#state(this.#context.losses.known));
   }
 
@@ -120,8 +120,9 @@ export class Heartbeat {
   }
 
   /**
-   * Whether every connected peer has responded to the ping that announced this node's shutdown. Urgent messages arrive in order,
-   * so this node has then received every small request that the peers sent before they knew of the shutdown.
+   * Whether every connected peer has responded to the ping that announced this node's shutdown. Pongs and small
+   * requests use the same priority lane, which keeps their order. So this node has then received every small request
+   * that the peers sent before they knew of the shutdown.
    */
   get hasLeft(): boolean {
     return [...this.#shutdownPings].every(([{ node, isUp }, wallMs]) => !isUp || !this.#unanswered.has(node, wallMs));
@@ -141,7 +142,7 @@ export class Heartbeat {
   }
 
   /** Sends a ping, and returns its wall time, which identifies the matching pong. */
-  #ping(peer: Peer, state = this.#state(), more: Extras = []): number {
+  #ping(peer: Peer, state = this.#state(), reports: Extras = []): number {
     const { store, bootstrap, clock, catalog } = this.#context;
     // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these times.
     const wallMs = Math.floor(clock.wallMs());
@@ -164,7 +165,7 @@ export class Heartbeat {
         ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
         ...state,
         ...gradesFor(this.#context, peer),
-        ...more,
+        ...reports,
       ]),
     );
     return wallMs;
@@ -220,6 +221,7 @@ export class Heartbeat {
     if (isFirst) identity.onMet(false);
   }
 
+  /** Whether the peer's cluster file places keys differently. That matters only until a layout has been agreed. */
   #hasDifferentPlacement({ layout, progress }: Peer): boolean {
     const { catalog, layoutFingerprint } = this.#context;
     const areFilesInUse = catalog.layout.epoch === 0 && progress.epoch === 0;

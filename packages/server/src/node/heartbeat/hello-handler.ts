@@ -19,6 +19,7 @@ export interface HelloCollaborators {
 export class HelloHandler {
   readonly #context: Dependencies;
   readonly #collaborators: HelloCollaborators;
+  /** The peers whose store differs from the one in the cluster file, so that each is logged only once. */
   readonly #misplaced = new Set<NodeName>();
 
   constructor(context: Dependencies, collaborators: HelloCollaborators) {
@@ -46,7 +47,7 @@ export class HelloHandler {
     identity.onMet(isFirst);
   }
 
-  /** Fences the peer if the loss of its disk, or of this store's disk, was accepted. Returns whether the peer is fenced. */
+  /** Fences the peer if an operator has declared its disk, or this store's disk, lost. Returns whether it is fenced. */
   fenceIfLost(peer: Peer): boolean {
     const { losses } = this.#context;
     peer.isFenced = losses.isOwnDiskFenced || losses.isStoreFenced(peer.storeId);

@@ -1,4 +1,6 @@
-// Builds the ping fields that propagate reports of lost disks and lost rows.
+// Builds and reads the ping fields that tell all nodes about lost data. A *loss* says that keys may be gone with the
+// disks of some stores, and its `mark` is an upper bound on the affected namespaces' base version at that time.
+// An *incomplete* store has lost some rows, so a key that it lacks has not necessarily been deleted.
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
@@ -30,8 +32,8 @@ export function lossFields(losses: readonly Loss[]): Extras {
 }
 
 /**
- * Builds the ping field that lists incomplete stores. Omits ids that their stores are known to have
- * replaced. A store lists its own id until its refill has finished.
+ * Builds the ping field that lists the ids of incomplete stores. Omits an id if its store is known to have a new one.
+ * But a store lists its own former id until it has finished copying its data from the other replicas again.
  */
 export function incompleteFields({
   bootstrap,

@@ -1,4 +1,5 @@
-// The components that exchange stats with their counterparts on the peers. Their reports are only piggybacked on pings.
+// Rate limits, quotas, alerts and the garbage collection throttle exchange reports with their counterparts on the
+// peers. This file attaches those reports to outgoing pings, and delivers the reports of incoming pings.
 
 import {
   announcedAlerts,

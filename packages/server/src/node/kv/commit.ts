@@ -16,12 +16,12 @@ export interface ClientCommit {
   /** The results that a read-modify-write has read. Nothing is written unless all these keys are unchanged. */
   readonly checks?: ReadonlyMap<string, KeyReadResult> | undefined;
   readonly operations: readonly CommitOperation[];
-  /** See `RequestedTransaction.forUpdate`. */
+  /** Whether the client reads these keys in order to write them next. See `RequestedTransaction.forUpdate`. */
   readonly forUpdate?: boolean | undefined;
 }
 
 export interface CommitOperation extends KeyOperation {
-  /** Edits that are applied immediately after the action. Only a key with a check can have them. */
+  /** Partial updates that are applied immediately after the action. Only a key that is in `checks` can have them. */
   readonly edits?: readonly Edit[] | undefined;
 }
 
@@ -40,9 +40,11 @@ export interface CommitResult {
   readonly outcomes: readonly Outcome<KeyOperationResult>[];
   /** Set if all operations have failed together. */
   readonly failure?: Error | undefined;
-  /** See `TransactionAnswer`. */
+  /** Whether the request was a retry of a transaction that had already been committed. */
   readonly isRepeat?: boolean | undefined;
+  /** Whether the client now holds a reservation on the keys. */
   readonly hasTurn?: boolean | undefined;
+  /** Whether the results come from an optimistic read. */
   readonly isGuess?: boolean | undefined;
 }
 

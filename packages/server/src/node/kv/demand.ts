@@ -24,7 +24,7 @@ export class Demand implements DemandService {
   #periods = [new Map<string, number>(), new Map<string, number>()] as const;
   #sinceMs: readonly [current: number, before: number];
   #untilSample = 1;
-  #stride = 1;
+  #randomState = 1;
 
   constructor(context: Pick<NodeContext, 'catalog' | 'clock'>) {
     this.#context = context;
@@ -48,15 +48,15 @@ export class Demand implements DemandService {
   }
 
   /**
-   * A Misra-Gries summary: once it is full, a new key decrements the count of every other key. So rare
-   * keys are evicted, and frequent keys stay.
+   * Samples a key access, to find the hottest keys. The samples form a Misra-Gries summary: once it is full, a new key
+   * decrements the count of every other key. So rare keys are evicted, and frequent keys stay.
    */
   onUse(namespace: string, key: string): void {
     if (--this.#untilSample > 0) return;
     // Irregular strides prevent a client that cycles through its keys from always being sampled on the same key.
-    this.#stride = (Math.imul(this.#stride, 1_664_525) + 1_013_904_223) >>> 0;
-    this.#untilSample = 1 + ((this.#stride >>> 16) % (2 * SAMPLED_ONE_IN - 1));
-    this.#age();
+    this.#randomState = (Math.imul(this.#randomState, 1_664_525) + 1_013_904_223) >>> 0;
+    this.#untilSample = 1 + ((this.#randomState >>> 16) % (2 * SAMPLED_ONE_IN - 1));
+    this.#rotatePeriods();
     const [samples] = this.#periods;
     const name = `${namespace}\0${key}`;
     if (samples.has(name) || samples.size < KEYS_MAX) samples.set(name, (samples.get(name) ?? 0) + 1);
@@ -66,7 +66,7 @@ export class Demand implements DemandService {
         else samples.set(other, count - 1);
   }
 
-  #age(): void {
+  #rotatePeriods(): void {
     const [nowMs, [sinceMs]] = [this.#context.clock.monotonicMs(), this.#sinceMs];
     if (nowMs - sinceMs < PERIOD_MS) return;
     const isRecent = nowMs - sinceMs < 2 * PERIOD_MS;
@@ -76,7 +76,7 @@ export class Demand implements DemandService {
   }
 
   hottestKeys(): readonly HotKey[] {
-    this.#age();
+    this.#rotatePeriods();
     const { catalog, clock } = this.#context;
     const [current, previous] = this.#periods;
     const [, previousSinceMs] = this.#sinceMs;

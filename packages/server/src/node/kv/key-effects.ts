@@ -8,7 +8,11 @@ import { withTtl } from './ttl.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Classifies each operation for `WriteThrottle`. A write that is conditional on a version, such as a lock renewal, creates no key. */
+/**
+ * Classifies each operation for `WriteThrottle`, which limits new keys while garbage collection is behind. The effect
+ * is `'delete'`, the TTL in milliseconds of a key that the operation may create, or `undefined` for neither.
+ * A write that is conditional on a version, such as a lock renewal, creates no key.
+ */
 export function keyEffectsOf(
   { operations }: ClientCommit,
   { conditions }: RequestOptions,

@@ -82,6 +82,7 @@ export class KeyValues implements KeyValueService {
     return allForClient(mutations, await this.#commit(namespace, mutations, options), options);
   }
 
+  /** Returns the results of an earlier request with the same write id. Writes nothing. */
   async resultsOf(
     namespace: string,
     mutations: readonly KeyMutation[],
@@ -114,9 +115,9 @@ export class KeyValues implements KeyValueService {
     };
     if (options.writeId) return recent.once(namespace, all, options, commit);
     if (!options.isOrderedWithUpdates) return commit();
-    const wanted = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
+    const lockRequest = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
     const keys = all.map(({ key }) => key);
-    return locks.hold(wanted, keys, () => commit());
+    return locks.hold(lockRequest, keys, () => commit());
   }
 }
 
@@ -125,7 +126,7 @@ function countsFields({ action }: KeyMutation): boolean {
 }
 
 /**
- * Sums are returned in the order of the request's fields. They are labeled with field names before the
+ * An increment of several fields returns their new sums in the request's order. This adds the field names before the
  * result is cached, because a duplicate request may order its fields differently.
  */
 function withNamedSums(operations: readonly KeyMutation[], result: CommitResult): CommitResult {

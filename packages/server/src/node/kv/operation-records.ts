@@ -52,6 +52,7 @@ export class OperationRecords {
 
   add({ requestId, traceId, trace, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
+    // The caller of a tentative step retries it in smaller parts. No client sees its rejection, so it is not recorded.
     if (isTentative && REJECTIONS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;

@@ -27,7 +27,10 @@ interface CommitScope {
   readonly request: RunningRequest;
 }
 
-/** Validates the operations of a commit against their namespace, and converts them to the form in which replicas store them. */
+/**
+ * Validates the operations of a commit against their namespace, and converts them to the form in which replicas store
+ * them. The commit of a read-modify-write has `checks`: what it read of each key, which must still be unchanged.
+ */
 export class Preparer {
   readonly #context: Dependencies;
   readonly #tokens: Tokens;
@@ -51,43 +54,44 @@ export class Preparer {
     request: RunningRequest,
   ): Prepared | Promise<Prepared> {
     if (commit.kind === 'transaction' && namespace.mode !== 'strong') throw needsStrongNamespace(namespace);
-    const run = { namespace, checks: commit.checks, session, request };
-    const prepared = mapAll(withChecks(commit), (operation) => this.#prepareOrFail(run, operation));
+    const scope = { namespace, checks: commit.checks, session, request };
+    const prepared = mapAll(withChecks(commit), (operation) => this.#prepareOrFail(scope, operation));
     if (prepared instanceof Promise || namespace.quotaBytes !== undefined)
-      return this.#withQuotaCheck(run, commit, prepared);
+      return this.#withQuotaCheck(scope, commit, prepared);
     return admitted(prepared, commit, request);
   }
 
   #prepareOrFail(
-    run: CommitScope,
+    scope: CommitScope,
     operation: CommitOperation,
   ): Outcome<PreparedOperation> | Promise<Outcome<PreparedOperation>> {
     try {
-      const prepared = this.#prepare(run, operation);
+      const prepared = this.#prepare(scope, operation);
       return prepared instanceof Promise ? prepared.catch(asFailure) : prepared;
     } catch (thrown) {
       return asFailure(thrown);
     }
   }
 
-  #prepare(run: CommitScope, given: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
-    const { namespace, checks, request } = run;
+  #prepare(scope: CommitScope, given: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
+    const { namespace, checks, request } = scope;
     const found = checks?.get(given.key);
-    const asked = found && namespace.mode === 'strong' ? this.#asWholeChange(namespace, given, found) : given;
+    const asked = found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, given, found) : given;
     const { action } = asked;
-    if (typeof action === 'string') return this.#prepared(run, asked, found, undefined, undefined);
+    if (typeof action === 'string') return this.#prepared(scope, asked, found, undefined, undefined);
 
     if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
     if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
     const value = valueIn(action);
     const rejection = value && rejectionIfExpired(value, this.#context.clusterClock);
-    // The value keeps the TTL that was read, and that TTL has since expired. The next attempt will find the key without a value.
+    // A read-modify-write has kept the expiry time that it read, and that time has since passed. Report a conflict, so
+    // that the update runs again and finds the key without a value.
     if (rejection && checks) throw new Conflict();
     if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStore(namespace, action);
     return mutation instanceof Promise
-      ? mutation.then((later) => this.#prepared(run, asked, found, later, rejection))
-      : this.#prepared(run, asked, found, mutation, rejection);
+      ? mutation.then((later) => this.#prepared(scope, asked, found, later, rejection))
+      : this.#prepared(scope, asked, found, mutation, rejection);
   }
 
   #prepared(
@@ -116,7 +120,7 @@ export class Preparer {
   }
 
   /** A strong key cannot change between its read and its write, so the whole effect of an update on it collapses into one put or delete. */
-  #asWholeChange(namespace: Namespace, operation: CommitOperation, { values }: KeyReadResult): CommitOperation {
+  #asPutOrDelete(namespace: Namespace, operation: CommitOperation, { values }: KeyReadResult): CommitOperation {
     const { key, action, edits = [] } = operation;
     if (typeof action === 'string' || action.kind === 'create') return operation;
     const updated = action.kind === 'edit' ? { edits: [action.edit, ...edits] } : { mutation: action, edits };
@@ -162,7 +166,8 @@ function withChecks({ operations, checks }: ClientCommit): readonly CommitOperat
 }
 
 /**
- * Turns rejections into failures, unless they must be deferred because the request may be a retry.
+ * Replaces each operation that has a pending rejection (`refusal`) with that error. If the request may be a retry, the
+ * rejection stays pending, because a retry of an applied write must still get its original result.
  * @throws the first failure of an atomic commit
  */
 function admitted(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {

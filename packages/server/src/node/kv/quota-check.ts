@@ -36,7 +36,7 @@ export interface PlannedWrite {
   readonly isDelete?: boolean;
 }
 
-type HeldValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
+type StoredValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
 
 /**
  * Decides whether clients' writes fit into the quota of their namespace. Only the node that receives a request checks the quota.
@@ -99,8 +99,8 @@ export class QuotaCheck {
   async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
     const replaced =
       namespace.mode === 'strong'
-        ? await this.#chosen(write, request)
-        : await this.#replaced(write, namespace, request);
+        ? await this.#currentStrongValue(write, request)
+        : await this.#replacedValues(write, namespace, request);
     const wallMs = this.#context.clusterClock.wallMs();
     const live = replaced.filter((value) => isLive(value, wallMs));
     if (live.length === 0) return write.isDelete ? 0 : bytesOf(write);
@@ -113,17 +113,17 @@ export class QuotaCheck {
     return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
   }
 
-  async #chosen({ key }: PlannedWrite, request: RunningRequest): Promise<readonly HeldValue[]> {
+  async #currentStrongValue({ key }: PlannedWrite, request: RunningRequest): Promise<readonly StoredValue[]> {
     const { value } = await this.#relaxedReads.read(key, request);
     return value ? [value] : [];
   }
 
   /** The stored values that a write in an eventual namespace replaces. The key's other values stay, as siblings of the new one. */
-  async #replaced(
+  async #replacedValues(
     { key, context, edits }: PlannedWrite,
     namespace: Namespace,
     request: RunningRequest,
-  ): Promise<readonly HeldValue[]> {
+  ): Promise<readonly StoredValue[]> {
     const { record } = await this.#reads.read(key, NO_TOKEN, request);
     if (!record) return [];
     const viewOptions = viewOptionsOf(this.#context, namespace, record);

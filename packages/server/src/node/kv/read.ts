@@ -45,7 +45,7 @@ export interface ReadCollaborators {
  * Runs every read of one key, and every snapshot read of several keys, in stages:
  * 1. **Resolve** the namespace. In a strong namespace, `kv/strong-key-values.ts` runs the next two stages.
  * 2. **Fetch** the key's record from as many replicas as the level requires (`eventual/record-reads.ts`).
- * 3. **Build** the result: the record's live values with its changes applied, and the tokens that the
+ * 3. **Build** the result: the record's live values with its partial updates (changes) applied, and the tokens that the
  * client sends back in later requests.
  * 4. **Decompress** values that are stored compressed, unless the client accepts them compressed.
  * Each stage returns synchronously if it need not wait. Most reads are served immediately by the
@@ -76,7 +76,7 @@ export class Reads {
 
   /**
    * Reads a snapshot of keys of an eventual namespace at their decider (the replica that orders their
-   * atomic operations). Counts as `reads` reads in the metrics.
+   * atomic operations). `reads` is the number of reads to record in the metrics.
    * @throws NotAtomic if the keys' total size is too large
    */
   readTogether(
@@ -170,8 +170,8 @@ export class Reads {
   }
 
   /**
-   * Calls `notify` if this store's row is small. Another replica may have a larger row, but that uses
-   * memory only once it has crossed the link.
+   * Calls `notify` if this store's row is small. The read then holds little memory while it waits for other regions, so
+   * the caller can start more reads. Another replica may have a larger row, but that uses memory only once it arrives.
    */
   async #notifyIfSmall(key: RecordKey, notify: () => void): Promise<void> {
     const { catalog, store } = this.#context;

@@ -21,6 +21,7 @@ interface Slot {
 interface Entry extends Slot {
   /** A hash of the nonce, the namespace and the key. The strings themselves could keep the whole request in memory. */
   readonly check: number;
+  /** A hash of the request's content. */
   readonly fingerprint: number | undefined;
   /** The results of a batch, indexed by each write's position in the batch. */
   parts: (Part | undefined)[] | undefined;
@@ -28,6 +29,7 @@ interface Entry extends Slot {
 
 /** The writes of a batch that were committed together. */
 interface Part extends Slot {
+  /** Their positions in the batch. */
   readonly places: readonly number[];
 }
 
@@ -42,6 +44,8 @@ type Generation = Map<string, Entries>;
  * Deduplicates writes by caching the results of this node's most recent writes by write id. A duplicate
  * that a runtime or proxy sends to the same node gets the original result, or waits for it. This works
  * in all namespaces and for batches, but does not survive a restart.
+ * A *write id* has the client's id, a sequence number and a nonce. It may also have a *ticket*, which lets the client
+ * deliberately *retry* the write. A retry is deduplicated by the strong key's register, not by this cache.
  */
 export class RecentWrites {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -84,8 +88,8 @@ export class RecentWrites {
   }
 
   /**
-   * The result of a write that is in progress or has finished. A retryable rejection is not cached,
-   * because the client may be asking about its retry, which can still arrive.
+   * Looks up the result of a write that is in progress or has finished, without running it. A write that ended in a
+   * retryable rejection counts as unknown: the client may have resent it, and that copy can still arrive.
    * @throws UnknownWrite, ReusedWriteId
    */
   resultOf(
@@ -109,7 +113,10 @@ export class RecentWrites {
     return entry;
   }
 
-  /** Also promotes an entry from the older generation, because a write that is resent after a rejection needs the full retention time. */
+  /**
+   * Adds an entry to the newer generation, even if it is in the older one. A write that is resent after a rejection
+   * needs the full retention time.
+   */
   #keep({ client, sequence }: WriteId, entry: Entry): void {
     const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
     if (entryIn(entries, sequence, entry.check)) return;
@@ -140,12 +147,15 @@ export class RecentWrites {
     [this.#newer, this.#newerCount, this.#newerSinceMs] = [new Map(), 0, nowMs];
   }
 
-  /** `isStored`: the key's register records any success of this write, so it need not be cached in memory. */
+  /**
+   * Drops a result that need not be cached, and accounts for its size. With `isStored`, the key's register records any
+   * success of this write, so only a failure is cached.
+   */
   #onResult(slot: Slot, result: CommitResult, isStored: boolean): CommitResult {
     const { outcomes } = result;
     if (outcomes.every(isRetryable) || (isStored && !(outcomes[0] instanceof Error))) slot.result = undefined;
     for (const outcome of outcomes) {
-      // Until its stack is read, an error keeps the closures of its request alive, and with them the value.
+      // Reading an error's stack also frees memory: until then, it keeps the request's closures and value alive.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
       this.#newerCount += Math.floor((text?.length ?? 0) / RESULT_BYTES);
     }

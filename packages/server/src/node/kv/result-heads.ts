@@ -1,4 +1,5 @@
-// Builds the metadata (*head*) of a read or write result: causal context, ETag, session token and receipt.
+// Builds the metadata (*head*) of a read or write result: causal context, ETag, session token, and the receipt,
+// which says how the request was served.
 
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { Ticket } from '@meridian/core/base/write-id';
@@ -27,6 +28,7 @@ export interface Seen {
    */
   readonly etagSuffix?: string;
   readonly version?: number;
+  /** Lets the client retry its later writes to this namespace on any node. Only strong namespaces issue one. */
   readonly ticket?: Ticket | undefined;
   /** Set for a read. Other readers of the key will get the same tokens. */
   readonly isRead?: boolean;

@@ -53,6 +53,7 @@ export function seenValues(
           context: tokens.context(key, contextOfValue(record, value, viewOptions.decompress)),
           conflicts: value.conflicts,
         }));
+  // Also list the deletes and field removals that lost a conflict with a concurrent write ("overruled").
   const lost = live[0] && overruledIn(record, live[0], viewOptions);
   if (!lost?.length) return values;
   const overruled = lost.map(({ path, dot, timeMs }) => ({

@@ -30,27 +30,27 @@ export class SettledWrites {
   /** Becomes `#settled` once the caches have caught up with it. */
   #next = NO_SAMPLE;
 
-  /** For `deliveredTo`, see `StreamSender`. */
+  /** `deliveredTo` returns the sequence up to which all other stores have acknowledged this store's writes. */
   constructor(context: Dependencies, deliveredTo: () => Sequence) {
     this.#context = context;
     this.#deliveredTo = deliveredTo;
   }
 
   /**
-   * The part of a writer's session token that must be stored with its value. With one store per region,
-   * that is the whole token: it is short there, and it lets a node that restarts during a network
-   * partition serve reads of the value before any peer has confirmed its disk.
+   * The part of a writer's session token that must be stored with its value: the writes that are not settled yet.
+   * With one store per region, the whole token is stored. It is short there. It also lets a node that restarts during a
+   * network partition serve reads of the value before any peer has confirmed that its disk was not rolled back.
    */
   toStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
     if (session.size === 0 || !catalog.hasRegionOfSeveralStores || !upgrade.isOn(SETTLED_SESSIONS_SINCE))
       return session;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#checkedAtMs >= PING_MS) this.#check(nowMs);
+    if (nowMs - this.#checkedAtMs >= PING_MS) this.#refresh(nowMs);
     return withoutSettled(session, this.#settled);
   }
 
-  #check(nowMs: number): void {
+  #refresh(nowMs: number): void {
     const { peers, store } = this.#context;
     this.#checkedAtMs = nowMs;
     const mayBeCached = store.shared !== undefined || [...peers.all()].some(({ isStoreShared }) => isStoreShared);

@@ -48,9 +48,9 @@ export class SeveralKeys implements SeveralKeysService {
   ): Promise<readonly Outcome<KeyOperationResult>[]> {
     const { writes, locks } = this.#dependencies;
     const written = operations.filter(({ action }) => action !== 'get').map(({ key }) => key);
-    const wanted = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };
+    const lockRequest = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };
     const commitAs = (kind: 'each' | 'step') =>
-      locks.hold(wanted, written, () => writes.commit(name, { kind, operations }, options));
+      locks.hold(lockRequest, written, () => writes.commit(name, { kind, operations }, options));
     if (operations.length === written.length && written.length <= 1)
       return (await commitAs('each')).outcomes.map(resultOf);
     const keys = operations.map(({ key }) => key);
@@ -66,7 +66,10 @@ export class SeveralKeys implements SeveralKeysService {
     return this.#dependencies.updates.run(name, keys, updater, options);
   }
 
-  /** Starts synchronously if the namespace is known, so that the work is charged to the caller's time slice. */
+  /**
+   * Checks that the keys can be used in one atomic operation, and then runs `work`. Starts synchronously if the
+   * namespace is known, so that the work is charged to the caller's time slice.
+   */
   #inAtomicBatch<Result>(
     name: string,
     keys: readonly string[],

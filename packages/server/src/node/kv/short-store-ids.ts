@@ -7,7 +7,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'peers' | 'store'>;
 /** Tokens of up to this many stores keep their full ids. */
 const FULL_IDS_MAX = 16;
 /** The prefix of a shortened id. No store name starts with it. */
-const MARK = '~';
+const SHORT_ID_PREFIX = '~';
 /** The length of a shortened id, in base 36 digits (41 bits). Among 1,000 ids, the chance of a collision is 1 in 5 million. */
 const DIGITS = 8;
 const REFRESH_MS = 1_000;
@@ -37,7 +37,7 @@ export class ShortStoreIds {
    * new disk, which reads from other stores until it is bootstrapped.
    */
   restore(token: SessionToken): SessionToken {
-    const short = [...token.keys()].filter((id) => id.startsWith(MARK));
+    const short = [...token.keys()].filter((id) => id.startsWith(SHORT_ID_PREFIX));
     if (short.length === 0) return token;
     const isRecent = this.#context.clock.monotonicMs() - this.#refreshedAtMs <= REFRESH_MS;
     if (!isRecent || !short.every((id) => this.#fullOf.has(id))) this.#refresh();
@@ -52,7 +52,9 @@ export class ShortStoreIds {
       ...store.positions.keys(),
       ...all.flatMap((peer) => [peer.storeId ?? store.id, ...peer.applied.keys()]),
     ]);
-    const pairs = [...ids].map((id) => [id, (MARK + hashes.text(id).toString(36).slice(-DIGITS)) as StoreId] as const);
+    const pairs = [...ids].map(
+      (id) => [id, (SHORT_ID_PREFIX + hashes.text(id).toString(36).slice(-DIGITS)) as StoreId] as const,
+    );
     this.#fullOf = new Map(pairs.map(([id, short]) => [short, id]));
     this.#shortOf = new Map(pairs.filter(([id]) => all.every((peer) => peer.storeId === id || peer.applied.has(id))));
     this.#refreshedAtMs = clock.monotonicMs();

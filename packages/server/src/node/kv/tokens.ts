@@ -24,9 +24,19 @@ const ETAG_LENGTH = 20;
 /** Only one in this many cache misses is added to the cache, so that keys that are read only once cost little. */
 const MISSES_PER_INSERT = 8;
 
+// An encoded context is a version vector, followed by those of these optional parts that it needs, in this order:
+// - `incarnation`: which lifetime of the key, between its creation and its deletion, the client read;
+// - `own`: the dot of one write that the client has seen beyond the vector, usually its own;
+// - `totals`: for a counter, each store's subtotal as the client saw it;
+// - `inherited`: further writes that the writers of the values had seen;
+// - `version` and `shownAs`: which of several conflicting values the client replaces. `shownAs` is that value's digest,
+//   or `BY_DOT` if `own` identifies the value;
+// - `fieldTotals`: like `totals`, for each field that is a counter.
+// The following markers are reserved numbers, which announce a part at a position that otherwise holds another one.
+
 /**
- * Encodes `BY_DOT` when no field is a counter. It needs its own marker, because an empty list of
- * totals means that too many fields are counters.
+ * Written instead of `BY_DOT` if there are no `fieldTotals`. An empty list cannot express that, because it means that
+ * the client saw more counter fields than a context can hold.
  */
 const BY_DOT_WITHOUT_COUNTS = 2;
 /** Marks that `Context.version` follows, and then `shownAs`. */
@@ -80,8 +90,9 @@ export class Tokens implements SessionService {
   }
 
   /**
-   * Caches the signed tokens of frequently read keys. Writes need no invalidation, because they change the
-   * vector. A context that carries more than its vector and its incarnation is never cached.
+   * Returns the cached signed tokens of a frequently read key, or `undefined` if the caller must sign them itself.
+   * Writes need no invalidation, because they change the vector. A context that carries more than its vector and its
+   * incarnation is never cached.
    */
   ofRead(key: RecordKey, context: Context): SignedRead | undefined {
     if ('totals' in context) return undefined;
@@ -229,18 +240,20 @@ function flat(text: string): string {
 export function readContext(reader: ByteReader): Context {
   const vector = readVector(reader);
   if (reader.isAtEnd) return { vector };
-  const named = readDot(reader);
-  if (named.store !== '' || named.sequence !== WITH_INCARNATION) return withOwn(vector, named, reader);
+  const dot = readDot(reader);
+  if (dot.store !== '' || dot.sequence !== WITH_INCARNATION) return readRestOfContext(vector, dot, reader);
   const incarnation = incarnationOfEntries([reader.varint(), reader.varint()]);
-  return reader.isAtEnd ? { vector, incarnation } : { ...withOwn(vector, readDot(reader), reader), incarnation };
+  return reader.isAtEnd
+    ? { vector, incarnation }
+    : { ...readRestOfContext(vector, readDot(reader), reader), incarnation };
 }
 
 function readDot(reader: ByteReader): Dot {
   return { store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence };
 }
 
-function withOwn(vector: VersionVector, named: Dot, reader: ByteReader): Context {
-  const own = named.store === '' ? undefined : named;
+function readRestOfContext(vector: VersionVector, dot: Dot, reader: ByteReader): Context {
+  const own = dot.store === '' ? undefined : dot;
   if (reader.isAtEnd) return { vector, own };
   const totals = readTotals(reader);
   if (reader.isAtEnd) return { vector, own, totals };

@@ -1,5 +1,7 @@
-// Issues tickets (a cluster time and a namespace epoch, which clients send back in write ids), and
-// validates write ids against them (docs/internals/retries.md).
+// A client attaches a *write id* to each write, so that a strong key's register can recognize a retry. Registers
+// remember writes only for a while, and forget them if the namespace is replaced or loses data. So nodes issue
+// *tickets*, which clients send back in write ids: the cluster time, and an *epoch* that changes on such events.
+// This file issues tickets, and rejects writes whose ticket is outdated (docs/internals/retries.md).
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type Ticket, WRITE_ID } from '@meridian/core/base/write-id';
@@ -24,7 +26,7 @@ export function ticketFor({ clusterClock, upgrade }: Dependencies, namespace: Na
 }
 
 /**
- * Rejects an outdated ticket (rule 6).
+ * Rejects a ticket that is from another epoch, too old, or too far in the future (rule 6 in retries.md).
  * @throws INVALID_PARAMETER
  */
 export function checkTicket(context: Dependencies, namespace: Namespace, { timeMs, epoch }: Ticket): void {
@@ -47,7 +49,7 @@ export function clientWriteOf(
   if (!upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
   const { client, lane, sequence, nonce, ticket, isRetry } = writeId;
   return {
-    // A varint holds seven bits per byte.
+    // A hash of the client and its write slot (`lane`). 49 bits fit in a varint of seven bytes.
     lane: Number(BigInt.asUintN(49, hashes.text(`${lane} ${client}`))),
     sequence,
     nonce,

@@ -86,7 +86,8 @@ export class Writes {
   async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
     const { catalog, clock, upgrade } = this.#context;
     const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#collaborators;
-    // A step is either atomic only in the store that decides it, or runs as a transaction. So it has no choice of consistency level.
+    // A step ignores the requested consistency level. In an eventual namespace it is atomic only within the one store
+    // that applies it, and in a strong namespace it runs as a transaction.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
     let committed: CommitResult;
@@ -100,20 +101,20 @@ export class Writes {
         ? throttle.indexesToThrottle(namespace.id, keyEffectsOf(commit, request, namespace, clock))
         : undefined;
       if (throttled) await throttle.take(namespace.id, throttled.length, request.deadline);
-      const run = { namespace, session: tokens.openSession(request.session), request };
+      const scope = { namespace, session: tokens.openSession(request.session), request };
 
       const storesSession = namespace.mode === 'strong' || request.level === 'session';
-      const sessionToStore = storesSession ? this.#collaborators.settled.toStore(run.session) : EMPTY_VECTOR;
+      const sessionToStore = storesSession ? this.#collaborators.settled.toStore(scope.session) : EMPTY_VECTOR;
       const preparing = preparer.prepareAll(namespace, commit, sessionToStore, request);
       const prepared = preparing instanceof Promise ? await preparing : preparing;
 
       if (commit.kind !== 'each') {
-        committed = await this.#applyAtomically(run, commit, prepared as readonly PreparedOperation[]);
+        committed = await this.#applyAtomically(scope, commit, prepared as readonly PreparedOperation[]);
       } else if (namespace.mode === 'strong') {
-        committed = { outcomes: await this.#applyEachStrong(run, prepared as Mutations) };
+        committed = { outcomes: await this.#applyEachStrong(scope, prepared as Mutations) };
       } else {
         const written = await recordWrites.writeEach(accepted(prepared as Mutations), request);
-        committed = { outcomes: this.#buildResults(run, prepared, written) };
+        committed = { outcomes: this.#buildResults(scope, prepared, written) };
       }
       for (const at of throttled ?? []) {
         const outcome = committed.outcomes[at];
@@ -135,19 +136,19 @@ export class Writes {
     return mapAll<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
       if (write instanceof Error) return write;
       const { asked, refusal: rejection } = write;
-      const asAsked = {
+      const originalRequest = {
         asked: asked.action as Mutation<PutValue>,
         sawNoValue: asked.context === '',
         refusal: rejection,
         session,
       };
-      return this.#collaborators.strong.write(namespace, write, asAsked, request).catch(asFailure);
+      return this.#collaborators.strong.write(namespace, write, originalRequest, request).catch(asFailure);
     });
   }
 
   /** `written` has an outcome for each operation that was not rejected earlier. */
   #buildResults(
-    run: CommitScope,
+    scope: CommitScope,
     prepared: readonly Outcome<PreparedOperation>[],
     written: readonly Outcome<WriteOutcome>[],
   ): CommitResult['outcomes'] {
@@ -155,16 +156,16 @@ export class Writes {
     return prepared.map((operation) => {
       if (operation instanceof Error) return operation;
       const outcome = written[next++] as Outcome<WriteOutcome>;
-      return outcome instanceof Error ? outcome : this.#buildResult(run, operation, outcome);
+      return outcome instanceof Error ? outcome : this.#buildResult(scope, operation, outcome);
     });
   }
 
   async #applyAtomically(
-    run: CommitScope,
+    scope: CommitScope,
     commit: ClientCommit,
     prepared: readonly PreparedOperation[],
   ): Promise<CommitResult> {
-    const { namespace, session, request } = run;
+    const { namespace, session, request } = scope;
     const { strongTransactions, recordWrites, reads } = this.#collaborators;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
     const written = await recordWrites.writeTogether(prepared, request, countingReads(request));
@@ -172,12 +173,12 @@ export class Writes {
     const results = mapAll<CommitOperation, Outcome<KeyOperationResult>>(commit.operations, ({ action }, at) => {
       const operation = prepared[at] as PreparedOperation;
       const outcome = written[at] as WriteOutcome;
-      if (action !== 'get') return this.#buildResult(run, operation, outcome);
+      if (action !== 'get') return this.#buildResult(scope, operation, outcome);
       // The writes are already durable, so a value that cannot be decoded must fail only its own read.
       try {
         const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
-        if (!(values instanceof Promise)) return this.#buildResult(run, operation, outcome, values);
-        return values.then((later) => this.#buildResult(run, operation, outcome, later), asFailure);
+        if (!(values instanceof Promise)) return this.#buildResult(scope, operation, outcome, values);
+        return values.then((later) => this.#buildResult(scope, operation, outcome, later), asFailure);
       } catch (thrown) {
         return asFailure(thrown);
       }
@@ -231,7 +232,10 @@ function accepted(prepared: Mutations): readonly PreparedWrite[] {
   return prepared.every(isWrite) ? prepared : prepared.filter(isWrite);
 }
 
-/** Keys that fail independently have their errors returned as outcomes. A single-key update throws, like an atomic commit. */
+/**
+ * Throws the failure of an atomic commit, or of a single-key read-modify-write. In any other commit the keys fail
+ * independently, and their errors are returned as outcomes.
+ */
 function throwFailureOf({ kind, checks }: ClientCommit, { outcomes, failure }: CommitResult): void {
   const thrown = kind === 'each' ? checks && outcomes[0] : failure;
   if (!(thrown instanceof Error)) return;

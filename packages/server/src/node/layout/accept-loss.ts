@@ -21,12 +21,14 @@ type Dependencies = Pick<
 >;
 
 /**
- * Accepts the data losses known to this node, so that the affected strong keys are served again, with
- * versions above the lost ones. When this resolves, all connected nodes know of the acceptance. If it
- * fails partway, the remaining losses are still reported as problems.
- * Disks that were all rolled back together cannot detect the rollback. So if no loss is known, or some
- * disks are known to be older, this raises the versions of all strong namespaces. So does reverting to
- * a fenced disk, which discards the writes to its replacement.
+ * When a majority of a strong key's replicas has lost its data, the key is not served until an operator accepts that
+ * *loss*. Until then the loss is *open*. This accepts the losses known to this node, so that the affected keys are
+ * served again, with versions above the lost ones.
+ * When this resolves, all connected nodes know of the acceptance.
+ * If it fails partway, the remaining losses are still reported as problems.
+ * Disks that were all rolled back together cannot detect the rollback. So if no loss is known, or a known loss is a
+ * rollback, this assumes that all stores were rolled back, and raises the versions of all strong namespaces. It does
+ * the same if this node runs on a fenced disk, because returning to that disk discards the writes to its replacement.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, LAYOUT_CONFLICT
  */
 export async function acceptLoss(
@@ -38,8 +40,9 @@ export async function acceptLoss(
   const { losses, clusterClock, log } = context;
   if (losses.isOwnDiskFenced) await reinstateOnlyStore(context, rollbackOfAll(context));
   const { open } = losses;
-  const unnoticed = open.length === 0 || open.some(({ isRollback }) => isRollback) ? [rollbackOfAll(context)] : [];
-  const all = [...open, ...unnoticed];
+  const assumedRollbacks =
+    open.length === 0 || open.some(({ isRollback }) => isRollback) ? [rollbackOfAll(context)] : [];
+  const all = [...open, ...assumedRollbacks];
   await losses.learn(open.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
   const mark = Math.max(...all.map((loss) => loss.mark));
   try {
@@ -61,12 +64,13 @@ export async function acceptLoss(
   } catch (error) {
     throw withAdvice(error);
   }
-  // This loss is recorded last, so it blocks only a node that was unreachable, until that node has learned the new versions.
-  if (unnoticed.length > 0) await losses.learn(unnoticed);
+  // Record the assumed rollback only now that the versions are raised. It then blocks only a node that was unreachable,
+  // until that node has learned the new versions.
+  if (assumedRollbacks.length > 0) await losses.learn(assumedRollbacks);
   const accepted = {
     stores: storesIn(open),
     namespaces: namesIn(open),
-    ...(unnoticed.length > 0 && { raised: namesIn(unnoticed) }),
+    ...(assumedRollbacks.length > 0 && { raised: namesIn(assumedRollbacks) }),
   };
   log.warn(
     { event: 'loss.accepted', ...accepted },
@@ -87,6 +91,7 @@ function withAdvice(error: unknown): unknown {
   );
 }
 
+/** Describes a loss in which all stores were rolled back, which affects the catalog and the strong namespaces. */
 function rollbackOfAll({ bootstrap, catalog, losses, peers, store }: Dependencies): Loss {
   if (losses.open.length === 0 && !bootstrap.isBootstrapped())
     throw new MeridianError(
@@ -103,7 +108,10 @@ function namesIn(losses: readonly Loss[]): readonly string[] {
   return [...new Set(ids.map(namespaceNameOf))].sort();
 }
 
-/** The former ids of these stores. A store that is down is omitted, because its old disk may have been reattached. */
+/**
+ * The former ids of these stores, which are to be fenced.
+ * A store that is down is omitted, because its old disk may have been reattached.
+ */
 function replacedIds(
   { appliedSequences, peers, store }: Dependencies,
   stores: readonly StoreName[],

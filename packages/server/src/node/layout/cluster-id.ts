@@ -26,6 +26,7 @@ export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement):
       catalog.layout.latest !== undefined &&
       bootstrap.isBootstrapped() &&
       membership.isUnanimous &&
+      // Only the live node with the lowest name proposes an id.
       [...peers.all()].every((peer) => self.node < peer.node || !peers.isLive(peer)),
     pass: async () => {
       // The store's id is random, so its hash serves as a random cluster id.

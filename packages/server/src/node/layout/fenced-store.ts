@@ -16,7 +16,8 @@ export async function reinstateOnlyStore(context: Dependencies, rollback: Loss):
   ensureOnlyStore(context);
   ensureOneDatabase(context);
   const former = store.id;
-  // The open loss blocks strong keys until their versions exceed those that the replacement has issued.
+  // Record the return as a data loss. That blocks strong keys until their versions have been raised above those that
+  // the replacement disk has issued.
   await losses.learn([rollback]).catch(rejectUnwritable);
   await store.renewId().catch(asMeridianError);
   log.warn(
@@ -25,7 +26,7 @@ export async function reinstateOnlyStore(context: Dependencies, rollback: Loss):
   );
 }
 
-/** The agreed layout counts too, because an edited cluster file may omit the other stores. */
+/** Throws if the cluster has other stores. Checks the agreed layout too, as an edited cluster file may omit them. */
 function ensureOnlyStore({ catalog, peers, self }: Dependencies): void {
   const agreed = catalog.layout.latest?.regions.flatMap(({ stores }) => stores) ?? [];
   if (peers.otherStores().length === 0 && agreed.length <= 1) return;

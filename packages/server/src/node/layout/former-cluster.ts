@@ -27,26 +27,29 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
  * uses the store.
  */
 export async function leaveFormerCluster(store: Store, node: NodeName, file: Layout): Promise<void> {
-  const former = store.metadataEntry(CLUSTER_ENTRY);
-  if (former === file.cluster) return;
+  const formerName = store.metadataEntry(CLUSTER_ENTRY);
+  if (formerName === file.cluster) return;
   const before = layoutIn(await store.get(LAYOUT_KEY))?.running?.after ?? [];
-  const known = before.flatMap(({ nodes }) => nodes);
-  const own = file.regions.flatMap(({ nodes }) => nodes);
-  // A fenced disk may have the last copy of some keys. The new id lets it serve them, and the new name keeps it out of its former cluster.
-  const isApart = own.length === 1 && (known.some(({ name }) => name !== node) || isFenced(store));
+  const storedNodes = before.flatMap(({ nodes }) => nodes);
+  const fileNodes = file.regions.flatMap(({ nodes }) => nodes);
+  // The store leaves if the file has one node, and the stored layout has other nodes or the disk is fenced. A fenced
+  // disk may have the last copy of some keys. A new store id lets it serve them, and the new cluster name keeps it out
+  // of its former cluster.
+  const isStandalone = fileNodes.length === 1 && (storedNodes.some(({ name }) => name !== node) || isFenced(store));
   // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of
   // date. So it counts as a copy only if two more conditions hold: the stored layout does not list this node at
   // its current address, and the store last ran with a different cluster file.
-  const isElsewhere = known.every(({ name, peer }) => name !== node || peer !== own[0]?.peer);
-  if (!isApart || (former === undefined && !(isElsewhere && mayBeCopy(store)))) {
-    // Only `Membership` may replace a name, once the peers have confirmed the rename. It also retries if this write fails.
-    if (former === undefined) await store.setMetadataEntry(CLUSTER_ENTRY, file.cluster).catch(() => undefined);
+  const isElsewhere = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
+  if (!isStandalone || (formerName === undefined && !(isElsewhere && mayBeCopy(store)))) {
+    // The store stays in its cluster. Record the cluster's name only if none is recorded: only `Membership` may replace
+    // it, once the peers have confirmed the rename. `Membership` also retries if this write fails.
+    if (formerName === undefined) await store.setMetadataEntry(CLUSTER_ENTRY, file.cluster).catch(() => undefined);
     return;
   }
   // Take a new id first. Under the old id, this write would reuse a sequence that the original store may have given to another write.
   await store.renewId();
   await store.update([LAYOUT_KEY], (view) => ({
-    writes: known.length > 0 ? withLayoutOf(file, view.record(0)) : [],
+    writes: storedNodes.length > 0 ? withLayoutOf(file, view.record(0)) : [],
     notes: new Map([[CLUSTER_ENTRY, file.cluster]]),
     result: undefined,
   }));

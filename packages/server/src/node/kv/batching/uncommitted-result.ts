@@ -12,7 +12,10 @@ import { plainValueOfPut } from '../whole-mutation.ts';
  */
 const UNCOMMITTED = { etag: 'uncommitted', context: '', session: '' };
 
-/** Simulates the result of reading a strong key after `mutation`, as input for the next update in a batch. */
+/**
+ * Simulates the result of reading a strong key after `mutation`, which is not committed yet. Updates that share one
+ * commit (a batch) run in order, and each must see what the previous one has written.
+ */
 export function readResultAfter(
   reader: ValueReader,
   namespace: Namespace,

@@ -27,6 +27,7 @@ export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Upda
 
 export interface QueuedUpdate {
   readonly namespace: Namespace;
+  /** The keys that the update reads. */
   readonly read: readonly string[];
   /** The subset of `read` that the update locks on this node. */
   readonly locked: readonly string[];
@@ -69,10 +70,11 @@ const WRITTEN_BYTES_MAX = 1024 * 1024;
 const SHORT_LIFE_MS = 50;
 
 /**
- * Combines updates that share a strong key into one update of all their keys. Each runs on the values left by
+ * Combines updates (read-modify-writes) that share a strong key into one update of all their keys. An *attempt* reads
+ * the keys, lets each update *decide* what to write, and commits. Each update runs on the values left by
  * the previous updates, and only the final values are committed, on the condition that no key has changed
  * since it was read. So all updates take effect at that moment, in order.
- * A batch only shrinks. A deferred update has had no effect, and runs again in a later batch.
+ * No update joins a running batch, but one can be *deferred*: it has then had no effect, and runs in a later batch.
  */
 export class UpdateBatch implements ScheduledUpdater<undefined> {
   readonly namespace: Namespace;
@@ -83,9 +85,9 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   readonly deferred: QueuedUpdate[] = [];
   readonly #dependencies: BatchDependencies;
   #updates: readonly QueuedUpdate[];
-  /** The outcomes of the attempt that was decided since the last read. */
+  /** The outcomes of the current attempt. Empty from the start of its read until its updates have decided. */
   #outcomes: readonly UpdateOutcome[] = [];
-  /** The outcomes of the last attempt, which a read may have confirmed since. */
+  /** The most recently decided outcomes. They survive a new read, which may only confirm the values that they used. */
   #lastOutcomes: readonly UpdateOutcome[] | undefined;
 
   constructor(dependencies: BatchDependencies, updates: readonly QueuedUpdate[]) {
@@ -103,7 +105,8 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   };
 
   /**
-   * Each key of a commit costs an intent, so the keys of deferred updates are omitted. An empty batch must still release its reservation.
+   * The keys that the commit must include. Each costs a transaction intent, so the keys of deferred updates are
+   * omitted. A batch with no updates left returns all keys, because it must still release its reservation on them.
    */
   readonly usedKeys = (): readonly string[] => (this.#updates.length > 0 ? keysOf(this.#updates) : this.read);
 
@@ -135,7 +138,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
         break;
       }
       const writes = writesOf(outcome);
-      // A key that is created and deleted in one commit would keep its version, so WATCH would miss both writes.
+      // A key that is created and deleted in one commit would keep its version, so Redis WATCH would miss both writes.
       if (writes.some(({ key, mutation }) => mutation.kind === 'delete' && !hasValue(read, key))) break;
       const next = writes.map(({ key, mutation }) =>
         readResultAfter(this.#dependencies.context, this.namespace, found.get(key) as KeyReadResult, mutation),
@@ -168,13 +171,13 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * A failed commit fails the updates that it would have written. These must not run again, because the commit
-   * may still take effect. A failed read fails the first update, unless the updates' keys differ. The values
-   * that the other updates saw may never have been the keys' real values.
+   * Handles a failed attempt. If the commit failed, the updates that had writes fail. They must not run again, because
+   * the commit may still take effect. If the read failed, the first update fails, unless the updates' keys differ.
+   * The other updates are deferred, because the values that they saw may never have been the keys' real values.
    */
   fail(error: unknown): void {
     if (isRejection(error) || this.#mayBeDueToOneKey(error)) {
-      // Nothing was written, and any of the updates may be the cause.
+      // Nothing was written, and any of the updates may be the cause. So each is retried with its own commit.
       for (const update of this.#updates) update.isAlone = true;
       this.deferAll();
       return;
@@ -196,8 +199,9 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * The updater checks its own caller's permissions. For all but the first update, the values count as an
-   * optimistic read, so that a slow script aborts early and does not delay the updates before it.
+   * Runs one update on the values in `found`. The updater checks its own caller's permissions. For all but the first
+   * update, the values count as an optimistic read. A slow script declines such a read, so it aborts early instead of
+   * delaying the commit of the updates before it.
    */
   async #run(
     update: QueuedUpdate,
@@ -210,7 +214,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     try {
       if (!isFirst) await updater.schedule?.(() => readResults[0] as KeyReadResult);
       const decided = await updater.decide(readResults, namespace, isOptimistic || !isFirst);
-      const writes = decided.writes.flatMap((write) => this.#asWhole(write, found));
+      const writes = decided.writes.flatMap((write) => this.#asPutOrDelete(write, found));
       const rejection = await this.#quotaRejection(writes, options);
       return rejection ? { error: rejection } : { result: decided.result, writes };
     } catch (error) {
@@ -219,10 +223,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * Returns one put or delete, or nothing if the key is unchanged.
+   * Converts a write, including its partial updates (edits), into one put or delete. Empty if the key is unchanged.
    * @throws the error of a rejected edit
    */
-  #asWhole(write: KeyUpdated, found: ReadResults): readonly Write[] {
+  #asPutOrDelete(write: KeyUpdated, found: ReadResults): readonly Write[] {
     const { key } = write;
     const readResult = found.get(key);
     invariant(readResult !== undefined, 'an update of a batch writes only the keys that it has read');

@@ -18,7 +18,7 @@ type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'read' | 'options'
 
 /**
  * Controls how an update handles contention. On a key that several nodes change, an attempt without a
- * reservation usually loses, and delays all updates in the queue.
+ * reservation usually fails with a conflict, and delays all updates in the queue.
  */
 export interface Contention {
   /** Whether even the first attempt requests a reservation. */
@@ -98,12 +98,12 @@ export class UpdateQueues {
     for (const name of queue.names) this.#queues.set(name, queue);
     // Each update has its own timeout, which is checked when the update is dequeued.
     const namespace = (updates[0] as QueuedUpdate).namespace.name;
-    const wanted = { namespace, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
-    let hasLost = false;
+    const lockRequest = { namespace, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
+    let hadConflict = false;
     while (updates.length > 0) {
       const locked = keysToLock(updates);
-      const runNext = (): Promise<boolean> => this.#runNext(updates, locked, hasLost);
-      hasLost = await this.#collaborators.locks.hold(wanted, [...locked], runNext);
+      const runNext = (): Promise<boolean> => this.#runNext(updates, locked, hadConflict);
+      hadConflict = await this.#collaborators.locks.hold(lockRequest, [...locked], runNext);
     }
     for (const name of queue.names) this.#queues.delete(name);
   }
@@ -122,28 +122,28 @@ export class UpdateQueues {
     const batch = updates.length > 1 ? new UpdateBatch({ context: this.#context, quotaCheck }, updates) : undefined;
     const isHot = (key: string): boolean => hotKeys.isHot(recordKey(namespace.id, key));
     const expectsConflict = !first.isAlone && (followsConflict || batch?.read.some(isHot) === true);
-    let hasReturned = false;
+    let isRequeued = false;
     const returnsToQueue = (): boolean => {
       const next = batch?.deferred[0] ?? queue[0];
-      hasReturned = !expectsConflict && next !== undefined && fitTogether(first, next);
-      return hasReturned;
+      isRequeued = !expectsConflict && next !== undefined && fitTogether(first, next);
+      return isRequeued;
     };
     const contention = { expectsConflict, returnsToQueue };
     if (!batch) {
       await run(first, contention).then(first.resolve, (error: unknown) =>
-        hasReturned ? queue.unshift(first) : first.reject(error),
+        isRequeued ? queue.unshift(first) : first.reject(error),
       );
-      return hasReturned;
+      return isRequeued;
     }
-    // Use the last update's deadline. With the first, a constantly overloaded key would get no second
-    // attempt, which is the attempt that has a reservation.
+    // Use the last update's deadline. On a constantly overloaded key, the first update's deadline has nearly passed,
+    // so the batch would get no second attempt, which is the attempt that has a reservation.
     const { deadline } = updates.at(-1) as QueuedUpdate;
     await run({ namespace, read: batch.read, deadline, updater: batch, options: batch.options }, contention).then(
       () => batch.succeed(),
-      (error: unknown) => (hasReturned ? batch.deferAll() : batch.fail(error)),
+      (error: unknown) => (isRequeued ? batch.deferAll() : batch.fail(error)),
     );
     queue.unshift(...batch.deferred);
-    return hasReturned;
+    return isRequeued;
   }
 }
 

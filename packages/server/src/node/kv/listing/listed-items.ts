@@ -22,7 +22,10 @@ import type { ListingProgress } from './listing-progress.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'catalog' | 'localStore' | 'self'>;
 
-/** For each row of a page, its value, or `undefined` if the key needs a separate read. */
+/**
+ * For each key of a page, its current value if the rows from a majority of its replicas establish ("prove") that
+ * value. Otherwise `undefined`, and the key needs a separate read.
+ */
 export type Proofs = readonly (Proven | undefined)[];
 
 export interface ListedItem {
@@ -92,14 +95,14 @@ export class ListedItems {
    */
   #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): Proofs | undefined {
     const { catalog } = this.#context;
-    const doubts = rows.map(
+    const needsRead = rows.map(
       ([key, rowsByReplica]) =>
         !isEnough(catalog.quorum(catalog.replicasIn(namespace, key)), rowsByReplica) &&
         [...rowsByReplica.values()].some((row) => unseenFromMs(row) !== 0),
     );
-    if (!doubts.includes(true)) return undefined;
+    if (!needsRead.includes(true)) return undefined;
     return rows.map(([key, rowsByReplica], at) =>
-      doubts[at] ? undefined : { record: this.#combined(key, rowsByReplica) },
+      needsRead[at] ? undefined : { record: this.#combined(key, rowsByReplica) },
     );
   }
 
@@ -150,7 +153,8 @@ export class ListedItems {
     // The token gains only the writes that the value's writer had seen.
     const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
-      // A listing without bodies needs no read permission. The contexts of a listing without conflicts never leave the node.
+      // A listing without bodies needs no read permission, so its contexts must omit the totals of counter fields.
+      // That is unnecessary in a listing without conflicts, whose contexts never leave the node.
       context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts
@@ -176,7 +180,7 @@ export class ListedItems {
     keys: readonly RecordKey[],
   ): Promise<readonly PromiseSettledResult<ListedItem>[]> {
     const { namespace, options } = progress;
-    const ofRead = {
+    const readOptions = {
       ...options,
       level: progress.isStrong ? 'strong' : 'quorum',
       session: undefined,
@@ -185,7 +189,7 @@ export class ListedItems {
     let rounds = 0;
     const items = await Promise.allSettled(
       keys.map(async (key): Promise<ListedItem> => {
-        const { head, values } = await this.#keyValues.get(namespace.name, plainKeyOf(key), ofRead);
+        const { head, values } = await this.#keyValues.get(namespace.name, plainKeyOf(key), readOptions);
         rounds = Math.max(rounds, head.receipt.rounds);
         return {
           context: head.context,

@@ -66,6 +66,7 @@ export function storesToAsk(
     if (sources.length === 0) throw noSourceReached(list);
     for (const source of sources) chosen.set(source.store, source);
   }
+  // During a layout change, also ask the stores in a chosen store's region that are at least as healthy.
   const isLikeChosen = (name: StoreName): boolean =>
     [...chosen.values()].some(
       ({ store, region }) => region === placement.regionOfStore(name) && rankIn(name) <= rankIn(store),

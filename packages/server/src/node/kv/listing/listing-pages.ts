@@ -33,6 +33,7 @@ export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly hops: Hop[];
   /** The stores that have failed during this listing. Reading a page adds to the set. */
   readonly failed: Set<StoreName>;
+  /** The stores that were queried only because a lagging store named them in a referral. */
   readonly referred: Referred;
   /** The 1-based number of this round of messages within the listing. */
   readonly round: number;
@@ -65,7 +66,10 @@ const STORE_TIMEOUT_MS = 2_000;
 
 const NO_PAGES: ReadonlyMap<StoreName, ListingPage> = new Map();
 
-/** Reads listing pages from several stores concurrently and merges them. */
+/**
+ * Reads listing pages from several stores concurrently and merges them. A store that has missed writes, as after a
+ * restart, adds *referrals* to its page: the names of the stores that have those writes. Their pages are merged in too.
+ */
 export class ListingPages {
   readonly #context: Dependencies;
   readonly #local: LocalPages;
@@ -160,8 +164,8 @@ export class ListingPages {
       const onFailure = (store: StoreName, reason: unknown): void => {
         failed.push(store);
         request.failed.add(store);
-        const left = stores.filter((one) => !failed.includes(one));
-        const problem = isQuorum ? quorumProblem(this.#context, request, new Set(left)) : reason;
+        const remaining = stores.filter((one) => !failed.includes(one));
+        const problem = isQuorum ? quorumProblem(this.#context, request, new Set(remaining)) : reason;
         if (problem !== undefined) reject(problem as Error);
       };
       for (const store of stores)
@@ -209,12 +213,13 @@ export class ListingPages {
   #scanOwn(request: ListingPageRequest): Promise<ListingPage> {
     const { token, options, isWithoutDeleted } = request;
     const { level, deadline } = options;
-    const cover = level === 'session' ? token : undefined;
-    // This store's page counts toward a quorum as soon as the store is bootstrapped. `isCounted` would also require
+    const sessionToCover = level === 'session' ? token : undefined;
+    // This store's page counts toward a quorum as soon as it is bootstrapped. `status.isCounted` would also require
     // contact with a peer, but a key's only replica must be able to respond without any peer.
     const counts = () => this.#context.bootstrap.isBootstrapped();
     const kind = isWithoutDeleted ? 'without deleted' : 'all';
-    const read = (rows: PageKind) => this.#local.scan(request, cover, level === 'quorum', counts, deadline, rows);
+    const read = (rows: PageKind) =>
+      this.#local.scan(request, sessionToCover, level === 'quorum', counts, deadline, rows);
     return level === 'quorum' ? read(kind) : this.#local.withReferrals(request, kind, read);
   }
 
@@ -227,10 +232,10 @@ export class ListingPages {
     const { from, to, isReverse, rowsMax, bytesMax, token, options, isWithoutDeleted, hops } = request;
     const { requestId, deadline } = options;
     const askedAtMs = clock.monotonicMs();
-    const cover = options.level === 'session' ? vectorEntries(token) : null;
+    const sessionToCover = options.level === 'session' ? vectorEntries(token) : null;
     const call: Call = isReverse
-      ? [SCAN_BACK, from, to, rowsMax, bytesMax, cover, isWithoutDeleted]
-      : [SCAN, from, to, rowsMax, bytesMax, cover, false];
+      ? [SCAN_BACK, from, to, rowsMax, bytesMax, sessionToCover, isWithoutDeleted]
+      : [SCAN, from, to, rowsMax, bytesMax, sessionToCover, false];
     const extras: Extras = [
       ...(isReverse ? [] : [[EXTRA.listing, isWithoutDeleted] as const]),
       ...(options.level === 'quorum' ? [] : [[EXTRA.takesReferrals, true] as const]),

@@ -18,14 +18,18 @@ export interface ListingProgress {
   readonly start: RecordKey;
   readonly limit: number;
   readonly withBodies: boolean;
+  /** Whether an item includes all of its key's concurrent values, instead of only the winner. */
   readonly withConflicts: boolean;
+  /** Whether to list only the keys that have a conflict. */
   readonly isOnlyConflicts: boolean;
   readonly options: RunningRequest;
   readonly isStrong: boolean;
   readonly token: SessionToken;
   readonly items: ListItem[];
+  /** The messages to other nodes so far, which the response reports. */
   readonly hops: Hop[];
   readonly failed: Set<StoreName>;
+  /** The stores that were queried only because a lagging store named them as having the writes that it has missed. */
   readonly referred: Referred;
   readonly answered: Set<StoreName>;
   /**

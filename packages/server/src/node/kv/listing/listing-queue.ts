@@ -2,7 +2,10 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { isOverloaded, type LoadShedding, LoadWindow } from '../../runtime/load-window.ts';
 
-/** A listing occupies one slot of the load window per `perSlot` keys of its limit. Keys beyond `max` do not count. */
+/**
+ * The load window limits concurrent work to a number of slots. A listing occupies one slot per `perSlot` keys that it
+ * asks for. Keys beyond `max` do not count.
+ */
 const KEYS = { perSlot: 50, max: 1_000 };
 const TOO_MANY = 'Too many listings are queued at this node. Nothing was done. Try again later.';
 
@@ -24,7 +27,7 @@ export class ListingQueue {
   }
 
   /**
-   * A listing is queued for at most half of its remaining time.
+   * Runs `list` once there is room for it. A listing is queued for at most half of its remaining time.
    * @throws RATE_LIMITED, and any error of `list`
    */
   async run(limit: number, deadline: Deadline, list: () => Promise<void>): Promise<void> {

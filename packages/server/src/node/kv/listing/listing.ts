@@ -78,7 +78,7 @@ type Dependencies = Clocks &
  */
 const ROWS_GROWTH = 4;
 /**
- * The work done between two yields to the event loop. Applying this many bytes of changes to their
+ * The work done between two yields to the event loop. Applying this many bytes of partial updates (changes) to their
  * objects takes a few milliseconds. Each item itself counts as `ITEM_BYTES`.
  */
 const CHANGE_BYTES_PER_SLICE = 64 * 1024;
@@ -99,7 +99,11 @@ interface Collaborators {
   readonly operations: OperationRecords;
 }
 
-/** Lists the keys of a namespace: reads pages from several stores and merges them in key order. */
+/**
+ * Lists the keys of a namespace: reads pages from several stores and merges them in key order. An *edge* is the
+ * position between two keys at which the listing continues. In a listing from a majority, a key has a *proof* if the
+ * replicas' pages already establish its current value. A key without a proof needs a separate read.
+ */
 export class Listing implements ListingService {
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
@@ -182,7 +186,7 @@ export class Listing implements ListingService {
       this.#keyValues
         .delete(namespace, key, version === undefined ? context : undefined, options)
         .catch((error: unknown) => {
-          // The same applies to an object with many hot counters.
+          // The delete of an object with many hot counters can be rejected too. Repeat it without the context.
           if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
           return this.#keyValues.delete(namespace, key, undefined, options);
         });
@@ -272,7 +276,7 @@ export class Listing implements ListingService {
       try {
         const pages = await this.#pages.read(stores, pageRequest(progress, rowsMax, stores));
         stores = stores.filter((store) => !pages.failed.includes(store));
-        await this.#take(progress, pages);
+        await this.#addPages(progress, pages);
         if (progress.isOnlyConflicts) {
           // Deleted keys are not among the rows, but they were read too.
           searched.rows += Math.max(rowsMax, pages.rows.length);
@@ -311,7 +315,7 @@ export class Listing implements ListingService {
   }
 
   /** Adds items from the stores' merged pages to the listing's result, until the result is full. */
-  async #take(progress: ListingProgress, pages: MergedPages): Promise<void> {
+  async #addPages(progress: ListingProgress, pages: MergedPages): Promise<void> {
     const { rows, answered: responded, until, stalenessMs } = pages;
     for (const store of responded) progress.answered.add(store);
     progress.rounds += pages.rounds;
@@ -440,6 +444,7 @@ function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): K
   };
 }
 
+/** The string that a cursor's signature covers, so that the cursor is valid only for this namespace and range. */
 function cursorPurpose(namespace: Namespace, { prefix, start, end, isReverse }: KeyRange): string {
   const range = [namespace.id, prefix, start ?? null, end ?? null, ...(isReverse ? ['reverse'] : [])];
   return `cursor\0${JSON.stringify(range)}`;

@@ -72,7 +72,7 @@ export type PageKind =
   | 'all'
   /** Omits deleted and expired records, and the keys of a strong namespace that this node knows to be deleted. */
   | 'without deleted'
-  /** All rows of the store, including keys that it does not serve. */
+  /** For anti-entropy: all rows of the store, including keys that it does not serve. */
   | 'for comparison';
 
 /** The range of keys for a page, with its limits on rows and bytes. */
@@ -91,20 +91,24 @@ export class LocalPages {
     this.#view = view;
   }
 
+  /**
+   * Reads one page. First waits until this store has the writes in the session token `sessionToCover`, if there is one.
+   * `countsInQuorum` returns whether this store may currently be counted toward a quorum.
+   */
   async scan(
     range: PageRange,
-    cover: SessionToken | undefined,
+    sessionToCover: SessionToken | undefined,
     mustBeCurrent: boolean,
-    counts: () => boolean,
+    countsInQuorum: () => boolean,
     deadline: Deadline,
     kind: PageKind = 'all',
   ): Promise<ListingPage> {
     // Rows from an outdated disk must not count toward a majority. So if the caller asks for it, wait until this store has verified that it
     // lost no writes.
     if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
-    if (cover && cover.size > 0) await this.#waitFor(cover, range, deadline);
+    if (sessionToCover && sessionToCover.size > 0) await this.#waitFor(sessionToCover, range, deadline);
     if (kind !== 'for comparison') this.#context.lostKeys.rejectIfLost(range.from, range.to);
-    const countedBefore = counts();
+    const countedBefore = countsInQuorum();
     const behindMs = rangeStalenessMs(this.#context, range);
     const page = await this.#read(range, kind).catch((error: unknown) => {
       throw error instanceof StoreFailedError ? storeUnreadable() : error;
@@ -112,7 +116,7 @@ export class LocalPages {
     return {
       ...page,
       // The page counts toward a quorum only if this store was eligible both before and after the scan.
-      isCounted: countedBefore && counts(),
+      isCounted: countedBefore && countsInQuorum(),
       stalenessMs: behindMs,
     };
   }
@@ -136,10 +140,10 @@ export class LocalPages {
     const { catalog, catchUp, self } = this.#context;
     const namespace = catchUp.isBehind ? catalog.byId(namespaceIdOf(span.from)) : undefined;
     if (!namespace || namespace === 'dropped') return [];
-    const own = catalog
+    const localReplicaLists = catalog
       .replicaListsIn(namespace, span)
       .filter((list) => list.some(({ store }) => store === self.store));
-    return [...new Set(own.flatMap((replicas) => sourcesOf(this.#context, replicas).stores))];
+    return [...new Set(localReplicaLists.flatMap((replicas) => sourcesOf(this.#context, replicas).stores))];
   }
 
   async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {
@@ -169,12 +173,12 @@ export class LocalPages {
     return { rows: rows.map(toListedRow), until, seen };
   }
 
-  async #waitFor(cover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
+  async #waitFor(sessionToCover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
     const { appliedSequences } = this.#context;
     const matters = this.#writersOf(span);
-    const session = { token: cover, matters };
+    const session = { token: sessionToCover, matters };
     const isCovered = await appliedSequences.wait(
-      () => appliedSequences.isListingCovered(cover, matters),
+      () => appliedSequences.isListingCovered(sessionToCover, matters),
       deadlineOfCall(this.#context, session, deadline).leftMs,
     );
     if (!isCovered) throw sessionNotCovered(this.#context, session);
@@ -200,7 +204,12 @@ export class LocalPages {
    * Reads the page that a peer requests. For a listing of a strong namespace, first waits until this store has verified that it
    * lost no writes. Only listings from a majority need that, but the peer's call does not specify the kind of listing.
    */
-  pageFor(range: PageRange, cover: VectorEntries | null, kind: PageKind, deadline: Deadline): Promise<ListingPage> {
+  pageFor(
+    range: PageRange,
+    sessionToCover: VectorEntries | null,
+    kind: PageKind,
+    deadline: Deadline,
+  ): Promise<ListingPage> {
     const known = this.#context.catalog.byId(namespaceIdOf(range.from));
     const isFingerprints = kind === 'for comparison';
     // The peer does not know yet that the namespace was dropped. Its remaining rows must not be read.
@@ -212,9 +221,9 @@ export class LocalPages {
       bytesMax: Math.min(Math.max(1, range.bytesMax), LIST_BYTES_MAX),
     };
     const mustBeCurrent = !isEventual && !isFingerprints;
-    const counts = () => this.#context.status.isCounted;
-    const token = cover ? vectorOf(cover) : undefined;
-    return this.scan(limited, token, mustBeCurrent, counts, deadline, kind);
+    const countsInQuorum = () => this.#context.status.isCounted;
+    const token = sessionToCover ? vectorOf(sessionToCover) : undefined;
+    return this.scan(limited, token, mustBeCurrent, countsInQuorum, deadline, kind);
   }
 }
 

@@ -1,3 +1,6 @@
+// A store that has missed writes, as after a restart, adds *referrals* to its page of a listing: the names of the
+// stores that have those writes. This file fetches the same page from those stores.
+
 import type { StoreName } from '@meridian/core/base/ids';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import { AWAY } from '../../cluster/grade.ts';
@@ -29,8 +32,8 @@ export async function referredPages(
   scan: (peer: Peer, deadline: Deadline) => Promise<ListingPage>,
 ): Promise<ReadonlyMap<StoreName, ListingPage>> {
   const { peers } = context;
-  const named = new Set([...pages.values()].flatMap(({ referrals = [] }) => referrals));
-  const stores = [...named].filter((store) => !pages.has(store) && referred.get(store) !== 'failed');
+  const referredStores = new Set([...pages.values()].flatMap(({ referrals = [] }) => referrals));
+  const stores = [...referredStores].filter((store) => !pages.has(store) && referred.get(store) !== 'failed');
   const share = deadline.share(1 / 2, TIMEOUT_MS);
   const read = async (store: StoreName): Promise<ListingPage | undefined> => {
     await untilConnected(context, [store], 1);
