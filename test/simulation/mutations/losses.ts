@@ -81,7 +81,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'register-of-retired-kept': {
     rule: 'a new disk keeps no register of a retired store that may have been deleted',
-    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'doubtful.length > 0', replacement: 'false' }],
+    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'probablyRemoved.length > 0', replacement: 'false' }],
     foundBy: scenario('retirement', 'secondDiskIsLostAfterRegisterWasRemoved'),
   },
 };
