@@ -33,9 +33,12 @@ import { isValidJson } from '@meridian/core/record/values/json-members';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { PortableRecord, PortableSibling } from '../service/replication.ts';
 
-/** Converts records to and from the JSON form of `/replicate/`. */
+// Converts records to and from their *portable* form: the JSON in which `/replicate/` exports and imports them.
 
-/** The `kind` that identifies each special sibling type in the JSON form. */
+/**
+ * The `kind` that identifies each internal sibling type in the JSON form: one store's share of a counter, a value that
+ * was written over a counter, and a new TTL for other siblings.
+ */
 const KINDS: ReadonlyMap<string, NonNullable<PortableSibling['kind']>> = new Map([
   [SUBTOTAL, 'part'],
   [OVERWRITE, 'overwrite'],
@@ -47,7 +50,10 @@ function typeOfKind(kind: PortableSibling['kind']): string {
   throw invalidBody('A value has an unknown kind.');
 }
 
-/** Converts a record to its JSON form. Values that are stored compressed are decompressed. */
+/**
+ * Converts a record to its JSON form. Values that are stored compressed are decompressed. Siblings cannot express the
+ * CRDT entries of partial updates (`changes`), so a record that has any is also included in binary form, as `stored`.
+ */
 export function toPortable(
   namespace: string,
   key: string,
@@ -150,7 +156,7 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
     }
     if (
       sameVector(record.vector, vector) &&
-      siblings.every((sibling) => isOfKind(sibling) && matchesContentType(plainOf(sibling)))
+      siblings.every((sibling) => isImportable(sibling) && matchesContentType(plainOf(sibling)))
     )
       return record;
   } catch (error) {
@@ -199,11 +205,12 @@ function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling 
     session: vectorFrom(portable.session ?? {}),
     causal: portable.notes === undefined ? undefined : causalMetadataFrom(portable.notes, portable.timeMs),
   };
-  if (portable.kind !== undefined && !isOfKind(sibling)) throw invalidBody(`A "${portable.kind}" has an invalid body.`);
+  if (portable.kind !== undefined && !isImportable(sibling))
+    throw invalidBody(`A "${portable.kind}" has an invalid body.`);
   return sibling;
 }
 
-function isOfKind(sibling: Sibling): boolean {
+function isImportable(sibling: Sibling): boolean {
   try {
     checkKind(sibling);
     // Clients may not import compressed values, because stored values are decompressed without a limit on their size.

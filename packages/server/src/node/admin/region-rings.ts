@@ -5,6 +5,10 @@ import { ALL_PARTITIONS, PARTITIONS } from '@meridian/core/cluster/placement/par
 import type { RegionRings, RingStore } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 
+/**
+ * A store's partitions. `held`: it is a replica, or will be after the current layout change. `owned`: it is also the
+ * first replica in its region. `arriving` and `leaving`: the change moves the partition to or from the store.
+ */
 type Lists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
 
 /** Lists a namespace's partitions per store. During a layout change, the result covers the stores of both layouts. */

@@ -53,11 +53,17 @@ interface LiveRecord extends Omit<RestoredRecord, 'values'> {
   readonly others: readonly RestoredValue[];
 }
 
+/**
+ * `kept`: the key already exists, and was left unchanged. `postponed`: nothing was written, because the replica still
+ * lacks writes that the restored value includes (see `#writeAfter`).
+ */
 type Outcome = 'written' | 'kept' | 'postponed';
 
 /**
  * Restores the values of a backup as new writes. The values cannot keep their original dots, because the stores have already seen
  * those writes and would drop them as superseded. Several nodes can restore concurrently, each with a share of the backup.
+ * The destination is either a *live* namespace, which clients use, or a *prepared* one, which `prepare` creates and
+ * which stays hidden from clients during the restore.
  */
 export class Restore implements RestoreService {
   readonly #context: Dependencies;
@@ -104,11 +110,11 @@ export class Restore implements RestoreService {
     if (new Set(records.map(({ key }) => key)).size < records.length)
       throw invalidBody('Two records have the same key. Nothing was written.');
     const nowMs = this.#context.clusterClock.wallMs();
-    const keepsOne = known.mode === 'strong' || known.conflict === 'lww';
+    const keepsOnlyWinner = known.mode === 'strong' || known.conflict === 'lww';
     const live = records.flatMap(({ values, ...record }) => {
       const alive = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
       // A backup lists the winner first. The winner is written last, because the latest of concurrent values wins.
-      const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
+      const [first, ...others] = keepsOnlyWinner ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
     const isOneWrite = into === known.name;
@@ -148,10 +154,11 @@ export class Restore implements RestoreService {
       firsts.push(siblings.length > 0 ? { ...write, siblings } : write);
     }
     const outcomes = await this.#writeFirsts(namespace, records, firsts, options);
-    const mayBeCutOff = repeated && this.#isLive(namespace);
+    // An interrupted earlier attempt may have written only some of a key's values. A retry adds the rest.
+    const mayBePartlyWritten = repeated && this.#isLive(namespace);
     const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
-      if (isWritten ? isOneWrite : !(mayBeCutOff && outcomes[at] === 'kept')) return;
+      if (isWritten ? isOneWrite : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
@@ -173,7 +180,10 @@ export class Restore implements RestoreService {
     return this.#context.catalog.get(name)?.id === id;
   }
 
-  /** Writes the first value of each record. No old write can arrive in a prepared namespace, so no restored value has to wait there. */
+  /**
+   * Writes the first value of each record. In a live namespace, a value that includes partial updates (`includes`)
+   * waits for them, in `#writeAfter`. It need not wait in a prepared namespace, where no old write can arrive.
+   */
   async #writeFirsts(
     namespace: Namespace,
     records: readonly LiveRecord[],
@@ -235,8 +245,8 @@ export class Restore implements RestoreService {
     const { values } = await this.#collaborators.keyValues.get(namespace.name, key, options);
     const isThere = ({ body, contentType }: RestoredValue): boolean =>
       values.some((value) => value.contentType === contentType && sameBytes(value.body, body));
-    const wasCutOff = values.length > 0 && [first, ...others].slice(0, values.length).every(isThere);
-    return wasCutOff ? others.slice(values.length - 1) : [];
+    const wasInterrupted = values.length > 0 && [first, ...others].slice(0, values.length).every(isThere);
+    return wasInterrupted ? others.slice(values.length - 1) : [];
   }
 
   #writeOf(

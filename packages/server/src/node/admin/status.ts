@@ -111,6 +111,7 @@ export class Status implements StatusService {
   readonly #startedAtMs: number;
   /** The name of the storage engine, as the store last reported it. */
   #engine = 'unknown';
+  /** The keys and bytes that each node last reported for its store. */
   readonly #lastHeld = new Map<NodeName, Size>();
 
   constructor(context: Dependencies, sources: StatusSources, version: string) {
@@ -157,6 +158,7 @@ export class Status implements StatusService {
     return this.#context.status.isReadyWithData;
   }
 
+  /** Whether this store and a majority of all stores work, and no reachable store is known to have lost rows. */
   isClusterHealthy(): boolean {
     const { incompleteStores, peers } = this.#context;
     const lacksRows = (peer: Peer): boolean => peers.isLive(peer) && incompleteStores.has(peer.storeId);
@@ -178,10 +180,10 @@ export class Status implements StatusService {
     const metrics = await this.storeMetrics();
     const peers = this.peersHealth();
     const { state, isStoreWorking } = this.#context.status;
-    const isWell =
+    const isHealthy =
       metrics && state === 'serving' && !this.#context.cacheProblem?.() && peers.every(({ reachable }) => reachable);
     return {
-      status: isDraining ? 'stopping' : isWell ? 'ok' : 'degraded',
+      status: isDraining ? 'stopping' : isHealthy ? 'ok' : 'degraded',
       state,
       node: self.node,
       region: self.region,
@@ -298,12 +300,12 @@ export class Status implements StatusService {
     const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
     // A node that is serving but responds late is behind a saturated link. Its last known stats are more
     // accurate than reporting "no store".
-    const held = reachable
+    const stats = reachable
       ? await this.#statsOf(node).catch((error: unknown) =>
           error instanceof CallFailed ? (this.#lastHeld.get(node.name) ?? 'late') : undefined,
         )
       : undefined;
-    const size: NodeStats | undefined = held === 'late' ? undefined : held;
+    const size: NodeStats | undefined = stats === 'late' ? undefined : stats;
     const problems = isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [];
     return {
       name: node.name,
@@ -319,7 +321,7 @@ export class Status implements StatusService {
       ...decodeStorage(size?.storage),
       state: isSelf ? this.#context.status.state : (reachable && peer?.state) || null,
       problems:
-        held === 'late' && problems.length === 0
+        stats === 'late' && problems.length === 0
           ? [`it did not respond to ${self.node} in time: a link may be saturated`]
           : problems,
       warnings: isSelf ? warningsOf(this.#context) : (reachable && peer?.warnings) || [],
@@ -370,7 +372,7 @@ export class Status implements StatusService {
   async #onStatus({ wantsLoad, wantsStorage }: Wanted): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
     const metrics = await store.metrics();
-    // Skip the recount for an import, which needs only the sequence.
+    // Recount the keys only for a status report. An import also makes this call, but needs only the sequence.
     if (wantsLoad) await this.#keyCount.refresh(metrics);
     const { keys, bytes, load, storage } = this.#ownStats(metrics);
     const status = [keys, bytes, store.sequence] as const;
@@ -410,6 +412,7 @@ function oneOfEachStore<Status extends { readonly store: string }>(statuses: rea
   return [...new Map(statuses.map((status) => [status.store, status])).values()];
 }
 
+/** Applies `pick`, such as `Math.min`, to the values that are not `null`. Returns `null` if there are none. */
 function ofKnown(pick: (...values: number[]) => number, values: readonly (number | null)[]): number | null {
   const known = values.filter((value) => value !== null);
   return known.length === 0 ? null : pick(...known);

@@ -31,9 +31,11 @@ export class AllStores {
     const status = await this.#ask([BACKUP, null, null], options);
     // Query again if a store lacks a cut (a snapshot that is consistent across stores): it may have
     // responded just before the last store reported its part of the cut.
-    const lacking = new Set(status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])));
-    for (const { target, state } of status.stores) if (state === 'running') lacking.delete(target);
-    return lacking.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
+    const targetsWithoutCut = new Set(
+      status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])),
+    );
+    for (const { target, state } of status.stores) if (state === 'running') targetsWithoutCut.delete(target);
+    return targetsWithoutCut.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
   }
 
   async #ask(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
@@ -68,7 +70,8 @@ export class AllStores {
 
   /**
    * The status of a target over all stores. A backup is as old as its oldest store copy. Retired or
-   * unresponsive stores count only if the other stores do not cover all keys.
+   * unresponsive stores are ignored if the other stores cover all keys. Otherwise there is no restore point, and
+   * `lacking` lists the namespaces of which too few replicas have been copied.
    */
   #targetStatus(target: string, all: readonly StoreBackup[]): TargetBackup {
     const { catalog, peers } = this.#context;

@@ -9,6 +9,7 @@ import { strongAmong } from './enough-stores.ts';
 
 /** A problem message lists at most this many namespaces. */
 const NAMES_MAX = 5;
+/** A *cut* is a snapshot that is consistent across stores. A restore needs one to keep transactions atomic. */
 const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
 
 const namesText = (names: readonly string[]): string =>
@@ -21,7 +22,9 @@ interface BackupState {
   readonly schedules: readonly BackupSchedule[];
   readonly copies: ReadonlyMap<string, Copy>;
   readonly due: DueCopies;
+  /** The targets whose latest copy of this store is newer than their last usable cut. */
   readonly dueCuts: DueCopies;
+  /** Whether this node makes its store's backups. Of the nodes that share a store, only one does. */
   isDoneHere(): boolean;
   restorableAtMs(copy: Copy | undefined): number | null;
   maintenanceProblems(target: string): readonly string[];
@@ -54,7 +57,10 @@ export class BackupChecks {
     });
   }
 
-  /** Describes for operators why scheduled backups are incomplete, and which backups have a second writer. */
+  /**
+   * Describes for operators why scheduled backups are incomplete, and to which backups a second machine, such as a
+   * clone, writes as this store. In these messages, "it" is this node.
+   */
   problems(): readonly string[] {
     if (!this.#checked.isDoneHere()) return [];
     return [
@@ -89,7 +95,10 @@ export class BackupChecks {
     ];
   }
 
-  /** Lists the namespaces that the target receives from this node's region. Only strong namespaces need a snapshot of transactions. */
+  /**
+   * The end of a problem message, which lists the namespaces that the target receives from this node's region. If only
+   * the cut is late, it lists only the strong namespaces, because no others need cuts.
+   */
   #affected({ region }: BackupSchedule, isOnlyCut = false): string {
     const { catalog, self } = this.#context;
     const names = (isOnlyCut ? strongAmong(catalog.all()) : catalog.all())

@@ -2,8 +2,8 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 
 /*
  * A backup location holds the backup of one cluster. If that cluster is lost, the cluster restored from the backup may
- * continue in the same location. It has different stores and generations, so it gets its own directory, `clusters/2/`,
- * which is a complete backup location in itself. The next cluster gets number 3.
+ * continue in the same location. Its store ids and namespace ids differ, so it gets its own directory, `clusters/2/`,
+ * which is a complete backup location in itself. The next cluster gets number 3. The first cluster uses the root.
  */
 
 const FIRST_CLUSTER = 1;
@@ -16,23 +16,23 @@ export function clusterNumberOf(name: string): number | undefined {
 }
 
 /** The numbers of the clusters that may have objects in this location, latest first. The first cluster is always included. */
-export async function clusterNumbersIn(place: BackupTarget): Promise<readonly number[]> {
+export async function clusterNumbersIn(location: BackupTarget): Promise<readonly number[]> {
   const numbers = new Set([FIRST_CLUSTER]);
-  for await (const { name } of place.list(LATER_CLUSTERS)) numbers.add(clusterNumberOf(name) ?? FIRST_CLUSTER);
+  for await (const { name } of location.list(LATER_CLUSTERS)) numbers.add(clusterNumberOf(name) ?? FIRST_CLUSTER);
   return [...numbers].sort((a, b) => b - a);
 }
 
 /** The part of a backup location that belongs to the cluster with this number. */
-export function targetOfCluster(place: BackupTarget, number: number): BackupTarget {
-  if (number === FIRST_CLUSTER) return place;
+export function targetOfCluster(location: BackupTarget, number: number): BackupTarget {
+  if (number === FIRST_CLUSTER) return location;
   const directory = `${LATER_CLUSTERS}${number}/`;
   return {
-    write: (name, bytes) => place.write(directory + name, bytes),
-    read: (name) => place.read(directory + name),
-    has: (name) => place.has(directory + name),
-    remove: (name) => place.remove(directory + name),
+    write: (name, bytes) => location.write(directory + name, bytes),
+    read: (name) => location.read(directory + name),
+    has: (name) => location.has(directory + name),
+    remove: (name) => location.remove(directory + name),
     async *list(prefix) {
-      for await (const { name, bytes } of place.list(directory + prefix))
+      for await (const { name, bytes } of location.list(directory + prefix))
         yield { name: name.slice(directory.length), bytes };
     },
   };

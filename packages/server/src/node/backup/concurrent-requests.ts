@@ -9,25 +9,30 @@ const REQUESTS_MAX = 32;
 const BYTES_AHEAD_MAX = 32 * 1024 * 1024;
 
 /**
- * Yields each segment in order with its stored bytes, which are `undefined` if the object no longer exists.
+ * Yields each segment (backup file) in order with its stored bytes, which are `undefined` if the object no longer
+ * exists.
  * @throws BackupTargetError
  */
 export async function* readInOrder(
   target: BackupTarget,
   segments: readonly Segment[],
 ): AsyncGenerator<readonly [Segment, Uint8Array | undefined]> {
-  const ahead: Promise<Uint8Array | undefined>[] = [];
-  let [asked, bytesAhead] = [0, 0];
+  const prefetched: Promise<Uint8Array | undefined>[] = [];
+  let [requestedCount, bytesAhead] = [0, 0];
   for (const segment of segments) {
-    for (; asked < segments.length && ahead.length < REQUESTS_MAX && bytesAhead < BYTES_AHEAD_MAX; asked++) {
-      const next = segments[asked] as Segment;
+    for (
+      ;
+      requestedCount < segments.length && prefetched.length < REQUESTS_MAX && bytesAhead < BYTES_AHEAD_MAX;
+      requestedCount++
+    ) {
+      const next = segments[requestedCount] as Segment;
       const reading = next.stored ? Promise.resolve(next.stored) : readIfThere(target, next.object.name);
       // Avoid an unhandled rejection. The error is thrown when this read is awaited.
       reading.catch(() => undefined);
-      ahead.push(reading);
+      prefetched.push(reading);
       bytesAhead += next.object.bytes;
     }
-    yield [segment, await ahead.shift()];
+    yield [segment, await prefetched.shift()];
     bytesAhead -= segment.object.bytes;
   }
 }

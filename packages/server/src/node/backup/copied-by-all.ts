@@ -10,7 +10,7 @@ import type { Renewal } from './renewal.ts';
 const EVERYTHING = Number.MAX_SAFE_INTEGER as Sequence;
 /**
  * Tombstones are kept until every scheduled backup has copied them, but a failing backup delays their removal for at most this
- * long. The time counts from the last segment or complete copy that its target received, or else from the node's start.
+ * long. The time counts from the last file or complete copy that its target received, or else from the node's start.
  */
 const HOLD_MS_MAX = 3_600_000;
 /** An interrupted manual backup retains tombstones for this long, even across a restart, so that it can be resumed. */
@@ -19,6 +19,7 @@ const RESUME_MS_MAX = 600_000;
 interface CopyingState {
   readonly schedules: readonly BackupSchedule[];
   readonly copies: ReadonlyMap<string, Copy>;
+  /** The weekly full copies that are in progress, by target. Each runs alongside the target's incremental copies. */
   readonly renewals: ReadonlyMap<string, Renewal>;
   /** When the node started. */
   readonly startedAtMs: number;

@@ -5,7 +5,11 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import { readIfThere } from './concurrent-requests.ts';
 import type { BackupListing } from './listing.ts';
 
-/* Sidecars: the small objects that may be stored next to the segments of a copy. Release 0.3.0 ignores them. */
+/*
+ * A *copy* is the backup of one store: a directory of *segments* (files of rows), first a full backup and then
+ * incremental ones. *Sidecars* are the small objects next to the segments, which record the copy's settings or flag a
+ * problem. This file names, reads and prunes them. Release 0.3.0 ignores sidecars.
+ */
 
 type Copy = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
 
@@ -28,10 +32,13 @@ export function isCovered(region: string | undefined, placement: 'all' | Readonl
 
 const settingsName = (copy: Copy): string => `${folderOf(copy)}settings.json`;
 
-/** `meridian backup verify` writes an object with this name to request a new copy. */
+/** `meridian backup verify` writes this sidecar if it finds the copy corrupt. The store then starts a new copy. */
 export const corruptionName = (copy: Copy): string => `${folderOf(copy)}damaged`;
 
-/** A store writes an object with this name if it starts the copy because its disk has no record of how the previous copy ended. */
+/**
+ * A store writes this sidecar if it starts the copy because its disk has no record of how the previous copy ended, as
+ * after a rollback to a snapshot. The two copies may then hold diverging histories: a *fork*.
+ */
 export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
 
 /** The numbers of the store's copies that have a `forked` sidecar. The sidecar counts even if its copy never got a segment. */
@@ -43,8 +50,8 @@ export function forksOf(store: StoreId, { notes: sidecars }: BackupListing): rea
 }
 
 /**
- * Each store adds this sidecar to its own copy for every store id that has lost rows. A segment summary would
- * not be enough: a restore to a time before the loss was detected reads no later segment.
+ * Each store adds this sidecar to its own copy for every store id that has lost rows. Recording the loss in the next
+ * segment would not be enough: a restore to a time before the loss was detected does not read that segment.
  */
 export const incompleteName = (copy: Copy, id: StoreId): string => `${folderOf(copy)}incomplete.${id}`;
 
@@ -80,13 +87,13 @@ export async function settingsOf(
 /** The names of the objects that no restore point since `fromMs` needs, in the order in which to remove them. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
   const [{ segments, packed, notes: sidecars }, incomplete] = [listing, [...incompleteIn(listing)]];
-  const needless = obsoleteSegments([...segments, ...packed], fromMs);
-  const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
+  const obsolete = obsoleteSegments([...segments, ...packed], fromMs);
+  const copies = new Map(obsolete.map((segment) => [folderOf(segment), segment]));
   const theirSidecars = [...copies.values()].flatMap((copy) => [
     settingsName(copy),
     corruptionName(copy),
     forkName(copy),
     ...incomplete.map((id) => incompleteName(copy, id)),
   ]);
-  return [...needless.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];
+  return [...obsolete.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];
 }

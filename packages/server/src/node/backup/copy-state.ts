@@ -11,8 +11,9 @@ import { ReadAhead } from './read-ahead.ts';
 import { StoredCuts } from './stored-cuts.ts';
 import { WriterWatch } from './writer-watch.ts';
 
-/** For this long after a request that was fulfilled, a store reports `done` even while it makes another copy. */
+/** For this long after a backup request, a store that has fulfilled it reports `done`, even during a later copy. */
 const FULFILLED_MS = 600_000;
+/** The problem of a finished copy that lacks a *cut*: a snapshot across stores, needed to restore transactions. */
 export const NO_CUT = 'too few stores have ended their copies together';
 
 /** The state of the latest copy of this store to one target. */
@@ -33,21 +34,24 @@ export interface Copy {
   startedAtMs: number;
   /** When a backup to this target was last requested, or 0. */
   requestedAtMs: number;
+  /** Buffers the rows that were read for a cut, until they are uploaded. */
   readonly ahead: ReadAhead;
+  /** Tracks which cuts enough stores have uploaded. */
   readonly stored: StoredCuts;
+  /** Detects another machine, such as a clone, that writes to the target as this store. */
   readonly writers: WriterWatch;
-  /** The names of the sidecar objects for incomplete stores that exist in the target's current copy. */
+  /** The names of the objects in the target's current copy that each flag a store as having lost rows. */
   incompleteSidecars: readonly string[];
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
   /** When the target was last listed to verify that the copy is intact. */
   checkedAtMs: number;
-  /** When a segment was last uploaded to the target, or 0. */
+  /** When a segment (backup file) was last uploaded to the target, or 0. */
   uploadedAtMs: number;
   /** Whether the previous copy failed, and no upload has succeeded since. */
   isTargetFailing: boolean;
-  /** The last segment (backup file) of the latest finished copy. */
+  /** The last segment of the latest finished copy. */
   last: OwnSegment | undefined;
   /** The open target of a schedule. It is cached, so that credentials are not fetched for each copy. */
   backup: Backup | undefined;

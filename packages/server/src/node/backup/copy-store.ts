@@ -1,5 +1,6 @@
 // Copies this node's store to a backup target. A copy is one full backup followed by incremental ones,
-// stored as a chain of segments (files).
+// stored as a chain of segments (files). A *cut* is a snapshot that is consistent across stores. The weekly full copy
+// that replaces an old copy is a *renewal*.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { backupFormatWith, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
@@ -36,9 +37,11 @@ export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
   readonly last: OwnSegment | undefined;
   readonly progress: CopyProgress;
+  /** Builds the summary of the store's state that ends a complete copy. */
   readonly summarize?: Summarize | undefined;
   /** Called when a segment has been uploaded. */
   readonly onUploaded: () => void;
+  /** Buffers the segments that were read for a cut. They are uploaded before the store is read any further. */
   readonly ahead: ReadAhead;
   readonly bytesPerSecond: number | undefined;
 }
@@ -72,8 +75,8 @@ export async function copyStore(
 }
 
 /**
- * Reads the store from `place` to its end for a cut (a snapshot that is consistent across stores). The
- * read has priority over all writes, and does not contact the target.
+ * Reads the store from `place` to its end for a cut. The read has priority over all writes, and does not contact the
+ * target.
  * @throws the same errors as `copyStore`
  */
 export async function* readForCut(
@@ -110,6 +113,7 @@ function segmentReader(context: Dependencies, from: ReadFrom, pace: CopyPace, op
   return () => readSegment(context, pages, summary, options);
 }
 
+/** Decides where to start: after the last segment of a copy that can be continued, or else with a new full copy. */
 async function startOf(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<Start> {
   const { store, clusterClock, catalog } = context;
   const { last, writers } = options;
@@ -124,8 +128,9 @@ async function startOf(context: Dependencies, target: BackupTarget, options: Cop
   while (writers?.avoids({ store: store.id, copy })) copy += 1;
   const begun = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await writeSettings(target, begun, options);
-  // An unknown segment does not indicate a fork in two cases. During an upgrade, release 0.6.0 wrote it.
-  // During a renewal, the old copy has advanced.
+  // If the target's latest segment is unknown to this disk, the store's history has *forked*, as after a rollback to a
+  // snapshot. That is recorded in the target for restores. There are two exceptions: during an upgrade, release 0.6.0
+  // may have written the segment, and during a renewal, the old copy keeps growing.
   const mayBeFork = latest && context.upgrade.isOn(NULL_FIELDS_SINCE) && options.replaces === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
     await target.write(forkName(begun), Buffer.from(`${segmentName(latest)}\n`));
@@ -169,10 +174,11 @@ async function addSegments(
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
     ensureMayContinue();
-    if (store.id !== id) throw new Error('the store has taken a new id');
-    // Most tombstone removals wait for a running copy. The exceptions are removals that started earlier,
-    // and those made by anti-entropy repair.
+    if (store.id !== id) throw new Error('the store has taken a new id, so its next backup starts a new full copy');
+    // Abandon the copy if the store has removed tombstones that the copy lacks. Most removals wait for a running copy.
+    // The exceptions are removals that started earlier, and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
+    // Also abandon it if another machine, such as a clone, has written to it.
     if (options.writers?.avoids(name)) return undefined;
     options.writers?.onSegment(name);
     const uploaded = target.write(segmentName(name), stored).then(() => {

@@ -4,7 +4,7 @@ import type { Clock } from '../../ports/clock.ts';
 /** A due copy is late if nothing has been uploaded to the target for this long. */
 const STALLED_MS = 45_000;
 /** A copy is also late if the last restore point is older than both this many intervals of its schedule and this time. */
-const [PAUSES_MAX, AGE_MS_MAX] = [3, 45_000];
+const [INTERVALS_MAX, AGE_MS_MAX] = [3, 45_000];
 /** The grace period for catching up, for a node that has just started or has taken over from another node of its store. */
 const GRACE_MS = 20_000;
 
@@ -14,6 +14,7 @@ const GRACE_MS = 20_000;
  */
 export class DueCopies {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
+  /** By target: since when its copy has been due, and when an upload last made progress (`movedAtMs`). */
   readonly #due = new Map<string, { readonly sinceMs: number; movedAtMs: number }>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
@@ -46,6 +47,6 @@ export class DueCopies {
   isOld({ name, everyMs }: BackupSchedule, ageMs: number | undefined): boolean {
     const nowMs = this.#clock.monotonicMs();
     const dueForMs = nowMs - (this.#due.get(name)?.sinceMs ?? nowMs);
-    return dueForMs >= GRACE_MS && (ageMs ?? dueForMs) > Math.max(PAUSES_MAX * everyMs, AGE_MS_MAX);
+    return dueForMs >= GRACE_MS && (ageMs ?? dueForMs) > Math.max(INTERVALS_MAX * everyMs, AGE_MS_MAX);
   }
 }

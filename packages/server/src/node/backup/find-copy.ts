@@ -8,7 +8,11 @@ import { type BackupListing, copiesOf, isChain, listBackup } from './listing.ts'
 import { asOwn, type OwnSegment } from './own-segments.ts';
 import type { WriterWatch } from './writer-watch.ts';
 
-/* Decides whether a store appends to a copy that exists in the backup target, or starts a new full copy. */
+/*
+ * Decides whether a store appends to a copy that exists in the backup target, or starts a new full copy. A *copy* is a
+ * chain of *segments* (files): a full backup, followed by incremental ones. Its number (`copy`) is normally the time at
+ * which it was started. A copy is *complete* once a segment has reached the end of the store (`isEnd`).
+ */
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'store'>;
 
@@ -22,6 +26,7 @@ const QUIET_MS_MAX = 3_600_000;
 export interface CopySearch extends CopySettings {
   /** If set, only a copy with a higher number than this is continued. */
   readonly replaces?: number;
+  /** Knows which copies to avoid, because another machine, such as a clone, has written to them. */
   readonly writers?: WriterWatch;
   /** Called as soon as the target has been listed, with the time up to which the target covers this store. */
   readonly onCovered: (untilMs: number | null) => void;
@@ -80,7 +85,7 @@ function lastOf(copy: readonly SegmentName[]): SegmentName {
 }
 
 /**
- * The last segment of a copy, if the copy is usable: this disk wrote it, no segment is missing or too
+ * The last segment of a copy, if the copy can be continued: this disk wrote it, no segment is missing or too
  * old, no corruption has been reported, and its settings are unchanged.
  */
 async function usableEnd(
@@ -92,12 +97,13 @@ async function usableEnd(
 ): Promise<OwnSegment | undefined> {
   const last = asOwn(context.store, lastOf(copy));
   const nowMs = context.clusterClock.wallMs();
-  // A copy's number does not indicate its age if a clock was ahead, at this or any earlier copy.
+  // Judge the age by the segments' times. The copy's number is too high if a clock was ahead when this copy, or any
+  // earlier one, was started.
   const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
   if (!last || isOld || !isIntact(copy, listing)) return undefined;
   const settings = await settingsOf(target, last, listing);
-  const isAlike = settings.publicKey === publicKey && settings.region === region;
-  return isAlike && canBeContinued(last, context) ? last : undefined;
+  const hasSameSettings = settings.publicKey === publicKey && settings.region === region;
+  return hasSameSettings && canBeContinued(last, context) ? last : undefined;
 }
 
 /** Whether the copy that ends with `last` needs no further segment now. */

@@ -1,4 +1,7 @@
-// The leader's side of a cut: the protocol that ends the backups of all stores at a transactionally consistent point. See `snapshots.ts`.
+// The leader's side of a *cut*: the protocol that ends the backups of all stores at a transactionally consistent point
+// (see `snapshots.ts`). The leader takes the stores through four steps. `prepare`: each store's backup catches up.
+// `hold`: each store blocks the writes that resolve transactions. `copy`: each reads its remaining rows, to upload them
+// later. `release`: the hold ends. A store that has failed a step gets `abandon` instead, and is not in the cut.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { type CutResult, type CutStep, cutResult } from '@meridian/core/protocol/calls';
@@ -6,8 +9,8 @@ import { type CutResult, type CutStep, cutResult } from '@meridian/core/protocol
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;
 /**
- * Writes accumulate at the stores that wait for the slowest store. So after a wait longer than this,
- * they catch up again, at most this many times.
+ * New writes accumulate at the stores that wait for the slowest store. So if `prepare` takes longer than `PREPARED_MS`,
+ * it is repeated, at most `REPEATS_MAX` times.
  */
 const [PREPARED_MS, REPEATS_MAX] = [1_000, 2];
 /**
@@ -27,7 +30,8 @@ export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Pro
 /**
  * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended on all
  * nodes. If a store were released right after its own copy, it could resolve a transaction while other stores are still being
- * copied, and those later copies could show the transaction without the markers that a restore needs.
+ * copied, and those later copies could show the transaction without the commit markers from which a restore learns
+ * its outcome.
  */
 export async function leadCut(
   nodes: readonly NodeName[],
@@ -43,14 +47,14 @@ export async function leadCut(
   // All ready stores were in the same earlier cut, and none has changed since, so that cut is still valid.
   if (lastCuts.size === 1 && !lastCuts.has(null)) return ready;
   const copied = await doneBy(await doneBy(ready, 'hold', HOLD_CALL_MS), 'copy', COPY_CALL_MS);
-  const lasted = await Promise.all(
+  const releaseResponses = await Promise.all(
     ready.map(async (node) => {
       const end = () => call(node, copied.includes(node) ? 'release' : 'abandon', RELEASE_CALL_MS);
       // Writes are blocked until the release arrives, so a call without a response is retried once.
       return (await end()) ?? (await end());
     }),
   );
-  return copied.filter((node) => isDone(lasted[ready.indexOf(node)]));
+  return copied.filter((node) => isDone(releaseResponses[ready.indexOf(node)]));
 }
 
 /** Lets the copies catch up. Returns the nodes whose copies have caught up, and the cuts at which those copies end. */

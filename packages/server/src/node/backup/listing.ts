@@ -1,4 +1,6 @@
-// Lists the objects of a backup, and classifies them by name as segments, packs (tar files of segments) and sidecars.
+// Lists the objects of a backup, and classifies them by name as *segments* (files of rows), *packs* (tar files of
+// segments) and *sidecars* (all other objects). A *copy* is one store's chain of segments: a full backup, followed by
+// incremental ones. Each segment covers the store's sequences from `after` to `upTo`.
 
 import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
 import type { BackupObject, BackupTarget } from '../../ports/backup-target.ts';
@@ -8,8 +10,8 @@ export interface Segment extends SegmentName {
   /** The segment's bytes, if they were extracted from a pack. In that case no object with its name needs to exist. */
   readonly stored?: Uint8Array;
   /**
-   * Set on a pack and its segments: the remaining objects whose sequences and times are within the pack's
-   * range. Most were copied into the pack. But another node of a shared store may have written some
+   * Set on a pack and its segments: the objects within the pack's range of sequences and times that still exist
+   * separately. Most are duplicates of the pack's contents. But another node of a shared store may have written some
    * concurrently. Those are not in the pack, and that node's later segments need them.
    */
   readonly originals?: readonly Segment[];
@@ -70,11 +72,11 @@ function listingOf(objects: Iterable<BackupObject>): BackupListing {
   const packed: Segment[] = [];
   for (const copy of copiesOf(all)) {
     const packs = copy.filter(({ pack }) => pack);
-    const left = new Set(copy.filter((segment) => packs.some((pack) => holds(pack, segment))));
-    const inOrder = [...left];
+    const redundant = new Set(copy.filter((segment) => packs.some((pack) => holds(pack, segment))));
+    const inOrder = [...redundant];
     for (const segment of copy) {
-      const originals = segment.pack && !left.has(segment) ? inOrder.filter((one) => holds(segment, one)) : [];
-      (left.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
+      const originals = segment.pack && !redundant.has(segment) ? inOrder.filter((one) => holds(segment, one)) : [];
+      (redundant.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
     }
   }
   return { segments, packed, notes: sidecars };

@@ -21,8 +21,9 @@ export interface MaintenanceOptions {
 }
 
 /**
- * Prunes the expired backup objects of this node's store and its former disks, and packs the rest, so that the cost of a restore
- * does not grow with the age of the backup. Copying continues meanwhile. Packs are made even if the target rejects removals.
+ * Prunes the expired backup objects of this node's store and its former disks, and combines the rest into *packs* (tar
+ * files), so that the cost of a restore does not grow with the age of the backup. Copying continues meanwhile. Packs
+ * are made even if the target rejects removals.
  * @throws BackupTargetError, and whatever `ensureMayContinue` throws
  */
 export async function maintainBackup(
@@ -33,7 +34,8 @@ export async function maintainBackup(
   const { keepMs, periods, ensureMayContinue } = options;
   const nowMs = context.clusterClock.wallMs();
   const listing = await listBackup(target, `stores/${context.self.store}.`);
-  // Prune only if the clock is agreed: to a node whose clock is far ahead, everything appears old.
+  // Prune only once a majority of the cluster's clocks is known: if this node's clock is far ahead, all objects look
+  // old.
   const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
   let rejection: unknown;
@@ -44,12 +46,14 @@ export async function maintainBackup(
     });
   };
   await remove([...pruned]);
+  // Also prune the log that records which processes have written this store's backup.
   if (pruned.size > 0 && !rejection)
     await WriterLog.read(target, context.self.store)
       .then((log) =>
         removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
       )
       .catch(unlessDenied);
+  // An interrupted earlier pass may have left objects that are already in a pack (its `originals`).
   for (const pack of listing.segments)
     if (pack.originals && !rejection && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {

@@ -7,17 +7,22 @@ import type { PackPeriods } from './pack-segments.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'self' | 'store'>;
 
+/** Old backup files are combined into one archive per hour, and later into one per day. */
 const PERIODS: PackPeriods = { shortMs: 3_600_000, longMs: 86_400_000 };
 /** The time that other stores get to write their first object. It is also the interval between checks while a store is missing. */
 const OTHERS_MS = 60_000;
 
 interface MaintenanceOptions {
+  /** Whether this node makes its store's backups. Of the nodes that share a store, only one does. */
   readonly isDoneHere: () => boolean;
   readonly ensureMayContinue: () => void;
   readonly periods: PackPeriods | undefined;
 }
 
-/** Maintains a scheduled target once an hour, concurrently with copying, and detects other stores that do not write to it. */
+/**
+ * Once an hour, prunes and combines this store's old files in a scheduled backup target, while the backup continues.
+ * Also detects other stores that do not write to the target.
+ */
 export class BackupMaintenance {
   readonly job: Job;
   readonly #context: Dependencies;

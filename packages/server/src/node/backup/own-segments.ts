@@ -3,9 +3,10 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
 
 /*
- * A store records its last backup segments in its own metadata, and continues only a copy that ends with one of them. Its id and
- * sequence would not be enough: a disk that is rolled back to a snapshot can keep its id, and assigns the same sequences to
- * different writes. Release 0.6.0 records no segments, so no copy that it wrote is continued.
+ * A store's backup is a *copy*: a chain of *segments* (files), to which each incremental backup appends.
+ * A store records its last segments in its own metadata, and continues only a copy that ends with one of them. Its id
+ * and sequence would not be enough: a disk that is rolled back to a snapshot can keep its id, and assigns the same
+ * sequences to different writes. Release 0.6.0 records no segments, so no copy that it wrote is continued.
  */
 
 const SEGMENTS_ENTRY = 'backup-segments';
@@ -22,42 +23,45 @@ export interface CopyPlace {
   /** The store's sequence when the copy started. */
   readonly beganAt: Sequence;
   /**
-   * For a segment in key order: the sequences of some of its rows, last key first. The scan can resume after any of these rows
-   * that has not changed. Keys are not stored, because they would stay in the metadata after being erased.
+   * For a segment of a full backup, which scans the store in key order: the sequences of some of its rows, last key
+   * first. The scan can resume after any of these rows that has not changed. The keys themselves are not stored,
+   * because a key's name would then stay in the metadata after the key was erased.
    */
   readonly landmarks?: readonly Sequence[] | undefined;
 }
 
 export type OwnSegment = SegmentName & CopyPlace;
 
-interface Remembered extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
+interface RecordedSegment extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
   readonly target: string;
 }
 
 type MetadataReader = Pick<UpdateView, 'metadataEntry'>;
 type Identity = Pick<SegmentName, 'copy' | 'upTo' | 'atMs'>;
 
-const rememberedIn = (store: MetadataReader): readonly Remembered[] =>
+const recordedSegmentsIn = (store: MetadataReader): readonly RecordedSegment[] =>
   JSON.parse(store.metadataEntry(SEGMENTS_ENTRY) ?? '[]');
 const isSame = (a: Identity, b: Identity): boolean => a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
 
 /** Returns `undefined` unless the segment is among the last that were read from this same disk. */
 export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment | undefined {
-  const found = rememberedIn(store).findLast((one) => isSame(one, segment));
+  const found = recordedSegmentsIn(store).findLast((one) => isSame(one, segment));
   return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
 }
 
 /**
- * Whether the target received this segment after all the segments that this disk has recorded. An
- * earlier segment may merely have been evicted.
+ * Whether this segment is unknown to this disk, and no older than any that the disk has recorded for the target. An
+ * older unknown segment proves nothing, because it may merely have been evicted from the metadata.
  */
 export function isAheadOfDisk(store: MetadataReader, target: string, segment: SegmentName): boolean {
-  return !asOwn(store, segment) && !rememberedIn(store).some((one) => one.target === target && one.atMs > segment.atMs);
+  return (
+    !asOwn(store, segment) && !recordedSegmentsIn(store).some((one) => one.target === target && one.atMs > segment.atMs)
+  );
 }
 
 /** The last segment for each target whose copy has not reached its end. */
-export function unfinishedCopies(store: MetadataReader): readonly Remembered[] {
-  return [...new Map(rememberedIn(store).map((one) => [one.target, one])).values()].filter(({ isEnd }) => !isEnd);
+export function unfinishedCopies(store: MetadataReader): readonly RecordedSegment[] {
+  return [...new Map(recordedSegmentsIn(store).map((one) => [one.target, one])).values()].filter(({ isEnd }) => !isEnd);
 }
 
 /**
@@ -67,7 +71,7 @@ export function unfinishedCopies(store: MetadataReader): readonly Remembered[] {
  */
 export async function recordSegments(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
   const added = segments.map(
-    ({ copy, upTo, atMs, isEnd, beganAt, landmarks }): Remembered => ({
+    ({ copy, upTo, atMs, isEnd, beganAt, landmarks }): RecordedSegment => ({
       target,
       copy,
       upTo,
@@ -79,7 +83,7 @@ export async function recordSegments(store: Store, target: string, segments: rea
   );
   try {
     await store.queue.updateFirst((view) => {
-      const all = rememberedIn(view);
+      const all = recordedSegmentsIn(view);
       const earlier = all.filter((one) => one.target === target && !added.some((other) => isSame(one, other)));
       const kept = [...all.filter((one) => one.target !== target), ...[...earlier, ...added].slice(-OF_TARGET_MAX)];
       const metadata = new Map([[SEGMENTS_ENTRY, JSON.stringify(kept.slice(-IN_ALL_MAX))]]);

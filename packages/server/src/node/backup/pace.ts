@@ -1,4 +1,6 @@
 // Balances the speed of a backup copy against client load, and throttles commits if the copy falls behind.
+// A copy reads the store in *pages* of rows, and uploads them in *segments* (files). Its *debt* is the number of pages
+// by which it is behind: each commit adds to the debt, and each page that the copy reads reduces it.
 
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { PageLimits, StoredRow } from '../../ports/store.ts';
@@ -17,19 +19,20 @@ const BUSY_DIVISOR = 16;
  */
 const REST_MS_MAX = 20;
 /**
- * A copy reads this many times as much as is written in the same time. So it catches up with ten
- * seconds of steady writes within five seconds.
+ * Each page's worth of writes adds this many pages to the debt, so a copy must read this many times as fast as clients
+ * write. It then catches up with ten seconds of steady writes within five seconds.
  */
 const LEAD = 3;
 /**
- * Bounds on the debt, in pages: how far a copy can be ahead of that rate, how far behind it may be
- * before commits are throttled, and the most that it has to make up.
+ * Bounds on the debt, in pages. `min` limits the credit that a fast copy can build up. Above `throttling`, commits are
+ * paused. Debt beyond `max` is not counted.
  */
 const DEBT = { min: -1, throttling: 4, max: 32 };
 /** A commit waits for a copy for at most this long, so that the store never counts as stalled. */
 const PAUSE_MS_MAX = 1_000;
 /**
- * The target is the bottleneck if a segment waits for it longer than this time, and this many times as long as the segment took to build.
+ * The backup target counts as the bottleneck if a finished segment waits for the previous upload both longer than
+ * `TARGET_WAIT_MS`, and longer than `TARGET_WAIT_TIMES` the time that the segment took to build.
  */
 const [TARGET_WAIT_MS, TARGET_WAIT_TIMES] = [400, 2];
 /**
@@ -40,7 +43,7 @@ const GROWTH_MAX = 8;
 
 export interface PaceOptions {
   readonly page: PageLimits;
-  /** How long changes may be read with pauses in favor of clients. */
+  /** Once only changes are left to read, the copy keeps pausing in favor of clients for at most this long. */
   readonly hurryAfterMs: number;
   /** Whether the copy has priority over all writes, because a cut (a snapshot across stores) is waiting for it. */
   readonly isUrgent: boolean;
@@ -116,7 +119,8 @@ export class CopyPace {
   readonly #options: PaceOptions;
   /** The number of pages that the copy should have read by now, but has not. */
   #debt: number;
-  #isHeldByTarget: boolean;
+  #isLimitedByTarget: boolean;
+  /** The node's count of client operations, and when that count was last seen to change. */
   #served = 0;
   #servedAtMs: number;
   #pageBeganAtMs = 0;
@@ -128,7 +132,7 @@ export class CopyPace {
     this.#throttle = throttle;
     this.#options = options;
     this.#debt = options.isUrgent ? DEBT.max : 0;
-    this.#isHeldByTarget = options.isTargetFailing;
+    this.#isLimitedByTarget = options.isTargetFailing;
     this.#servedAtMs = context.clock.monotonicMs();
     this.#segmentBeganAtMs = this.#servedAtMs;
     throttle.add(this);
@@ -140,15 +144,15 @@ export class CopyPace {
   }
 
   get isBehind(): boolean {
-    return this.#debt > DEBT.throttling && !this.#isHeldByTarget;
+    return this.#debt > DEBT.throttling && !this.#isLimitedByTarget;
   }
 
   onWritten(rows: readonly StoredRow[]): void {
-    const most = this.#isHeldByTarget ? Math.max(this.#debt, DEBT.throttling) : DEBT.max;
-    this.#debt = Math.min(most, this.#debt + LEAD * this.#pagesIn(rows));
+    const debtMax = this.#isLimitedByTarget ? Math.max(this.#debt, DEBT.throttling) : DEBT.max;
+    this.#debt = Math.min(debtMax, this.#debt + LEAD * this.#pagesIn(rows));
   }
 
-  /** Call this when only the changes are left to read. */
+  /** Starts the `hurryAfterMs` period. Call it when the full scan, if any, is done, and only changes are left. */
   beginChanges(): void {
     this.#hurriesFromMs = this.#context.clock.monotonicMs() + this.#options.hurryAfterMs;
   }
@@ -179,13 +183,13 @@ export class CopyPace {
     const { clock } = this.#context;
     const readyAtMs = clock.monotonicMs();
     if (upload) {
-      this.#isHeldByTarget = true;
+      this.#isLimitedByTarget = true;
       this.#throttle.releaseIfFree();
       await upload;
     }
     const nowMs = clock.monotonicMs();
     const madeInMs = readyAtMs - this.#segmentBeganAtMs;
-    this.#isHeldByTarget = nowMs - readyAtMs > Math.max(TARGET_WAIT_TIMES * madeInMs, TARGET_WAIT_MS);
+    this.#isLimitedByTarget = nowMs - readyAtMs > Math.max(TARGET_WAIT_TIMES * madeInMs, TARGET_WAIT_MS);
     this.#segmentBeganAtMs = nowMs;
   }
 

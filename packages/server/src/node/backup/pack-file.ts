@@ -3,8 +3,8 @@ import { createTar } from 'nanotar';
 import type { Segment } from './listing.ts';
 
 /*
- * A pack is a plain tar file of backup segments in their stored form. So a node needs no secret key to
- * create a pack, and `tar` can extract it.
+ * Builds and parses *packs*. A pack is a plain tar file of backup segments (files of rows), exactly as they are stored,
+ * which may be encrypted. So a node needs no secret key to create a pack, and `tar` can extract it.
  */
 
 const BLOCK_BYTES = 512;

@@ -1,4 +1,5 @@
-// Combines old backup segments into packs (tar files), so that a restore has fewer objects to read.
+// Combines old backup segments into packs (tar files), so that a restore has fewer objects to read. A *segment* is one
+// file of a backup, and a *copy* is one store's chain of segments: a full backup, followed by incremental ones.
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
@@ -67,22 +68,22 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
 }
 
 /**
- * Returns the originals that can be removed because the pack holds the same bytes. Originals remain if
- * the node that packed them was interrupted. Returns none if the pack is corrupt.
+ * A pack's *originals* are the objects in its range that still exist separately, as after an interrupted packing.
+ * Returns those that can be removed because the pack holds the same bytes. Returns none if the pack is corrupt.
  * @throws BackupTargetError
  */
 export async function redundantOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
   const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });
   if (members.length !== pack.pack?.segments) return [];
   const bytesOf = new Map(members.map(({ object, stored }) => [object.name, stored]));
-  const needless: Segment[] = [];
+  const redundant: Segment[] = [];
   for await (const [segment, stored] of readInOrder(target, pack.originals ?? [])) {
     if (!stored) continue;
     const all = segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }];
     if (all.some((one) => !sameBytes(bytesOf.get(one.object.name) ?? one.stored, one.stored))) return [];
-    if (all.every(({ object }) => bytesOf.has(object.name))) needless.push(segment);
+    if (all.every(({ object }) => bytesOf.has(object.name))) redundant.push(segment);
   }
-  return needless;
+  return redundant;
 }
 
 function nameOfPack(run: readonly Segment[]): SegmentName {

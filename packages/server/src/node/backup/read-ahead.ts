@@ -2,13 +2,22 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import type { CopyPace } from './pace.ts';
 import type { ReadSegment } from './read-segment.ts';
 
-/** A store that has changed by more than this since its copy last read it is left out of a cut. */
+// A *cut* is a backup snapshot that is consistent across stores (see `snapshots.ts`). A store resolves no transactions
+// while it is read for a cut, so that read must not wait for uploads. This file buffers the rows in memory for the
+// *copy*: the running backup of this store, which uploads them as *segments* (files).
+
+/**
+ * The buffer's limit. A store is left out of a cut if more bytes than this have changed since the copy last read it.
+ */
 const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 
 /** How far the store has been read for a copy. Not all of that may have been uploaded yet. */
 export type ReadPlace = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 
-/** Resolves with the cut's id once the store is released, or with `undefined` if the store is not in the cut after all. */
+/**
+ * Called when the store has been read to its end. Resolves with the cut's id once the cut has unblocked the store's
+ * transactions, or with `undefined` if the store is not in the cut after all.
+ */
 export type OnRead = () => Promise<string | undefined>;
 
 interface BufferedCut {
@@ -19,9 +28,9 @@ interface BufferedCut {
 }
 
 /**
- * Lets a cut (a snapshot across stores, see `snapshots.ts`) read the store without waiting for the backup target,
- * whatever the copy to that target is doing. The cut buffers in memory what the copy has not read yet, and the copy
- * uploads these segments next. One cut can be buffered while the previous cut is being uploaded.
+ * Lets a cut read the store without waiting for the backup target, whatever the copy to that target is doing. The cut
+ * buffers what the copy has not read yet, and the copy uploads these segments next. One cut can be buffered while the
+ * previous cut is being uploaded.
  */
 export class ReadAhead {
   #place: ReadPlace | undefined;
@@ -41,7 +50,7 @@ export class ReadAhead {
     return this.#waiting !== undefined;
   }
 
-  /** Call this when a copy has failed. */
+  /** Discards the read position and the buffered cut, after a copy has failed. */
   clear(): void {
     [this.#place, this.#waiting] = [undefined, undefined];
   }
@@ -66,11 +75,12 @@ export class ReadAhead {
     const { store, copy, upTo } = this.#place ?? {};
     if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#place = undefined;
     for (;;) {
-      const own = this.#waiting ? undefined : await readNext();
-      // If a cut has started in the meantime, `own` may contain rows from after the cut, and must not precede the cut's segments.
+      const justRead = this.#waiting ? undefined : await readNext();
+      // If a cut has started in the meantime, `justRead` may contain rows from after the cut. It must not precede the
+      // cut's segments, so it is dropped in their favor.
       const ahead = this.#waiting && (await this.#take(this.#waiting, pace));
       this.#waiting = undefined;
-      const last = ahead?.at(-1) ?? own;
+      const last = ahead?.at(-1) ?? justRead;
       if (!last) continue;
       if (last.upTo !== undefined && (last.isEnd || this.#place))
         this.#place = { store: start.store, copy: start.copy, upTo: last.upTo, ...(last.cut && { cut: last.cut }) };
@@ -80,7 +90,7 @@ export class ReadAhead {
     }
   }
 
-  /** A cut's segments are valid only at the position from which they were read. */
+  /** Waits for a cut's segments. Returns `undefined` if the copy is no longer at the position where they begin. */
   async #take({ after, segments }: BufferedCut, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
     await pace.waitFor(segments);
     return after === this.#place ? segments : undefined;

@@ -26,6 +26,7 @@ export const SEGMENT_LIMITS: SegmentLimits = {
 const LANDMARKS_MAX = 8;
 
 export interface ReadOptions {
+  /** If set, only the namespaces with replicas in this region are backed up. */
   readonly region?: string | undefined;
   readonly limits?: SegmentLimits | undefined;
   /** Called for each row of a key that has been in a transaction. */
@@ -41,7 +42,7 @@ export interface ReadOptions {
 export interface ReadSegment extends Omit<PageToCopy, 'rows'> {
   readonly segment: SegmentWriter;
   readonly landmarks: readonly Sequence[];
-  /** The id of the cut at which the segment ends. */
+  /** The id of the cut (a snapshot that is consistent across stores) at which the segment ends, if any. */
   readonly cut?: string | undefined;
 }
 
@@ -58,7 +59,7 @@ export async function readSegment(
     const { rows, ...page } = (await pages.next()).value;
     segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
     for (const row of rows) {
-      if (!isFor(region, row.key, context)) continue;
+      if (!belongsInTarget(region, row.key, context)) continue;
       segment.add(row);
       if (isTransacted(row.record)) onTransacted();
     }
@@ -73,7 +74,7 @@ export async function readSegment(
 }
 
 /** Whether the row of `key` belongs in a backup target in `region`. The catalog's definitions belong in every target. */
-function isFor(region: string | undefined, key: RecordKey, { catalog }: Dependencies): boolean {
+function belongsInTarget(region: string | undefined, key: RecordKey, { catalog }: Dependencies): boolean {
   if (region === undefined || isInCatalog(key)) return true;
   const namespace = catalog.byId(namespaceIdOf(key));
   if (!namespace || namespace === 'dropped') return false;

@@ -9,7 +9,10 @@ import { ReadAhead } from './read-ahead.ts';
 export class Renewal {
   readonly progress: CopyProgress = { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 };
   isDone = false;
-  /** The last segment of the scheduled copies. The renewal is aborted once they have to start a full copy themselves. */
+  /**
+   * The last segment (file) of the old copy, which the scheduled backups keep extending. If they can no longer extend
+   * it, they start a full copy themselves, and the renewal is aborted.
+   */
   old: OwnSegment;
 
   constructor(old: OwnSegment) {
@@ -34,7 +37,8 @@ export class Renewal {
       ensureMayContinue: () => {
         options.ensureMayContinue();
         const caughtUp = { ...this.old, upTo: context.store.sequence };
-        if (this.old.copy !== copy || !canBeContinued(caughtUp, context)) throw new Error('the old copy has ended');
+        if (this.old.copy !== copy || !canBeContinued(caughtUp, context))
+          throw new Error('the weekly full copy was abandoned, because the scheduled backup starts a full copy itself');
       },
     });
     this.isDone = true;

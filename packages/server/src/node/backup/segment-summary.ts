@@ -1,4 +1,5 @@
-// The format of the store summary that ends each complete backup copy.
+// The format of the *summary*: a special row that a store appends to a segment (backup file) whenever its backup has
+// read all rows. It records what the store had received and garbage-collected at that time.
 
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
@@ -18,11 +19,14 @@ export interface Removals {
    * Releases up to 0.9.0 omit this field.
    */
   readonly coversDeletes?: boolean;
-  /** No removed register had a higher round. */
+  /** An upper bound on the Paxos rounds of the removed registers. */
   readonly round: number;
   /** Whether this disk has removed any tombstones itself. A new disk inherits these values from its peers. */
   readonly isOwn: boolean;
-  /** Each removed register above `aboveRound` had one of these keys, hashed by `shortHashOf`. Releases up to 0.7.0 omit this field. */
+  /**
+   * The most recently removed registers: `keys` has the `shortHashOf` of every removed register whose round was above
+   * `aboveRound`. Releases up to 0.7.0 omit this field.
+   */
   readonly latest?: { readonly aboveRound: number; readonly keys: readonly number[] } | undefined;
 }
 
@@ -40,11 +44,11 @@ export interface StoreSummary {
    * the disk was rolled back to a snapshot.
    */
   readonly start: { readonly id: StoreId; readonly sequence: Sequence; readonly atMs: number };
-  /** By store id. */
+  /** For each store id, the sequence up to which this store had merged that store's writes. */
   readonly claims: Readonly<Record<string, Sequence>>;
   /** By namespace id. */
   readonly removed: Readonly<Record<string, Removals>>;
-  /** Excludes rollbacks, whose undone writes must stay undone. */
+  /** The known losses of stores' data, except rollbacks, whose undone writes must stay undone. */
   readonly losses: readonly Pick<Loss, 'stores' | 'namespaces' | 'mark'>[];
 }
 

@@ -1,4 +1,6 @@
 // Cuts: points at which the backups of all stores end together, so that transactions are restored atomically.
+// For a cut, each store is briefly *held*: it blocks the writes that resolve transactions. A store's *copy* is its
+// backup in one target, and its *part* of a cut is the rows that it reads while it is held.
 
 import { compareKeys, type NodeName } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
@@ -44,10 +46,13 @@ export interface CutCopies {
 /** The state of this store's participation in one cut, from the `copy` step until the release. */
 interface Participation {
   readonly id: string;
+  /** Resolves with whether the store was read to its end. */
   readonly read: PromiseWithResolvers<boolean>;
+  /** Resolves with whether the hold lasted until the leader released it, and the leader included this store. */
   readonly lasted: PromiseWithResolvers<boolean>;
 }
 
+/** A cut that this node leads. `members` resolves with the nodes whose stores are in it. */
 interface LedCut {
   readonly askedAtMs: number;
   readonly members: Promise<readonly NodeName[]>;
@@ -77,6 +82,7 @@ export class BackupSnapshots {
     this.#copies = copies;
   }
 
+  /** Called when a backup reads a key that has been in a transaction. From then on, backups need cuts. */
   readonly onTransacted = (): void => {
     const wereNeeded = this.areNeeded;
     this.#hasSeenTransactions = true;
@@ -138,6 +144,10 @@ export class BackupSnapshots {
     }
   }
 
+  /**
+   * Lets this store's copy catch up, and responds whether it is ready. If the store has not changed since an earlier
+   * cut, the response includes that cut's id, so that the leader can reuse the cut.
+   */
   async #prepare(target: string): Promise<CutResult> {
     const { clock, store } = this.#context;
     const caughtUpAt = store.sequence - WRITES_IN_HOLD_MAX;
@@ -165,6 +175,7 @@ export class BackupSnapshots {
     return (await this.#inTime(HOLD_MS_MAX, part.read.promise)) ?? false;
   }
 
+  /** A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too. */
   #onStored(from: NodeName, target: string, id: string): CutResult {
     const { peers } = this.#context;
     const [peer, stored] = [peers.get(from), this.#copies.stored(target)];

@@ -9,10 +9,16 @@ import { listBackup } from './listing.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
 
-/** The remark in the response to the `stored` step. Release 0.7.0 does not know that step, and responds without a remark. */
+// A *cut* is a backup snapshot that is consistent across stores (see `snapshots.ts`). Each store uploads its own *part*
+// of a cut, and then reports that to the other stores, in a `CUT` call with the step `stored`.
+
+/** The text in the response to the `stored` step. Release 0.7.0 does not know that step, and responds without text. */
 export const STORED_ACK = 'noted';
-/** The prefix of the cut's id in that step. Release 0.7.0 treats an unknown step as `abandon`, and must not find a hold with that id. */
-const MARK = '+';
+/**
+ * The prefix of the cut's id in that step. Release 0.7.0 treats an unknown step as `abandon`, which cancels its part in
+ * the cut with the given id. With the prefix, the id matches no cut.
+ */
+const ID_PREFIX = '+';
 const CUTS_MAX = 16;
 const CALL_MS = 1_000;
 /** How many times the target is searched for the part of a store whose node runs release 0.7.0, and the interval between searches. */
@@ -29,7 +35,7 @@ interface StoredCut {
 }
 
 /**
- * Tracks which of the recent cuts (snapshots across stores, see `snapshots.ts`) a restore can use: those for which one
+ * Tracks which of the recent cuts a restore can use: those for which one
  * target has enough parts to cover this store's strong namespaces. Making a cut is not enough, because its parts are
  * uploaded afterwards. So each store notifies the others once its part is uploaded.
  */
@@ -37,6 +43,7 @@ export class StoredCuts {
   readonly #context: Dependencies;
   readonly #targetName: string;
   readonly #cuts = new Map<string, StoredCut>();
+  /** The id of the last cut of which this store has uploaded its part. */
   #own: string | undefined;
   #notifying = 0;
   #usableAtMs: number | null = null;
@@ -60,7 +67,10 @@ export class StoredCuts {
     return this.#usableAtMs === null || completeAtMs === null ? null : Math.min(this.#usableAtMs, completeAtMs);
   }
 
-  /** Call this when the target has a copy that ends with the given segment, and again periodically, because messages can be lost. */
+  /**
+   * If the given segment (the last uploaded backup file) ends at a cut, records this store's part and notifies the
+   * peers. Call it after the upload, and again periodically, because messages can be lost.
+   */
   onCopied({ cut, atMs }: SegmentName, target: BackupTarget): void {
     const isNew = cut !== this.#own;
     if (cut === undefined || (!isNew && (this.isNotifying || this.#cuts.get(cut)?.isUsable))) return;
@@ -72,15 +82,15 @@ export class StoredCuts {
     });
   }
 
-  /** Call this if the target has no complete copy of this store. */
+  /** Forgets all cuts. Call it if the target has no complete copy of this store. */
   clear(): void {
     this.#cuts.clear();
     this.#usableAtMs = null;
   }
 
   /** Records that the target has another store's part of a cut. Returns whether it also has this store's part. */
-  onPeerStored(store: StoreName, markedId: string): boolean {
-    return this.#add(markedId.slice(MARK.length), store).stores.has(this.#context.self.store);
+  onPeerStored(store: StoreName, prefixedId: string): boolean {
+    return this.#add(prefixedId.slice(ID_PREFIX.length), store).stores.has(this.#context.self.store);
   }
 
   #add(id: string, store: StoreName, atMs?: number): StoredCut {
@@ -97,27 +107,28 @@ export class StoredCuts {
   async #notifyPeers(id: string, target: BackupTarget): Promise<void> {
     const { peers, calls, clock, lifecycle } = this.#context;
     const live = [...peers.all()].filter((peer) => peers.isLive(peer) && !peers.isRetired(peer));
-    const earlier = new Map<StoreName, string>();
+    // Nodes of release 0.7.0 do not report their parts, so their directories in the target are searched instead.
+    const oldReleaseDirectories = new Map<StoreName, string>();
     const ask = async ({ node, storeName, storeId }: (typeof live)[number]): Promise<void> => {
       const [has, text] = await calls.call(
         node,
         'cut',
         CALL_MS,
-        [CUT, 'stored', this.#targetName, MARK + id],
+        [CUT, 'stored', this.#targetName, ID_PREFIX + id],
         cutResult,
       );
       if (has) this.#add(id, storeName);
-      if (text !== STORED_ACK && storeId) earlier.set(storeName, segmentsOf(storeId));
+      if (text !== STORED_ACK && storeId) oldReleaseDirectories.set(storeName, segmentsOf(storeId));
     };
     const search = async ([store, directory]: readonly [StoreName, string]): Promise<void> => {
       const { segments } = await listBackup(target, directory);
       for (const { cut } of segments) if (cut && this.#cuts.has(cut)) this.#add(cut, store);
     };
     await Promise.allSettled(live.map(ask));
-    const isOpen = (): boolean => id === this.#own && !this.#cuts.get(id)?.isUsable && !lifecycle.isStopping;
-    for (let left = earlier.size > 0 ? SEARCHES_MAX : 0; left > 0 && isOpen(); left--) {
+    const isStillNeeded = (): boolean => id === this.#own && !this.#cuts.get(id)?.isUsable && !lifecycle.isStopping;
+    for (let left = oldReleaseDirectories.size > 0 ? SEARCHES_MAX : 0; left > 0 && isStillNeeded(); left--) {
       if (left < SEARCHES_MAX) await sleep(clock, SEARCH_PAUSE_MS);
-      await Promise.allSettled([...earlier].map(search));
+      await Promise.allSettled([...oldReleaseDirectories].map(search));
     }
   }
 }

@@ -1,4 +1,6 @@
-// Builds the store summary that ends each complete backup copy (see `segment-summary.ts`).
+// Builds the summary that ends each complete backup of a store (see `segment-summary.ts`). It records which writes the
+// store had merged, which tombstones it had removed, and which losses of data it knew of. From these, a restore
+// determines whether a key that is missing from the backup was deleted, was lost, or had not arrived.
 
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
@@ -18,7 +20,7 @@ type Dependencies = Pick<
  */
 export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
-/** Call this when the node starts. */
+/** Call this when the node starts: it captures the store's id and sequence at that time, which each summary reports. */
 export function summarizerOf(context: Dependencies): Summarize {
   const { bootstrap, catalog, clock, clusterClock, appliedSequences, localStore, losses, store } = context;
   const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];

@@ -9,7 +9,10 @@ import { isAheadOfDisk } from './own-segments.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'self' | 'status' | 'store'>;
 
-/** A rolled-back disk that reaches its peers accepts writes within this time, so it raises no alarm. */
+/**
+ * How long to wait before reporting that this disk was replaced. A disk that was merely rolled back, and that reaches
+ * its peers, is allowed to accept writes within this time, and so causes no error.
+ */
 const VERIFIED_MS_MAX = 2 * OLD_COPY_HELLOS_MS;
 
 /** Whether another disk has backed up this store since this disk last did. @throws BackupTargetError */
@@ -29,9 +32,10 @@ export async function isSuperseded(
 }
 
 /**
- * Keeps a replaced machine that boots again from writing to the backup. Its peers may be unreachable, so only
- * the backup distinguishes it from a store that restarts during a network partition. Once a disk accepts
- * writes, those writes need a backup, and the disk becomes a second writer.
+ * Keeps a replaced machine that boots again from writing to the backup. If its peers are unreachable, it looks like a
+ * store that restarts during a network partition. Only its successor's newer files in the backup tell the two apart.
+ * A disk that accepts client writes is never stopped, because those writes need a backup. If another disk is running
+ * too, both then write to the target, which `WriterWatch` reports.
  * @throws if the disk must not write to the target, BackupTargetError
  */
 export async function ensureNotReplaced(

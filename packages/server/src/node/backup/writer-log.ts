@@ -5,8 +5,9 @@ import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.
 /*
  * The writer log of a backup target, which reveals two machines that write as the same store. A clone has every id and metadata
  * entry of its original, so only their behaviour distinguishes them. Each process adds an entry to the target before it first
- * writes to a copy, and references the last entry that its disk has recorded. The entries form a tree, like PostgreSQL's
- * timelines.
+ * writes to a *copy* (a store's chain of backup files, called *segments*). The entry's parent is the last entry that
+ * the process's disk has recorded. So the entries form a tree, like PostgreSQL's timelines, in which a clone branches
+ * off.
  * A rollback also creates a branch. A branch is a *conflict* only if a running process has seen
  * another disk's entry appear. An operator resolves a conflict with an *exclusion*: an object that
  * references one entry of each branch. Release 0.9.0 ignores exclusions.
@@ -163,7 +164,10 @@ export class WriterLog {
     });
   }
 
-  /** The positions from which a rival writer has continued the copy of a running writer. If `isMixed`, both have added segments there. */
+  /**
+   * The positions from which a second writer has continued a copy that a running writer was using. `isMixed` means that
+   * both have added segments after that position.
+   */
   contested(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
     return this.entries.flatMap(({ rival, after }) => {
       const taken = this.#byId.get(rival)?.after;
@@ -172,8 +176,8 @@ export class WriterLog {
   }
 
   /**
-   * The oldest entries, up to the first that is dated `fromMs` or later, or whose copy is still kept.
-   * Pruning stops there because a gap would split a branch.
+   * The object names of the entries that can be pruned, and of their exclusions. Pruning stops at the first entry that
+   * is dated `fromMs` or later, or whose copy is still kept, because a gap would split a branch.
    */
   namesToPrune(kept: readonly SegmentName[], fromMs: number): readonly string[] {
     const copies = new Set(kept.map(copyKey));

@@ -14,6 +14,11 @@ import {
   writerName,
 } from './writer-log.ts';
 
+// Two machines, such as a node and its clone, may write to a backup target as the same store. To reveal that, each
+// process adds an entry to the target's *writer log* before it writes to a *copy* (a chain of backup files, called
+// *segments*). An entry of another disk that appears while this process runs comes from a *rival*, or second writer.
+// The conflict is recorded in the log, and reported until an operator *excludes* one of the two writers.
+
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 
 /**
@@ -21,6 +26,7 @@ type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
  * Because it is kept in the store, the nodes of a shared store count as one writer.
  */
 const WRITERS_ENTRY = 'backup-writers';
+/** How many ids that metadata entry keeps, per target and in total. */
 const [OF_TARGET_MAX, IN_ALL_MAX] = [8, 128];
 const ID_LENGTH = 8;
 /** The current copy, and the weekly copy that will replace it. */
@@ -40,12 +46,15 @@ export class WriterWatch {
   #target: BackupTarget | undefined;
   /** When this process first read the log, by the monotonic clock, and the store's id at that time. */
   #since: { readonly ms: number; readonly store: StoreId } | undefined;
+  /** The ids of the log entries that have already been evaluated, or that this process has written. */
   #seen: ReadonlySet<string> = new Set();
   /** The copies for which this process has added an entry, most recently used last. */
   #ends: readonly CopyEnd[] = [];
+  /** The copies that a rival has used, and that this store therefore does not continue. */
   #avoided: ReadonlySet<string> = new Set();
   /** The writers that conflict with this writer, and are not excluded. */
   #rivals: readonly string[] = [];
+  /** The operation on the log that the target's credentials do not permit, if any. */
   #denied: 'list' | 'write' | undefined;
   /** A retry uses the same id, so that failures do not evict the useful ids from the metadata entry. */
   #pendingId: string | undefined;
@@ -77,7 +86,7 @@ export class WriterWatch {
   }
 
   /**
-   * Call this before a copy decides where to continue.
+   * Reads the log, and records a conflict with each new rival. Call it before a copy decides where to continue.
    * @throws BackupTargetError, StoreFailedError
    */
   check(target: BackupTarget): Promise<void> {
@@ -88,7 +97,8 @@ export class WriterWatch {
   /** Checks the most recently used target. Errors are left for the next copy to report. */
   recheck(): Promise<void> | undefined {
     const onEnd = (error: unknown): void => {
-      // A writer cannot be excluded from a location that has been deleted.
+      // Stop reporting rivals if the target is reachable but unusable. It may have been deleted, and then no operator
+      // could exclude them.
       if (error instanceof BackupTargetError && error.problem !== 'UNREACHABLE') this.#rivals = [];
       this.#recheck = undefined;
     };
@@ -97,7 +107,7 @@ export class WriterWatch {
   }
 
   /**
-   * Call this before segments are added to a copy.
+   * Adds a log entry for a copy, unless this process already has one. Call it before segments are added to the copy.
    * @throws BackupTargetError
    */
   async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
@@ -108,7 +118,7 @@ export class WriterWatch {
     });
   }
 
-  /** Call this before the segment is uploaded. */
+  /** Records the new end of a copy. Call it before the segment is uploaded. */
   onSegment(end: CopyEnd): void {
     const before = this.#endOf(end);
     if (before) this.#ends = [...this.#ends.filter((one) => one !== before), end];
@@ -133,9 +143,11 @@ export class WriterWatch {
       return;
     }
     if (this.#denied === 'list') this.#denied = undefined;
-    // Another node of the store records its entry in the store's metadata before writing it to the target.
+    // A new entry may come from another node of this store, which records it in the store's metadata before writing it
+    // to the target. Reload the metadata, so that such an entry is not taken for a rival's.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
-    // A database that has lost commits takes a new id, and may have lost such a metadata entry.
+    // The first check accepts all existing entries. So does the first check after a database has taken a new id: it has
+    // lost commits, perhaps including the record of its own entries.
     if (!this.#since || (store.shared && this.#since.store !== store.id)) {
       this.#since = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
@@ -165,21 +177,22 @@ export class WriterWatch {
     return added.filter(({ id }) => !own.has(id));
   }
 
+  /** Updates the rivals and the avoided copies from the conflicts in the log, and logs a new problem. */
   #learnFrom(log: WriterLog): void {
-    const line = log.ancestryOf(this.#lastId());
-    const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => line.has(first)));
-    const otherIn = ([one, other]: Conflict): WriterEntry => (line.has(one) ? other : one);
-    const theirs = conflicts
+    const ownAncestry = log.ancestryOf(this.#lastId());
+    const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => ownAncestry.has(first)));
+    const otherIn = ([one, other]: Conflict): WriterEntry => (ownAncestry.has(one) ? other : one);
+    const rivalCopies = conflicts
       .map(otherIn)
       .flatMap((first) => log.branchOf(first))
       .map(({ after }) => after);
-    this.#avoided = new Set([...theirs, ...log.contested()].map(copyKey));
+    this.#avoided = new Set([...rivalCopies, ...log.contested()].map(copyKey));
     const before = this.problem;
-    const open = conflicts.filter((conflict) => {
+    const unresolved = conflicts.filter((conflict) => {
       const [excluded] = log.resolutionOf(conflict) ?? [];
       return excluded !== otherIn(conflict);
     });
-    this.#rivals = [...new Set(open.map(otherIn).map(writerName))];
+    this.#rivals = [...new Set(unresolved.map(otherIn).map(writerName))];
     if (this.problem && this.problem !== before)
       this.#context.log.error(
         { event: 'backup.second_writer', reason: this.problem },

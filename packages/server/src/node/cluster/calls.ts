@@ -60,6 +60,10 @@ export interface SlidingTimeout {
 /** Even a call that makes progress ends after this time. The largest record takes 13 minutes at 1 Mbit/s. */
 const SLIDING_TIMEOUT_MS_MAX = 15 * 60_000;
 
+/**
+ * Options of a forwarded write. Such a write carries a *permit*: a time limit, after which the receiver must not apply
+ * the write, because the sender may have stopped waiting for it.
+ */
 interface Forwarding {
   /** Set for a transaction that writes nothing, and so needs no permit. */
   readonly isRead?: boolean;
@@ -239,6 +243,7 @@ export class Calls {
     this.#links.send(pending.to, [CANCEL, id]);
   }
 
+  /** Whether a sliding timeout restarts, because the request or its response may still be in transit. */
   #mayStillCome({ to, sentAtMs, timeout, transfer, wasMoving }: Pending): boolean {
     if (typeof timeout === 'number' || this.#clock.monotonicMs() - sentAtMs >= SLIDING_TIMEOUT_MS_MAX) return false;
     const isWanted = timeout.isWanted?.() ?? true;
@@ -276,7 +281,8 @@ export class Calls {
       if (to !== node) continue;
       const wasSent = !transfer?.cancel();
       const fail = (): void => this.#settle(id)?.reject(new CallFailed(reason, wasSent));
-      // The peer may still be running, unaware that the connection is gone.
+      // Fail a forwarded write only once its permit has expired. Until then the peer may still apply the write, unaware
+      // that the connection is gone.
       if (hasPermit && wasSent) this.#clock.timer(SUSPECT_MS, fail);
       else fail();
     }
@@ -336,7 +342,7 @@ export class Calls {
       },
       (error: unknown) => {
         this.#executing--;
-        // End the permit, because the write may still be waiting for the disk.
+        // The write may still be waiting for the disk. End its permit, so that it is not applied after this failure.
         permit?.end();
         this.#sendResponse(from, [RESPONSE, id, failureOf(error), null], traffic, untilMs);
       },

@@ -57,8 +57,8 @@ export class ClusterClock implements WallClock {
   }
 
   /**
-   * After the machine was suspended, the estimates are behind by the length of the suspension, so any later
-   * time in a ping is better. Until a ping arrives, the cluster's time is behind too. Following the local
+   * Marks all estimates as rough after the machine was suspended. They are behind by the length of the suspension, so
+   * any later time in a ping is better. Until a ping arrives, the cluster's time is behind too. Following the local
    * clock instead would let a single clock that is set ahead expire all values.
    */
   onWake(): void {

@@ -11,7 +11,7 @@ import { WrappedTransport } from './wrapped-transport.ts';
  * The number of messages that are buffered per peer until the peer is admitted. Further messages are
  * dropped, which the protocol tolerates.
  */
-const HELD_MAX = 256;
+const BUFFERED_MAX = 256;
 
 /** A connection whose incoming messages are not delivered to the node. */
 interface Unadmitted {
@@ -28,11 +28,15 @@ interface EarlyReport {
 
 /**
  * A transport that drops all messages from a peer whose store belongs to another cluster. Each connection starts with
- * an ORIGIN message in both directions, which `Membership` evaluates. A node may send before that verdict, because
- * the gate at the other end buffers its messages. So the check adds no round trip.
+ * an ORIGIN message in both directions. A store's *origin* is the id and name of its cluster, and the store ids that it
+ * knows. `Membership` compares the origins, and the peer is *admitted* if they match. A node may send before that
+ * verdict, because the gate at the other end buffers its messages. So the check adds no round trip.
  */
 export class ClusterGate extends WrappedTransport {
-  /** Kept when a connection ends, because peers replace connections on which this node is silent. */
+  /**
+   * A report is kept when its connection ends. This node sends no pings before it has started, so peers keep closing
+   * and reopening their connections to it.
+   */
   readonly earlyReports = new Map<NodeName, EarlyReport>();
   #membership!: Membership;
   #handler: TransportHandler | undefined;
@@ -119,7 +123,7 @@ export class ClusterGate extends WrappedTransport {
       this.#handler?.onMessage(from, message);
       return;
     }
-    if (unadmitted.held.length < HELD_MAX) unadmitted.held.push(message);
+    if (unadmitted.held.length < BUFFERED_MAX) unadmitted.held.push(message);
     if (!this.#handler && message[KIND] === PING)
       this.earlyReports.set(from, {
         storeId: message[PING_FIELD.storeId],
@@ -137,6 +141,9 @@ export class ClusterGate extends WrappedTransport {
     this.#review();
   }
 
+  /**
+   * Sends this store's origin again if it has changed, and admits or rejects each peer for which there is a verdict.
+   */
   #review(): void {
     if (this.#membership.update()) for (const node of this.#versions.keys()) this.#sendOrigin(node, false);
     for (const [node, version] of this.#versions) {

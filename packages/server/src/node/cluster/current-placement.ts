@@ -19,7 +19,7 @@ export class CurrentPlacement extends PlacementTable {
    * The table for looking up regions, stores and nodes by name. During a layout change it lists those of
    * both layouts, and has no hash rings, so it cannot be used to find a key's replicas.
    */
-  #named: PlacementTable;
+  #byName: PlacementTable;
   /** The table that maps keys to replicas. It is `undefined` during a layout change, when `change` is used instead. */
   #stable: PlacementTable | undefined;
   /** Maps keys to their old and new replicas during a layout change. `undefined` at all other times. */
@@ -30,7 +30,7 @@ export class CurrentPlacement extends PlacementTable {
   constructor(ofFile: PlacementTable, hash: Hash64) {
     super(ofFile.layout, hash, () => NO_RING);
     this.#hash = hash;
-    this.#named = ofFile;
+    this.#byName = ofFile;
     this.#stable = ofFile;
   }
 
@@ -40,7 +40,7 @@ export class CurrentPlacement extends PlacementTable {
     const [from, to] = tables.map(([text]) => this.#tables.get(text)) as [PlacementTable, PlacementTable];
     this.#stable = phase === 'stable' ? to : undefined;
     this.change = phase === 'stable' ? undefined : new ChangingPlacement(from, to, phase, isCancelled);
-    this.#named = phase === 'stable' ? to : this.#tableOf(unionOf(before, after), () => NO_RING);
+    this.#byName = phase === 'stable' ? to : this.#tableOf(unionOf(before, after), () => NO_RING);
   }
 
   #tableOf(regions: readonly LayoutRegion[], ringOf?: () => typeof NO_RING): PlacementTable {
@@ -48,12 +48,12 @@ export class CurrentPlacement extends PlacementTable {
   }
 
   override get layout(): Layout {
-    // `#named` is always set here, because the constructor of the base class does not call this getter.
-    return this.#named.layout;
+    // `#byName` is always set here, because the constructor of the base class does not call this getter.
+    return this.#byName.layout;
   }
 
   override continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
-    return (this.#stable ?? this.#named).continuedBy(layout, hash);
+    return (this.#stable ?? this.#byName).continuedBy(layout, hash);
   }
 
   /** The replicas that serve a partition. For a namespace that may be moving to another placement, use `Catalog.replicasAt` instead. */
@@ -67,31 +67,31 @@ export class CurrentPlacement extends PlacementTable {
   }
 
   override region(name: RegionName): LayoutRegion | undefined {
-    return this.#named.region(name);
+    return this.#byName.region(name);
   }
 
   override node(name: NodeName): LayoutNode | undefined {
-    return this.#named.node(name);
+    return this.#byName.node(name);
   }
 
   override nodesOf(store: StoreName): readonly LayoutNode[] {
-    return this.#named.nodesOf(store);
+    return this.#byName.nodesOf(store);
   }
 
   override storesOf(region: RegionName): readonly LayoutStore[] {
-    return this.#named.storesOf(region);
+    return this.#byName.storesOf(region);
   }
 
   override allStores(): readonly LayoutStore[] {
-    return this.#named.allStores();
+    return this.#byName.allStores();
   }
 
   override regionOfWriter(store: StoreName): RegionName | undefined {
-    return this.#named.regionOfWriter(store);
+    return this.#byName.regionOfWriter(store);
   }
 
   override regionOfStore(store: StoreName): RegionName | undefined {
-    return this.#named.regionOfStore(store);
+    return this.#byName.regionOfStore(store);
   }
 }
 

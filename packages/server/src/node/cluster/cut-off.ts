@@ -11,6 +11,7 @@ export function isCutOff(peers: Peers, region: RegionName): boolean {
   const all = [...peers.all()].filter((peer) => !peers.isRetired(peer));
   const reached = all.filter((peer) => peers.isResponding(peer));
   if (reached.some((peer) => peer.region !== region)) return false;
+  // `beyond` holds the peers on the other side of the partition, and `here` counts the nodes on this side.
   const beyond = all.filter((peer) => !reached.includes(peer) && !hadGoneBefore(peers, peer));
   // Nodes that share this node's database cannot serve anything that this node cannot.
   if (beyond.every((peer) => peers.sharesStore(peer))) return false;
@@ -19,8 +20,10 @@ export function isCutOff(peers: Peers, region: RegionName): boolean {
 }
 
 /**
- * Whether an unreachable peer had announced its shutdown, or a node that became unreachable later had
- * also lost contact with it. Pings report lost contact only for whole stores.
+ * Whether an unreachable peer was probably down before the network partition, and so is not on its other side. That is
+ * so if the peer had announced its shutdown, or if a *witness*, a node that became unreachable later, had also lost
+ * contact with it. Pings report lost contact only for whole stores, so for a node of a shared store it is enough that
+ * the witness became unreachable later.
  */
 function hadGoneBefore(peers: Peers, peer: Peer): boolean {
   const { isLeaving, receivedAtMs, storeName } = peer;

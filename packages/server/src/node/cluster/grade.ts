@@ -11,10 +11,13 @@ export const AWAY = 3;
 
 /** A component that adds this much latency is slower than a trip to another continent. */
 const VERY_SLOW_MS = 300;
-/** A component is downgraded once it has this many strikes within this many ticks, and stays downgraded with one strike fewer. */
+/**
+ * A *strike* is a tick (one ping interval) in which a component was slow. A component is downgraded once it has
+ * `STRIKES` strikes within `WINDOW_TICKS` ticks. After that, one strike fewer is enough to keep it downgraded.
+ */
 const STRIKES = 4;
 const WINDOW_TICKS = 24;
-/** With this weight, a single outage does not downgrade a component, but a second outage does. */
+/** An outage counts as this many strikes. So a single outage does not downgrade a component, but a second one does. */
 const OUTAGE_STRIKES = 2;
 /** The minimum time without a strike after which a component is trusted again. */
 const STABLE_TICKS = 5;
@@ -63,8 +66,11 @@ export class Grading {
   }
 }
 
+/** Counts a component's recent strikes, and determines how long it stays downgraded. */
 class StrikeCounter {
+  /** The component is downgraded until this tick. */
   untilTick = 0;
+  /** How long the component had been downgraded at its latest strike. */
   lastedTicks = 0;
   #sinceTick = 0;
   #strikes: readonly number[] = [];
@@ -76,8 +82,8 @@ class StrikeCounter {
     if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;
     if (!isRaised) this.#sinceTick = tick;
     this.lastedTicks = tick - this.#sinceTick;
-    // A flapping component must stay healthy for clearly longer than the gaps between its strikes. A
-    // single stray strike does not indicate flapping.
+    // Before a flapping component is trusted again, it must stay healthy for clearly longer than the gaps between its
+    // strikes. Except after an outage, the longest gap is ignored, because one stray strike does not indicate flapping.
     const gaps = strikes.map((at, place) => at - (strikes[place - 1] ?? at)).sort((one, other) => other - one);
     const gap = gaps[count >= OUTAGE_STRIKES ? 0 : 1] ?? 0;
     this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));

@@ -28,11 +28,11 @@ export type CallHandlers<Kinds extends CallKind = CallKind> = {
 };
 
 /** These messages are consumed by the links or by the transport. */
-type OfLinks = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG | typeof ECHO | typeof ORIGIN;
+type LinkLevelKind = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG | typeof ECHO | typeof ORIGIN;
 
 export type MessageHandler<Sent extends Message = Message> = (message: Sent, peer: Peer) => void;
 
 /** A subsystem's handlers for peers' messages, by message kind. */
-export type MessageHandlers<Kinds extends MessageKind = Exclude<MessageKind, OfLinks>> = {
+export type MessageHandlers<Kinds extends MessageKind = Exclude<MessageKind, LinkLevelKind>> = {
   readonly [Kind in Kinds]: MessageHandler<Extract<Message, { readonly [KIND]: Kind }>>;
 };

@@ -9,14 +9,19 @@ export const LATE_MS = 100;
  */
 const ROUND_TRIPS_KEPT = 12;
 
-/** Grades the round trip to a peer, by late ping responses, outages, and stalled bulk data. */
+/**
+ * Grades the link to a peer, from healthy to very slow. In each tick, a late ping response, an outage or stalled bulk
+ * data counts as a *strike*, and repeated strikes downgrade the link.
+ */
 export class LinkMonitor {
   grading = new Grading(LATE_MS);
+  /** Whether the peer is in another region. */
   readonly #isFar: boolean;
   #roundTripsMs: number[] = [];
   #lateMs = 0;
   #wasWorking = false;
   #isNewConnection = false;
+  /** The node that relays the link, or `null` if the link is direct. */
   #via: NodeName | null = null;
 
   constructor(isFar: boolean) {

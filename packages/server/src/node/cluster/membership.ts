@@ -17,6 +17,11 @@ import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 import type { Rejections } from './rejections.ts';
 
+// Protects a cluster from a node that was started with the disk or database of another cluster. Connected nodes compare
+// their stores' *origins*: the cluster's id and names, and the store ids that the store knows. A store is *blank* if it
+// has never joined a cluster, and it then adopts the identity of its peers. A peer is *foreign* if its store belongs to
+// another cluster. A *witness* is a peer whose store can confirm or contradict this store's identity.
+
 /** How long the report that another cluster has used the database persists after the last sign of that use, so that monitoring sees it. */
 const FOREIGN_USE_MS = 300_000;
 /**
@@ -55,8 +60,11 @@ export class Membership {
   readonly #origins = new Map<NodeName, StoreOrigin>();
   readonly #foreign = new Map<NodeName, StoreOrigin>();
   #identity: ClusterIdentity;
+  /** Whether the store has been confirmed, and the node is still completing its start. */
   #isResuming = false;
+  /** Whether this store has matched a peer's store that is not blank. It is then no longer blank itself. */
   #hasAdopted = false;
+  /** Whether a witness has agreed with this store's identity since the node started. */
   #hasMetWitness = false;
   #isSaving = false;
   #wasNameStored = false;
@@ -93,7 +101,7 @@ export class Membership {
       );
   }
 
-  /** Resolves when the node has finished starting. */
+  /** Accepts an unconfirmed store, and resumes the node's start. Resolves when the node has finished starting. */
   async confirm(): Promise<void> {
     if (!this.isUnconfirmed) return;
     this.isUnconfirmed = false;
@@ -134,9 +142,11 @@ export class Membership {
     return { id: null, name: this.#dependencies.nameInFile, formerNames: [], isBlank: false, storeIds };
   }
 
+  /** Records and evaluates the origin that a peer has sent. */
   meet(node: NodeName, origin: StoreOrigin): void {
     const { store, peers } = this.#dependencies;
-    // That node is waiting to learn whether this node still reaches its database, which an idle node would not check.
+    // A node that should share this store reports another store id. It is waiting to learn whether this node still
+    // reaches its database. Query the database now, because an idle node would not notice that it is gone.
     if (origin.storeIds[0] !== store.id && peers.sharingStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
@@ -200,8 +210,9 @@ export class Membership {
   }
 
   /**
-   * If a node of another cluster has bypassed the database's check, only the name that it stores there reveals it.
-   * `#save` restores the name, and that node overwrites it again for as long as it runs.
+   * Detects a node of another cluster that uses this node's database, having bypassed the database's own check. The
+   * only sign is that it overwrites the stored cluster name. `#save` restores the name, and that node overwrites it
+   * again for as long as it runs.
    */
   #checkStoredName(): void {
     const { store, nameInFile, clock, log } = this.#dependencies;
@@ -248,6 +259,10 @@ export class Membership {
     return storeCount(this.#witnesses().filter(({ node }) => this.#origins.get(node)?.name === name)) < 2;
   }
 
+  /**
+   * Sets `isOutvoted`. One foreign store is enough while no witness has agreed with this store, or while its cluster
+   * name differs from the file's. Otherwise the foreign stores must outnumber this store and those that agree with it.
+   */
   #countVotes(): void {
     this.isOutvoted = false;
     if (this.#hasMetWitness && this.#foreign.size === 0) return;

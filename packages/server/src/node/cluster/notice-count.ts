@@ -1,12 +1,14 @@
 import { UNFLAGGED_MS } from '../runtime/limits.ts';
 
 /**
- * Detects lost notices of values chosen by Paxos, on one connection. A ping implies that this node has all
- * values that the peer had chosen before it, but a notice may be lost. So each notice and each ping carries
- * the number of notices sent, and a gap in these numbers reveals a loss.
+ * Detects lost notices on one connection. A *notice* is the message by which a proposer tells a replica that Paxos has
+ * chosen a value. When a ping arrives, this node assumes that it has the notices of all values that the peer had chosen
+ * before, which is wrong if one was lost. So each notice and each ping carries the number of notices sent, and a gap in
+ * these numbers reveals a loss.
  */
 export class NoticeCount {
   sent = 0;
+  /** The number of notices that the peer is known to have sent. */
   #known = 0;
   #gapAtMs = Number.NEGATIVE_INFINITY;
 

@@ -2,14 +2,14 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import type { Grading } from './grade.ts';
 
-/** Each sample is taken this much later in its tick than the previous sample. */
+/** Each tick (ping interval) has one test timer, which is set this much later within its tick than the previous one. */
 const STEP_MS = 191;
 /** A late tick counts as one outage per full second. So after a long pause, a node does not get its work back immediately. */
 const OUTAGE_MS = 1_000;
 
 /**
- * Grades this node's CPU by how late a timer fires. The ticks and pings themselves can miss CPU
- * throttling, because they become synchronized with it.
+ * Grades this node's CPU by how late a test timer fires. Measuring only the regular ticks and pings could miss periodic
+ * CPU throttling, because they drift into step with it. So the test timer's offset varies from tick to tick.
  */
 export class PauseMonitor {
   readonly #clock: Clock;

@@ -17,7 +17,11 @@ import { type Grade, WELL } from './grade.ts';
 import { LinkMonitor } from './link-monitor.ts';
 import { NoticeCount } from './notice-count.ts';
 
-/** What this node knows about one other node: its connection, its latency, and the last reported state of its store. */
+/**
+ * What this node knows about one other node: its connection, its latency, and the last reported state of its store.
+ * A store *decides* a key if it serializes the key's read-modify-writes in its region. A *notice* is the message that
+ * tells a replica which value Paxos has chosen. A *grade* rates a disk or link, from healthy to very slow.
+ */
 export class Peer {
   readonly node: NodeName;
   readonly region: RegionName;
@@ -26,16 +30,21 @@ export class Peer {
   isUp = false;
   readonly link: LinkMonitor;
   reportedGrades: ReportedGrades = ALL_WELL;
+  /** Whether the peer reports a slow link within its region. */
   hasBadNearLink = false;
-  /** See `Standing.slowLinks`. */
+  /** The nodes to which the peer reports slow links (`Standing.slowLinks`). */
   slowLinks: readonly NodeName[] = [];
-  /** The monotonic time of the last sign that the peer's store may decide any key without announcing it, or is deciding one. */
+  /**
+   * The monotonic time of the last sign that the peer's store may be deciding keys: it announced an update, or it
+   * reported healthy links, in which case it may decide without announcing its updates.
+   */
   decidingAtMs = Number.NEGATIVE_INFINITY;
   /** The state in the peer's last ping. */
   state: string | undefined;
   /** The problems that the peer reports for operators, as formatted by `problemsOf`. */
   problems: readonly string[] = [];
   warnings: readonly string[] = [];
+  /** The peer's links that are saturated, or relayed through a third node. */
   troubledLinks: AnnouncedLinks = [];
   /** The reason why the peer rejects connections from this node, if it does. */
   rejection: ConnectionRejection | undefined;
@@ -55,7 +64,7 @@ export class Peer {
   neverBootstrappedAs: StoreId | undefined;
   /** Whether the peer's last ping reported that its store is being bootstrapped onto an empty disk, or after corruption. */
   lacksFormerData = false;
-  /** `Bootstrap.rollback` of the peer's store, as of its last ping. */
+  /** What the peer's last ping reported about a rollback of its store (`Bootstrap.rollback`). */
   rollback: AnnouncedRollback | undefined;
   /** The number of times that the peer has reported that its store is being bootstrapped. */
   bootstrappingReports = 0;
@@ -69,6 +78,7 @@ export class Peer {
   unusedTimeline: (Omit<UnusedTimeline, 'abandon' | 'timeline'> & Pick<Timeline, 'number' | 'system'>) | undefined;
   /** See `StreamSender.deliveredTo`. It refers to `storeId`. */
   deliveredTo = NO_SEQUENCE;
+  /** The claims of the peer's store: how far it has merged the writes of each other store. */
   applied: VersionVector = EMPTY_VECTOR;
   /**
    * The expiry promise of the peer's store: it will not extend the TTL of values that had expired by this time
@@ -155,9 +165,9 @@ export const ALL_WELL: ReportedGrades = { commitMs: 0, disk: WELL, links: WELL, 
  * store's claims are then not sufficient proof that it is up to date.
  */
 export interface Unstreamed {
-  /** A comparison is pending, or an import is in progress. */
+  /** An anti-entropy comparison is pending, or an import is in progress. */
   readonly records: boolean;
-  /** A chosen value has not been flagged for replication in time. */
+  /** Paxos has chosen a value, but its row was not flagged as chosen in time. Replication sends only flagged rows. */
   readonly registers: boolean;
 }
 

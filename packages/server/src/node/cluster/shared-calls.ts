@@ -64,8 +64,9 @@ interface Member<Operation, Result> {
 interface Group<Operation, Result> {
   readonly peer: Peer;
   readonly members: Member<Operation, Result>[];
-  /** The call's deadline, which is the earliest deadline of its members. It must not be before `notBeforeMs`. */
+  /** The call's deadline, which is the earliest deadline of its members. */
   atMs: number;
+  /** The earliest deadline that all members can accept, given `DEADLINE_SHARE_LOST_MAX`. */
   notBeforeMs: number;
 }
 

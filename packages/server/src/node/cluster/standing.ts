@@ -4,7 +4,9 @@ import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
 import { LATE_MS } from './link-monitor.ts';
 import type { Peer } from './peer.ts';
 
-/** A commit is late if it takes this much longer than `USUAL_TIMES` the commit time of the other stores. */
+// A *grade* rates a disk, a CPU or a link: `WELL`, `SLOW` or `VERY_SLOW`. A link is *bad* if its grade is not `WELL`.
+
+/** A commit is late if it takes this much longer than `USUAL_TIMES` the median commit time of the other stores. */
 const LATE_COMMIT_MS = 40;
 const USUAL_TIMES = 3;
 
@@ -25,13 +27,13 @@ export class Standing {
   /** The grade of most of this node's links, or of its CPU, whose delays affect all links. */
   links: Grade = WELL;
   /**
-   * Whether a link within this node's region is bad, and the other end does not attribute that to
-   * itself. A third node should then decide.
+   * Whether a link within this node's region is bad, and the other end does not attribute that to itself. A replica at
+   * neither end of the link is then preferred for coordinating read-modify-writes.
    */
   hasBadNearLink = false;
   /**
    * The peers at the other end of this node's bad links, unless this node attributes the problem to
-   * itself. They get no read leases, for which this node's writes would wait.
+   * itself. They get no read leases, because this node's writes would have to wait for those lease holders.
    */
   slowLinks: readonly NodeName[] = [];
   /** Until when other nodes may believe that this node responds slowly. Infinite while it actually does. */
@@ -43,7 +45,7 @@ export class Standing {
     return worse(this.disk.grade, this.links);
   }
 
-  /** Called on each tick. If all stores are equally slow, none is avoided. */
+  /** Grades this store's disk on each tick, relative to the other stores. If all are equally slow, none is avoided. */
   gradeDisk(commitMs: number | undefined, othersMs: readonly number[]): void {
     const usualMs = othersMs.toSorted((one, other) => one - other)[othersMs.length >> 1];
     const delayMs = commitMs === undefined || usualMs === undefined ? 0 : commitMs - USUAL_TIMES * usualMs;
@@ -52,11 +54,13 @@ export class Standing {
   }
 
   /**
-   * Each region counts once. Otherwise a large region with a bad uplink would make the small regions attribute the problem to themselves.
+   * Decides whether this node is itself the cause of its bad links, which it assumes if most of its links are bad. Each
+   * region has the same weight. Otherwise a large region with a bad uplink would make the small regions blame
+   * themselves.
    */
   gradeLinks(peers: readonly Peer[], nowMs: number, processor: Grade): void {
     const regions = [...Map.groupBy(peers, ({ region }) => region).values()];
-    const isOfMost = (grade: Grade): boolean => {
+    const areMostLinksAtLeast = (grade: Grade): boolean => {
       const shares = regions.map((all) => all.filter((peer) => linkGradeOf(peer) >= grade).length / all.length);
       return 2 * shares.reduce((sum, share) => sum + share, 0) > regions.length;
     };
@@ -64,11 +68,11 @@ export class Standing {
     // it would blame that link's peer and disagree with all other nodes.
     const isRecovering =
       this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.reportedGrades.links === WELL);
-    if (isOfMost(VERY_SLOW)) this.links = VERY_SLOW;
-    else this.links = isOfMost(SLOW) || isRecovering ? SLOW : WELL;
+    if (areMostLinksAtLeast(VERY_SLOW)) this.links = VERY_SLOW;
+    else this.links = areMostLinksAtLeast(SLOW) || isRecovering ? SLOW : WELL;
     this.links = worse(this.links, processor);
-    const until = (isSo: boolean, ms: number): number =>
-      isSo ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
+    const until = (isOngoing: boolean, ms: number): number =>
+      isOngoing ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
     const slowLinks = peers.filter((peer) => linkGradeOf(peer) !== WELL).map(({ node }) => node);
     this.slowLinks = this.links === WELL ? slowLinks : [];
     const isDoubted = this.grade !== WELL || slowLinks.length > 0;

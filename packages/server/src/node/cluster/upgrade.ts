@@ -267,13 +267,13 @@ export class Upgrade implements UpgradeService {
   }
 
   #unconfirmed(): MeridianError {
-    const open = this.#others()
+    const unconfirmedNodes = this.#others()
       .filter((peer) => neededBy(peer) < this.#newest)
       .map(({ node }) => node);
     return new MeridianError(
       'OUTCOME_UNKNOWN',
-      `The upgrade is being finished, but ${open.join(', ')} did not confirm it in time. The nodes finish it by themselves: "meridian status" shows when they are done.`,
-      { waitingFor: open },
+      `The upgrade is being finished, but ${unconfirmedNodes.join(', ')} did not confirm it in time. The nodes finish it by themselves: "meridian status" shows when they are done.`,
+      { waitingFor: unconfirmedNodes },
     );
   }
 

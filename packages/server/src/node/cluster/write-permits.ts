@@ -14,13 +14,17 @@ import type { WritePermit } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 
+// A forwarded write must not be applied after its sender has given up on it, because it could then overwrite later
+// writes. So each forwarded write carries a *permit*: its send time, and how long the sender will wait. The permit also
+// expires early, unless the sender keeps *renewing* it with *pongs*, its responses to the receiver's pings.
+
 /** The receiver uses only this fraction of each period that the sender waits, to allow for clock drift. */
 const USED_SHARE = 0.99;
 /** The peer's clock is estimated from the fastest of this many pings, so that a delayed ping does no harm. */
 const PINGS_KEPT = 4;
 /**
- * A shorter suspension of the machine ends no permit, because every small step of the wall clock would
- * then cause writes to be rejected until the next pong.
+ * A suspension of the machine ends all permits if it lasts at least this long. Without a minimum, every small step of
+ * the wall clock would look like a suspension, and cause writes to be rejected until the next pong.
  */
 const SLEEP_MS_MIN = 500;
 
@@ -28,8 +32,9 @@ const SLEEP_MS_MIN = 500;
  * Write permits let the receiver of a forwarded write know that its sender is still waiting
  * (docs/internals/placement.md). One instance serves both directions of one connection. All times are on the
  * receiver's monotonic clock, which the sender knows from pings. A delay only makes a write look older.
- * `Calls` implements the sender's side of the contract. Before the timeout, it abandons a write only `SUSPECT_MS` after both
- * the write and the last ping to which it has responded, and all its later pongs report the abandonment.
+ * `Calls` implements the sender's side of the contract. It abandons a write before its timeout only if `SUSPECT_MS` has
+ * passed both since it sent the write, and since the last ping to which it responded. All its later pongs then report
+ * that the write was abandoned.
  */
 export class WritePermits {
   readonly #clock: Clock;
@@ -39,6 +44,7 @@ export class WritePermits {
   /** A lower bound on how far the peer's clock is ahead, for each of its last pings. */
   #samplesMs: readonly number[] = [];
   #aheadMs: number | undefined;
+  /** The id of the latest call that this node has abandoned, and of the latest that the peer has abandoned. */
   #givenUpHere = 0;
   #givenUpThere = 0;
   /** When this node sent the last ping to which the peer has responded. */

@@ -62,9 +62,11 @@ export class PeerCalls {
     this.#handlers = handlers;
   }
 
+  /** A forwarded write has a `permit`, which expires when its caller may have stopped waiting for it. */
   onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
     const call = request[REQUEST_FIELD.call];
-    // A stopping node still serves the next decider, which needs its last commits.
+    // A stopping node still serves the replica that takes over its read-modify-writes (`isDeciding`), because that
+    // replica needs this store's last commits.
     if (this.#context.lifecycle.isStopping && !extraOf(request, EXTRA.isDeciding, flag))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
@@ -77,6 +79,7 @@ export class PeerCalls {
         ),
       );
     if (permit?.leftMs() === 0 || this.#isLate(from, request)) return Promise.reject(permitExpired());
+    // The epoch numbers the phases of layout changes. It is 0 while nodes still place keys by their cluster files.
     const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
@@ -126,17 +129,17 @@ export class PeerCalls {
 
   #onKnownLayout(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
     const [, _id, requestId, timeoutMs, call] = request;
-    const unknown = this.#unknownKeysOf(call);
+    const unknownKeys = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
     const handler = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#rejectUnknown;
-    if (unknown.length === 0) return handler(call, from, request, deadline);
+    if (unknownKeys.length === 0) return handler(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would
     // wrongly report that it has no data.
-    const isMany = call[KIND] === asked.REGISTER;
-    const learned = unknown.map((key) => {
+    const isPaxosBatch = call[KIND] === asked.REGISTER;
+    const learned = unknownKeys.map((key) => {
       const learning = this.#collaborators.namespaces.learnOf(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
-      return isMany ? learning.catch(() => undefined) : learning;
+      return isPaxosBatch ? learning.catch(() => undefined) : learning;
     });
     return Promise.all(learned).then(() => handler(call, from, request, deadline));
   }

@@ -17,11 +17,14 @@ type Dependencies = Pick<NodeContext, 'calls' | 'lifecycle' | 'log' | 'peers' | 
 
 interface Collaborators {
   readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
+  /** Compares a peer's layout with this node's, and exchanges the newer one. */
   readonly layoutNews: LayoutManager['news'];
+  /** Tells replicas which values Paxos has chosen. */
   readonly notices: Strong['notices'];
   readonly sender: Replication['sender'];
 }
 
+/** The timeout for fetching a newer layout from a peer. */
 const LEARN_MS = 2_000;
 
 /** Passes each peer message to the subsystem that handles it. A handler's error is logged, and never reaches the transport. */
@@ -130,7 +133,7 @@ export class PeerMessages implements TransportHandler {
       this.#collaborators.notices.onPeerReconnected();
       if (!this.#mayFollow(from, message) || peer.hasDifferentPlacement) return;
     }
-    // The sender may not know yet that the cluster files differ.
+    // Drop the changes of a peer that places keys differently. It may not know yet that the cluster files differ.
     if (message[KIND] === wire.REPLICATION_BATCH && peer.hasDifferentPlacement) return;
     this.#handlers[message[KIND]]?.(message, peer);
   }

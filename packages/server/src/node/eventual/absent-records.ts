@@ -57,6 +57,7 @@ export class AbsentRecords {
   async onCall([, keys]: AbsentCall): Promise<AbsentResult> {
     const { store, catalog, localStore, appliedSequences } = this.#context;
     const { id } = store;
+    // A store is *counted* (in quorums) if it is bootstrapped and known to have lost no writes.
     const wasCounted = this.#context.status.isCounted;
     const claims = appliedSequences.allClaims();
     const mustBeHere = keys.map((key) => catalog.isHeldHere(key) && !catalog.isArriving(key));
@@ -81,8 +82,9 @@ export class AbsentRecords {
   }
 
   /**
-   * Removes the copied records that all their replicas among `sources` have garbage-collected. A single replica is not enough,
-   * because it may have lost the row. A replica that still has a tombstone has sent it with the copy.
+   * After this store has copied data from `sources`, removes those of `keys` that all their replicas among the sources
+   * have garbage-collected. A single replica is not enough, because it may have lost the row. A replica that still has
+   * a tombstone has sent it with the copied data.
    * @throws CallFailed, MeridianError
    */
   async removeCopied(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
@@ -122,7 +124,7 @@ export class AbsentRecords {
     const writes: RecordWrite[] = [];
     const { catalog, localStore, clusterClock } = this.#context;
     const nowMs = clusterClock.wallMs();
-    const awaited: RecordKey[] = [];
+    const leftToGc: RecordKey[] = [];
     const removed = keys.flatMap((key, at) => {
       const bytes = view.record(at);
       if (bytes === undefined || isRegisterBytes(bytes)) return [];
@@ -131,7 +133,7 @@ export class AbsentRecords {
       if (left === record) return [];
       // Backups and watchers may still need to read a deleted or expired record, so it is left to regular garbage collection.
       if ((deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs) {
-        awaited.push(key);
+        leftToGc.push(key);
         return [];
       }
       writes.push({ key, record: left ? encodeRecord(left) : null });
@@ -139,7 +141,7 @@ export class AbsentRecords {
     });
     const metadata = new Map(localStore.removedSummaries.after(view, removedOf(removed, catalog)));
     if (writes.length > 0) metadata.set(...untracedRemoval(nowMs));
-    return { writes, notes: metadata, result: new Set([...awaited, ...removed.map(({ key }) => key)]) };
+    return { writes, notes: metadata, result: new Set([...leftToGc, ...removed.map(({ key }) => key)]) };
   }
 
   /**
@@ -156,7 +158,8 @@ export class AbsentRecords {
     const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
     if (!record || !isEventual || claims.size === 0) return record;
     const left = withoutRemoved(record, claims);
-    // Keep a dead record whole: without the TTL that expired it, the rest could become visible again.
+    // Leave a deleted or expired record unchanged: without the TTL that expired it, the rest could become visible
+    // again.
     return left?.changes && left !== record && isDeadAt(record, this.#context.clusterClock.wallMs()) ? record : left;
   }
 }

@@ -22,16 +22,18 @@ export interface ClaimedWrite {
   readonly key: RecordKey;
   readonly store: StoreId;
   readonly sequence: Sequence;
-  /** The size of its record. */
+  /** The size of the write's record. */
   readonly bytes: number;
   readonly replicas: readonly Replica[];
   /** The number of other replicas that must confirm the write. */
   readonly needed: number;
+  /** The time left until the request's deadline. */
   readonly leftMs: number;
 }
 
 interface Waiter {
   readonly write: ClaimedWrite;
+  /** The layout's phase number when the wait began. */
   readonly epoch: number;
   readonly confirmed: Peer[];
   cancelTimer: CancelTimer;
@@ -105,15 +107,15 @@ export class AwaitedClaims {
     const waiters = this.#waiters.get(peer);
     if (!waiters?.length) return;
     const { catalog } = this.#context;
-    const left: Waiter[] = [];
+    const stillWaiting: Waiter[] = [];
     for (const waiter of waiters) {
       const { write, epoch, confirmed, end } = waiter;
       if (!end) continue;
       if (write.store !== origin || catalog.layout.epoch !== epoch) finish(waiter, undefined);
-      else if (write.sequence > claim) left.push(waiter);
+      else if (write.sequence > claim) stillWaiting.push(waiter);
       else if (confirmed.push(peer) === write.needed) finish(waiter, confirmed);
     }
-    this.#waiters.set(peer, left);
+    this.#waiters.set(peer, stillWaiting);
   }
 }
 

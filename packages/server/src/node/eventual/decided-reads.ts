@@ -32,7 +32,9 @@ type Count = ((bytes: number) => void) | undefined;
 
 /**
  * Reads keys of an eventual namespace at their decider: the replica that serializes read-modify-writes in a
- * region (`deciders.ts`). Returns synchronously if this store can respond immediately.
+ * region (`deciders.ts`). Its methods return synchronously if this store can respond immediately.
+ * Between nodes, such a read is a `READ_STEP` call (a *step* is an atomic operation on several keys). The call can also
+ * take a reservation on its keys or, if it has no keys, end a reservation.
  */
 export class DecidedReads {
   readonly #context: Dependencies;
@@ -50,12 +52,12 @@ export class DecidedReads {
     const { level, turn: reservation } = request;
     const isNeeded = reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
     if (!isNeeded) return this.#reads.read(key, token, request);
-    const decided = this.#atDecider([key], { ...request, level: 'eventual' }, undefined);
-    if (level !== 'eventual') return this.#alsoAtLevel(decided, key, token, request);
+    const decided = this.#readAtDecider([key], { ...request, level: 'eventual' }, undefined);
+    if (level !== 'eventual') return this.#mergeWithReadAtLevel(decided, key, token, request);
     return decided instanceof Promise ? decided.then(([found]) => found as ReadOutcome) : (decided[0] as ReadOutcome);
   }
 
-  async #alsoAtLevel(
+  async #mergeWithReadAtLevel(
     decided: Outcomes | Promise<Outcomes>,
     key: RecordKey,
     token: SessionToken,
@@ -77,7 +79,7 @@ export class DecidedReads {
   ): Outcomes | Promise<Outcomes> {
     const { catalog } = this.#context;
     const isHere = !keys[0] || catalog.isSoleRegionalReplicaOfKey(keys[0]);
-    return isHere ? this.#here(keys, request, count) : this.#atDecider(keys, request, count);
+    return isHere ? this.#readHere(keys, request, count) : this.#readAtDecider(keys, request, count);
   }
 
   /** Ends a reservation under which nothing was written. If that fails, the reservation soon expires by itself. */
@@ -110,7 +112,7 @@ export class DecidedReads {
       return [localStore.storeId, null, []];
     }
     try {
-      const found = await this.#here(keys, request, keys.length === 1 ? undefined : ensureStepBytes, true);
+      const found = await this.#readHere(keys, request, keys.length === 1 ? undefined : ensureStepBytes, true);
       const records = found.map(({ record }) => (record ? encodeRecord(record) : null));
       return [localStore.storeId, found[0]?.stalenessMs ?? null, records];
     } catch (error) {
@@ -119,14 +121,14 @@ export class DecidedReads {
     }
   }
 
-  #atDecider(keys: readonly RecordKey[], request: RunningRequest, count: Count): Outcomes | Promise<Outcomes> {
+  #readAtDecider(keys: readonly RecordKey[], request: RunningRequest, count: Count): Outcomes | Promise<Outcomes> {
     const { peers, endsHere } = routeOf(this.#context, keys);
-    if (endsHere && peers.length === 0) return this.#here(keys, request, count);
+    if (endsHere && peers.length === 0) return this.#readHere(keys, request, count);
     const attempts: HedgedAttempt<Outcomes | null>[] = peers.map((peer) => ({
       hedgeDelayMs: forwardHedgeDelayFor(peer),
-      run: () => this.#at(peer, keys, request, count),
+      run: () => this.#readAtPeer(peer, keys, request, count),
     }));
-    if (endsHere) attempts.push({ hedgeDelayMs: 0, run: async () => await this.#here(keys, request, count) });
+    if (endsHere) attempts.push({ hedgeDelayMs: 0, run: async () => await this.#readHere(keys, request, count) });
     if (attempts.length === 0)
       throw noReplicaReached(this.#context.catalog.replicas(keys[0] as RecordKey), 'Nothing was read.');
     return hedged(this.#context, attempts, request.deadline, noneInTime).then(
@@ -134,7 +136,12 @@ export class DecidedReads {
     );
   }
 
-  async #at(peer: Peer, keys: readonly RecordKey[], request: RunningRequest, count: Count): Promise<Outcomes | null> {
+  async #readAtPeer(
+    peer: Peer,
+    keys: readonly RecordKey[],
+    request: RunningRequest,
+    count: Count,
+  ): Promise<Outcomes | null> {
     const { calls, clock } = this.#context;
     const { requestId, deadline, turn: reservation = null } = request;
     const startedAtMs = clock.monotonicMs();
@@ -155,10 +162,11 @@ export class DecidedReads {
   }
 
   /**
-   * Reads from this store. A store that cannot catch up rejects a peer's read, and the peer then tries the
-   * next replica. It still serves its own clients, for whom it is the last choice.
+   * Reads from this store, after taking the request's reservation, and fetching any writes that it may lack from its
+   * *neighbours*, the key's other replicas in this region. If it cannot catch up, it rejects a peer's read, and the
+   * peer tries the next replica. It still serves this node's own clients, because no replica is left to try for them.
    */
-  #here(
+  #readHere(
     keys: readonly RecordKey[],
     request: RunningRequest,
     count: Count,

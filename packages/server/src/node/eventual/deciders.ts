@@ -15,10 +15,10 @@ import { isDatabaseStalled } from './stalled-database.ts';
 
 export type DeciderContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'hashes' | 'placement' | 'status'>;
 
-/** The nodes to try in order, each only if the earlier ones have done nothing. */
+/** The nodes to which a request goes, in order. Each is tried only if the earlier ones have not executed it. */
 export interface Route {
   readonly peers: readonly Peer[];
-  /** Whether this node's store comes after the peers. */
+  /** Whether this node's own store is tried last, after the peers. */
   readonly endsHere: boolean;
 }
 
@@ -83,7 +83,10 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
 }
 
-/** An unresponsive database is not considered here, because `routeOf` includes that in the grade. */
+/**
+ * Whether this node's store is fit to decide keys. An unresponsive database is not considered here, because `routeOf`
+ * includes that in the store's grade (its health rating).
+ */
 function isFitHere({ bootstrap, status }: DeciderContext): boolean {
   return bootstrap.isBootstrapped() && status.isStoreFit;
 }

@@ -8,9 +8,13 @@ import { isDatabaseStalled } from './stalled-database.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | 'status' | 'store'>;
 
-/** How long a write waits before it is diverted too. Without that wait, the database would never catch up with a busy client. */
+/**
+ * A write is *diverted* if it is sent to another region instead of this node's database. Once the database is back, a
+ * new write waits this long for the diverted writes to be replicated to it, and is otherwise diverted too. Without that
+ * wait, the database would never catch up with a busy client.
+ */
 const WAIT_MS = 1_000;
-/** If a link keeps lagging, the node returns to its own database after this time. */
+/** If replication keeps lagging, the node stops waiting after this time, and writes to its own database again. */
 const DIVERT_MS_MAX = 10_000;
 const POLL_MS = 10;
 
@@ -21,6 +25,7 @@ const POLL_MS = 10;
  */
 export class DivertedWrites {
   readonly #context: Dependencies;
+  /** For each store that has received diverted writes, the sequence of the last of them. */
   readonly #last = new Map<StoreId, Sequence>();
   #arriving: Promise<void> | undefined;
   #givesUpAtMs: number | undefined;
@@ -30,7 +35,7 @@ export class DivertedWrites {
     this.#context = context;
   }
 
-  /** Whether the database lacks a diverted write that can still arrive. Stops tracking all other diverted writes. */
+  /** Whether the database lacks a diverted write that can still arrive. Forgets those that have arrived or cannot. */
   get areMissing(): boolean {
     if (this.#last.size === 0) return false;
     const { clock, appliedSequences, peers } = this.#context;

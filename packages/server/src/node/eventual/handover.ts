@@ -21,9 +21,14 @@ import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet, withou
 type Dependencies = DeciderContext &
   Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
+// In each region, one replica of a key is its *decider*, which serializes the key's read-modify-writes (*updates*). The
+// key's other replicas in the region are its *neighbours*. During a handover, two stores may both act as the decider.
+// So each *announces* an update to its neighbours before committing it.
+
 /** An update between its announcement and its commit. */
 interface Announced {
   readonly keys: readonly RecordKey[];
+  /** Set if the update must restart: a neighbour has announced one of the same keys, or has not responded. */
   isOvertaken: boolean;
 }
 
@@ -99,18 +104,22 @@ export class Handover {
     return 1 + this.#neighboursOf(keys).filter(({ storeName }) => storeName < this.#context.self.store).length;
   }
 
-  /** Resolves once this store's records contain every update that it will commit without knowing of the announced update. */
+  /**
+   * Handles a neighbour's announcement: aborts this store's announced updates of the same keys, and resolves once the
+   * commits that it has already started are done. Its records then include all updates that could not be aborted.
+   */
   onAnnounced(from: NodeName, keys: readonly RecordKey[]): Promise<unknown> {
     this.#recordRival(from, keys);
-    const named = new Set(keys);
+    const announcedKeys = new Set(keys);
     for (const announced of this.#announced)
-      if (announced.keys.some((key) => named.has(key))) announced.isOvertaken = true;
+      if (announced.keys.some((key) => announcedKeys.has(key))) announced.isOvertaken = true;
     return Promise.allSettled(this.#committing);
   }
 
   /**
-   * Records that a peer is deciding keys. It counts as a rival only for keys whose first decider is this
-   * store. Otherwise two stores would make each other announce forever.
+   * Records that a peer is deciding keys. If this store is the first choice as their decider, the peer becomes a
+   * *rival*, which makes this store announce its own updates for a while. Without that condition, two stores would make
+   * each other announce forever.
    */
   #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
     const { clock, peers, self } = this.#context;
@@ -155,7 +164,10 @@ export class Handover {
     return haveAllResponded;
   }
 
-  /** The store's own check considers only its own writes. This check considers the writes of its whole region. */
+  /**
+   * Throws if any store of this region has written one of the keys since the client read it. The check in the store's
+   * commit considers only that store's own writes.
+   */
   async #rejectIfStale(all: readonly KeyAccess[]): Promise<void> {
     const { clusterClock, localStore, peers, self } = this.#context;
     const checked = all.filter(hasRead);
@@ -192,7 +204,8 @@ function stopping(): MeridianError {
 }
 
 /**
- * Not `REPLICA_UNAVAILABLE`, which would send the write on to another region, whose copy lags behind the replicas that are writing here.
+ * The error for a write whose announcements kept failing. Its code is not `REPLICA_UNAVAILABLE`, which would send the
+ * write on to another region, whose copy lags behind the replicas that are writing here.
  */
 function undecided(): MeridianError {
   return new MeridianError(

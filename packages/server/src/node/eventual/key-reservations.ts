@@ -24,9 +24,10 @@ const RESERVATION_MS = 1_000;
 const RESERVATION_MS_MAX = 2_000;
 
 /**
- * Reservations on the keys that this store decides. A read-modify-write that has lost a conflict takes a reservation, and other
- * writes then wait until it has written. Otherwise it could starve, especially if it comes from another node. Reservations
- * provide only fairness: an update's correctness comes from the check in the store's transaction.
+ * Reservations on the keys whose read-modify-writes this store serializes for its region.
+ * A read-modify-write that has lost a conflict takes a reservation, and other writes then wait until it has written.
+ * Otherwise it could starve, especially if it comes from another node. Reservations provide only fairness: an update's
+ * correctness comes from the check in the store's transaction.
  */
 export class KeyReservations {
   readonly #context: Dependencies;
@@ -66,7 +67,8 @@ export class KeyReservations {
   takeHere(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(RESERVATION_MS, () => this.end(name));
     const known = this.#reservations.get(name);
-    // A client that only reads must not block writers forever.
+    // Extend an existing reservation, unless it is too old or for other keys. In that case, end it and queue again, so
+    // that a client that only reads cannot block writers forever.
     if (
       known &&
       (deadline.startedAtMs - known.beganAtMs > RESERVATION_MS_MAX || !known.keys.includes(keys[0] as RecordKey))

@@ -16,9 +16,10 @@ import { type DeciderContext, decidersIn, hasChoiceOfDecider, neighboursOf } fro
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
 /**
- * A decider's neighbours are the other replicas of a key in its region (`deciders.ts`). A majority of the region
- * has every acknowledged write, but a store that has just taken over or just returned may not be part of that
- * majority. So the store fetches the key from its neighbours before it decides.
+ * In each region, one replica of a key is its *decider*, which serializes the key's read-modify-writes (`deciders.ts`).
+ * Its *neighbours* are the key's other replicas in that region. A majority of the region has every acknowledged write,
+ * but a store that has just taken over or just returned may not be part of that majority. So the store fetches the key
+ * from its neighbours before it decides.
  */
 
 /** A neighbour that takes longer is about to count as down, and the decider continues without it. */
@@ -31,11 +32,14 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (!hasChoiceOfDecider(context, key)) return false;
   const [first, ...others] = decidersIn(context, key, self.region);
   if (others.length === 0) return false;
+  // This store may lag if it is not the first choice, or if other nodes may be routing around it because it is slow.
   if (first?.store !== self.store || clock.monotonicMs() < peers.own.doubtedUntilMs) return true;
   const nowMs = clock.monotonicMs();
-  // After the machine was suspended, the reports from before still count for `SILENCE_MS`, and hide the gap.
+  // This store may also lag after its machine was suspended. The check below would miss that, because the neighbours'
+  // reports from before the suspension still look recent for `SILENCE_MS`.
   if (sleeps.sleptSinceMs(nowMs - SILENCE_MS - SUSPECT_MS, nowMs) > 0) return true;
-  // Other nodes may keep sending to the neighbour until they have noticed that this node is back.
+  // This store must have kept up with each neighbour for `SUSPECT_MS`, with no sign that the neighbour decides in its
+  // place. Other nodes may keep sending updates to the neighbour until they have noticed that this node is back.
   const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
     freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - Math.max(freshSinceMs, rivalAtMs) > SUSPECT_MS;
   return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
@@ -43,8 +47,8 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
 
 /**
  * Omits the neighbours that respond slowly, if this store and the rest form a majority of the region, and
- * so have every acknowledged write. A slow neighbour announces everything that it decides, and waits for
- * the responses. So it is omitted only while it announces nothing.
+ * so have every acknowledged write. A slow neighbour announces each update to the other replicas before it commits
+ * it, and waits for their responses. So it is omitted only if it has announced nothing recently.
  */
 export function withoutLate(
   context: Dependencies,
@@ -114,9 +118,9 @@ export async function mergeFetched(
 ): Promise<void> {
   const { localStore } = context;
   const merge = async (rows: RowEntries): Promise<void> => {
-    const own = await localStore.readAllBytes(rows.map(([key]) => key));
-    const other = rows.filter(([, bytes], at) => !own[at] || !sameBytes(own[at], bytes));
-    if (other.length > 0) await localStore.merge(other.map(([key, bytes]) => ({ key, bytes })));
+    const local = await localStore.readAllBytes(rows.map(([key]) => key));
+    const differing = rows.filter(([, bytes], at) => !local[at] || !sameBytes(local[at], bytes));
+    if (differing.length > 0) await localStore.merge(differing.map(([key, bytes]) => ({ key, bytes })));
   };
   // The rows of one neighbour are merged together, because they may belong to one atomic multi-key step.
   await storeWithin(context, request.deadline.leftMs, Promise.all(responses.map(merge)));

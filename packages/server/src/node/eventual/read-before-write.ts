@@ -40,9 +40,11 @@ const CONTEXT_WAIT_MS = 1_000;
  * - A context may include an earlier write by the same client that this store lacks, and that the new write must replace.
  * - In a last-writer-wins namespace, a context may include values that the winner hides. This store
  * needs them to keep them in the ledger.
- * - A context may include field counters that this store lacks. With them, the write needs no early marks.
- * - The context of a single sibling replaces only the partial updates that this store has.
- * - An edit that rejects an overlap must replace the fields that its client has read.
+ * - A context may include increments of counters in fields that this store lacks. If they are fetched, the write can
+ * replace them directly, instead of leaving placeholders that apply when they arrive.
+ * - A write that replaces only one of several siblings can replace only those partial updates that this store has.
+ * - An edit that asks to be rejected on a concurrent write (`rejectsOverlap`) must replace the fields that its client
+ * has read, so this store needs them.
  * - A create, a delete or an edit at level quorum depends on what a majority holds.
  * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
  */
@@ -88,7 +90,10 @@ export class ReadBeforeWrite {
     };
   }
 
-  /** Without the lost record, the write would replace this store's earlier writes of the key on all replicas. */
+  /**
+   * For a store that has lost rows: fetches the key's record from another replica, if it is missing here. Without that
+   * record, the write would replace this store's earlier writes of the key on all replicas.
+   */
   async #fetchLost(key: RecordKey, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const { localStore } = this.#context;
     const inTime = <Result>(work: Promise<Result>) => storeWithin(this.#context, request.deadline.leftMs, work);
@@ -129,8 +134,8 @@ export class ReadBeforeWrite {
     if (!context || (isEdit && !rejectsOverlap)) return undefined;
     const needsAll = isEdit || needsAllChanges(context);
     if (!(context.own || needsAll || isLastWriterWins)) return undefined;
-    const held = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
-    const known = held?.vector ?? EMPTY_VECTOR;
+    const localRecord = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
+    const known = localRecord?.vector ?? EMPTY_VECTOR;
     const needed = coveringVector(context);
     const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
     if (!lacksValues && (!needsAll || descends(known, needed))) return undefined;
@@ -168,6 +173,10 @@ export class ReadBeforeWrite {
   }
 }
 
+/**
+ * Whether this store needs all partial updates that the client has seen: the client has read counters in fields, or
+ * replaces only one of several conflicting values.
+ */
 function needsAllChanges({ fieldTotals, shownAs }: Context): boolean {
   return fieldTotals !== undefined || shownAs === BY_DOT;
 }
