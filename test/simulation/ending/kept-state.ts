@@ -56,7 +56,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   PendingComparisons: '#comparedStates #lastStates #timeoutsMs',
   PromptFlags: '#watchedUntilMs',
   Rejections: '#remembered',
-  RegularComparisons: '#seen',
+  RegularComparisons: '#schedules',
   Relay: '#lastReceived',
   SettledWrites: '*',
   SharedGrants: '#changesSeenAtMs #leasesSeenAtMs #pausedUntilMs',
@@ -99,7 +99,7 @@ export const KEPT: Readonly<Record<string, string>> = {
 
   // Measurements and budgets.
   AdjustingBudget: '#leftMs',
-  BackgroundScan: '#left',
+  BackgroundScan: '#remainingNamespaces',
   CommitTimes: '#checkpoints',
   DatabaseTransactionQueue: '#expected',
   Demand: '*',

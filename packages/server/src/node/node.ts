@@ -37,6 +37,7 @@ export class MeridianNode {
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimits | undefined;
   readonly #tasks: readonly BackgroundTask[];
+  /** Wraps the transport, and keeps out the nodes of other clusters. */
   readonly #gate: ClusterGate;
   #cancelTick: CancelTimer = () => {};
 
@@ -72,7 +73,8 @@ export class MeridianNode {
     await catalog.load(store);
     membership.start(() => this.#resume());
     if (store.shared) await rejectEmptyDatabase(context, this.#gate);
-    // The store may belong to another cluster. Until a peer confirms it, nothing may write to it, back it up or clean it.
+    // An unconfirmed store may belong to another cluster. Until a peer confirms that it belongs to this one, the node
+    // only listens for peers: nothing may write to the store, back it up or clean it.
     if (membership.isUnconfirmed) await this.#gate.listen();
     else await this.#useStore();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
@@ -96,6 +98,7 @@ export class MeridianNode {
     const { context, replication, layout, repair, peerMessages } = this.#components;
     const { identity, sender } = replication;
     const { bootstrap, lifecycle } = context;
+    // Fail if the cluster file would leave a namespace without replicas.
     layout.rejectStrandingFile();
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     shareCommits(context);
@@ -103,7 +106,8 @@ export class MeridianNode {
     identity.start();
     await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
-    // A failure is tolerable: a failing store accepts no client writes either, and the job retries.
+    // Startup need not wait for this record. If the store cannot write it, the store accepts no client writes either,
+    // and a background job tries again.
     inBackground(context.log, 'recording that the store is new', this.#components.earlyWrites.recordWriter());
     inBackground(context.log, 'recording that the repaired store needs a new backup', repair.backUpRepairedStore());
     if (lifecycle.isStopping) return;
@@ -113,6 +117,7 @@ export class MeridianNode {
     for (const task of this.#tasks) task.start?.();
   }
 
+  /** When the access tokens expire. Empty if access control is off. */
   tokenEnds(): readonly TokenExpiry[] {
     return this.#components.closedAccess?.tokenEnds() ?? [];
   }
@@ -186,7 +191,10 @@ export class MeridianNode {
     return this.#components.context.clusterClock;
   }
 
-  /** The service behind all guards, at the layer where its components call each other. Only for tests that observe those calls. */
+  /**
+   * The service without status or permission checks, through which components call each other. Only for tests that
+   * observe those calls.
+   */
   get unguardedService(): Service {
     return this.#components.unguarded;
   }

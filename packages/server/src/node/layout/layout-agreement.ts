@@ -53,14 +53,18 @@ export class LayoutAgreement {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters<LayoutDefinition>;
-  readonly #default: DefaultNamespace;
+  readonly #defaultNamespace: DefaultNamespace;
   #differsSinceMs: number | undefined;
   #isReported = false;
 
-  constructor(context: Dependencies, definitions: DefinitionRegisters<LayoutDefinition>, ofDefault: DefaultNamespace) {
+  constructor(
+    context: Dependencies,
+    definitions: DefinitionRegisters<LayoutDefinition>,
+    defaultNamespace: DefaultNamespace,
+  ) {
     this.#context = context;
     this.#definitions = definitions;
-    this.#default = ofDefault;
+    this.#defaultNamespace = defaultNamespace;
     this.job = new Job(context, {
       name: 'layout-agreement',
       onCheck: () => this.#watchDifference(),
@@ -70,9 +74,9 @@ export class LayoutAgreement {
   }
 
   #watchDifference(): void {
-    const { clock, catalog, hashes, layoutFingerprint: ofFile } = this.#context;
+    const { clock, catalog, hashes, layoutFingerprint: fileFingerprint } = this.#context;
     const { latest, epoch } = catalog.layout;
-    const isAgreed = latest !== undefined && fingerprintOf(latest.regions, hashes) === ofFile;
+    const isAgreed = latest !== undefined && fingerprintOf(latest.regions, hashes) === fileFingerprint;
     // There is nothing to propose once the layout has been changed online (epoch > 0), because the cluster files no longer define it.
     if (epoch > 0 || isAgreed) {
       this.#differsSinceMs = undefined;
@@ -86,7 +90,7 @@ export class LayoutAgreement {
   #isDue(): boolean {
     if (this.#differsSinceMs === undefined) return false;
     // Only the live node with the lowest name proposes the layout, so that proposals do not compete.
-    return this.#live().every(({ node }) => this.#context.self.node < node) && !this.#obstacle();
+    return this.#livePeers().every(({ node }) => this.#context.self.node < node) && !this.#obstacle();
   }
 
   async #pass(): Promise<PassEnd> {
@@ -95,7 +99,7 @@ export class LayoutAgreement {
   }
 
   /** The live peers, plus the peers that count as down only because their cluster files differ. */
-  #live() {
+  #livePeers() {
     const { peers } = this.#context;
     return [...peers.all()].filter(
       (peer) => peers.isLive(peer) || (peer.hasDifferentPlacement && peer.isUp && peers.isResponding(peer)),
@@ -104,9 +108,9 @@ export class LayoutAgreement {
 
   /** The reason why this node may not propose the layout of its cluster file now, or `undefined` if it may. */
   #obstacle(): string | undefined {
-    const { self, placement, layoutFingerprint: ofFile } = this.#context;
-    const live = this.#live();
-    const others = live.filter(({ layout }) => layout?.file !== ofFile).map(({ node }) => node);
+    const { self, placement, layoutFingerprint: fileFingerprint } = this.#context;
+    const live = this.#livePeers();
+    const others = live.filter(({ layout }) => layout?.file !== fileFingerprint).map(({ node }) => node);
     if (others.length > 0) return `the cluster files of ${self.node} and ${others.join(', ')} have different stores`;
     const stores = new Set([self.store, ...live.map(({ storeName }) => storeName)]);
     const required = quorumOf(placement.allStores().length);
@@ -115,7 +119,8 @@ export class LayoutAgreement {
 
   async #agree(options: RequestOptions): Promise<void> {
     const { catalog, placement, log } = this.#context;
-    if (!catalog.layout.latest) await this.#default.settle(options);
+    // A new cluster must agree on the definition of the namespace `default` before it agrees on its first layout.
+    if (!catalog.layout.latest) await this.#defaultNamespace.settle(options);
     const agreed = await this.change(options, (found) =>
       // Propose nothing if the agreed layout, `found`, equals the cluster file's layout, or was ever changed
       // online (`running` is set). After an online change, cluster files do not define the layout. This node
@@ -151,12 +156,12 @@ export class LayoutAgreement {
 
   /** The nodes whose cluster files differ from the agreed layout. They reject requests. */
   differingNodes(): readonly NodeName[] {
-    const { catalog, self, hashes, layoutFingerprint: ofFile } = this.#context;
+    const { catalog, self, hashes, layoutFingerprint: fileFingerprint } = this.#context;
     const { latest } = catalog.layout;
     if (!latest || latest.running) return [];
     const agreed = fingerprintOf(latest.regions, hashes);
-    const others = this.#live().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
-    return [...(ofFile === agreed ? [] : [self.node]), ...others.map(({ node }) => node)].sort();
+    const others = this.#livePeers().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
+    return [...(fileFingerprint === agreed ? [] : [self.node]), ...others.map(({ node }) => node)].sort();
   }
 
   /**

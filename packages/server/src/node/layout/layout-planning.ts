@@ -52,7 +52,7 @@ export async function planChange(
       'The layout is changing. Wait until that is done, or cancel it, before you plan another change.',
       { version },
     );
-  const before = present(context);
+  const before = snapshotPlacement(context);
   const wanted = regions && continuedRegions(context, regions);
   await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
   const namespaces = await measureNamespaces(context);
@@ -73,7 +73,7 @@ export async function planChange(
 
 /** Returns the current regions, adjusted so that each store's share of its region's data matches its capacity. */
 export async function balancedLayout(context: Dependencies): Promise<readonly LayoutRegion[]> {
-  return balancedRegions(context, present(context), await measureNamespaces(context));
+  return balancedRegions(context, snapshotPlacement(context), await measureNamespaces(context));
 }
 
 async function balancedRegions(
@@ -100,6 +100,7 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
   const namespaces: MeasuredNamespace[] = [];
   for (const namespace of context.catalog.all()) {
     const { id, name, mode, placement, partitionBy } = namespace;
+    // `only` is the partition of a namespace that keeps all its keys in one partition.
     const only = partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
     const hasLooseKeys = mode === 'eventual' && only === undefined;
     namespaces.push({ name, placement, only, hasLooseKeys, usage: await usageOf(context, id) });
@@ -136,7 +137,7 @@ function rejectDifferingNodes(agreement: LayoutAgreement): void {
 }
 
 /** Returns a snapshot of the current placement, which stays the same even if a layout change starts during planning. */
-function present({ placement, hashes }: Dependencies): PlacementTable {
+function snapshotPlacement({ placement, hashes }: Dependencies): PlacementTable {
   return runToCompletion(placement.continuedBy(placement.layout, hashes.text));
 }
 

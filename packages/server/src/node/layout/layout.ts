@@ -1,5 +1,7 @@
 // The entry file of layout/: the layout that the nodes agree on, retired stores, and rebalancing.
 // Other directories import only this file.
+// A store is *retired* when an operator declares it lost. Rebalancing is an online layout change. It runs in phases,
+// which are numbered by an `epoch`, and each phase starts once all stores have finished their work for the last one.
 
 import { LAYOUT_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -77,7 +79,7 @@ export interface LayoutManager extends FileChecks {
   readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
   /** Compares a peer's layout phase with this node's, and updates whichever node is behind. */
   readonly news: Pick<LayoutPropagation, 'fitOf' | 'sendLayoutTo' | 'learnFrom'>;
-  /** The keys that this store gains in a running layout change. */
+  /** Reports whether this store may not yet have copied a key that it gains in a layout change. */
   readonly arrivals: Pick<Arrivals, 'mayLack'>;
   /** Erases the bytes of deleted records from the store's files. */
   readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
@@ -115,6 +117,12 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   const storeSteps = new StoreSteps(context, {
     linkOwner,
     identity,
+    // This store's work in each phase. Each function resolves to whether the work is done.
+    // - `announced`: checks that the change leaves no namespace without replicas, and cancels it otherwise.
+    // - `copying`: copies the keys that this store gains from their old replicas.
+    // - `rewriting`: merges the other stores' earlier writes, and proposes moved strong keys to their new replicas.
+    // - `switched`: merges earlier writes again, and waits until the new replicas have its unfinished Paxos proposals.
+    // - `cleaning`: deletes the keys that have moved to other stores.
     works: {
       // A layout change stays in its first phase until all read leases have expired. They were granted by majorities of the old layout,
       // which the change replaces.
@@ -156,6 +164,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       bootstrap.followRunningLayout();
       storeChunks.onLayoutChange();
       proposer.onLayoutChange();
+      // Register the stores that are new in the layout, and so have no peer yet, with the replication sender.
       if (lifecycle.isStarted)
         sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
       const nodes = placement.layout.regions.flatMap((region) => region.nodes);

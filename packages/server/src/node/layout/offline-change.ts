@@ -1,5 +1,6 @@
 // Checks a cluster file that differs from the agreed layout. No plan has validated such a change,
-// because it was made while the nodes were stopped.
+// because it was made while the nodes were stopped. It may *strand* keys: leave them without any replica that has
+// their data.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey, type StoreName } from '@meridian/core/base/ids';
@@ -19,7 +20,10 @@ export interface FileChecks {
   recordStrandedKeys(): Promise<void>;
 }
 
-/** A copy of one store, which an operator opens alone and under another cluster name, is not checked: it is meant to be partial. */
+/**
+ * Returns the checks. They do nothing if an operator has opened a copy of one store as a single node under another
+ * cluster name, because such a cluster is meant to have only part of the data.
+ */
 export function fileChecks(context: Dependencies): FileChecks {
   const { cluster, regions } = context.placement.layout;
   const isAlone = regions.flatMap(({ nodes }) => nodes).length === 1;
@@ -31,8 +35,8 @@ export function fileChecks(context: Dependencies): FileChecks {
 }
 
 /**
- * Rejects a file that keeps a namespace's stores, but in none of the namespace's regions, as after
- * renaming a region. Call this before anything is written to the store.
+ * Rejects a cluster file that still lists stores with a namespace's data, but has no store in any region of that
+ * namespace's placement, as after renaming a region. Call this before anything is written to the store.
  * @throws LAYOUT_CONFLICT
  */
 function rejectStrandingFile(context: Dependencies): void {
@@ -99,7 +103,10 @@ function replicaSets({ catalog }: Dependencies, table: PlacementTable, namespace
   return [...lists].map((replicas) => replicas.map(({ store }) => store));
 }
 
-/** A retired store is not read by a bootstrap, even if the file still lists it. */
+/**
+ * Whether the store's data remains available under the new cluster file. A retired store (one that was declared lost)
+ * does not count even if the file lists it, because a bootstrap does not copy from it.
+ */
 function remains({ catalog, placement }: Dependencies, store: StoreName): boolean {
   return placement.regionOfStore(store) !== undefined && !catalog.layout.isRetiredAndAway(store);
 }

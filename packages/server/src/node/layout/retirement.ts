@@ -46,7 +46,10 @@ export async function retireStore(
   return (await changing.catch((error: unknown) => rejectWithAdvice(error, store))) ?? catalog.layout.latest ?? agreed;
 }
 
-/** Replaces the usual advice to retry later, because the majority may need the lost store itself. */
+/**
+ * Rethrows the error. For QUORUM_UNAVAILABLE it replaces the usual advice to retry later, which does not help if no
+ * majority is possible without the lost store.
+ */
 function rejectWithAdvice(error: unknown, store: StoreName): never {
   if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') throw error;
   throw new MeridianError(

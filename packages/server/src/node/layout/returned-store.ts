@@ -22,6 +22,7 @@ interface Collaborators {
   readonly identity: StoreIdentity;
   readonly agreement: LayoutAgreement;
   readonly linkOwner: LinkOwner;
+  /** Requests the replication streams of all other stores again. */
   readonly followAllAgain: () => void;
 }
 

@@ -5,7 +5,12 @@ import { asMeridianError } from '../store/store-errors.ts';
 
 type Dependencies = Pick<NodeContext, 'emptyStart' | 'membership' | 'self' | 'status'>;
 
-/** Lets a node that is waiting for its peers start without them. See `LayoutService.startAlone`. */
+/**
+ * Lets a node that is waiting for its peers start without them, at an operator's request. A node waits if its store is
+ * empty (`empty-alone`), or until peers confirm that its store belongs to their cluster (`isUnconfirmed`). The request
+ * fails if the peers' reports indicate that the store belongs to another cluster (`isOutvoted`).
+ * See `LayoutService.startAlone`.
+ */
 export async function startAlone({ emptyStart, membership, self, status }: Dependencies): Promise<LoneStart> {
   const wasWaiting = status.state === 'empty-alone' || (membership.isUnconfirmed && !membership.isOutvoted);
   if (wasWaiting) await (membership.isUnconfirmed ? membership.confirm() : emptyStart.skip().catch(asMeridianError));

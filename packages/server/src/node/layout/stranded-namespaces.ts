@@ -56,6 +56,9 @@ export function losesDropped(id: NamespaceId, defined: Placement, running: Runni
   );
 }
 
+/**
+ * Whether the change would strand the namespace, or a dropped one of the same name that can still be restored (`kept`).
+ */
 export function isStrandedBy(name: string, definition: Definition, running: RunningLayout): boolean {
   const { isDropped, generation, placement, kept = [] } = definition;
   if (!isDropped && isStranded(namespaceIdFor(name, generation), placement, running)) return true;

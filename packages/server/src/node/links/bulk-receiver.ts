@@ -2,6 +2,10 @@ import type { Fragment } from '@meridian/core/protocol/messages';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import { FLOWS, type Flow } from './traffic.ts';
 
+// Large messages and replication data reach this node on a low-priority *bulk lane*, where large ones are split into
+// fragments. A *flow* is one class of that traffic: the replication stream, pub/sub, requests or responses.
+// A *tick* is one ping interval.
+
 /** A flow counts as arriving for this many ticks after its last activity. The sender signals activity on every tick. */
 const ARRIVING_TICKS = 3;
 /** After this many ticks without activity, a flow's incomplete messages are dropped: their last fragments were lost. */
@@ -12,6 +16,7 @@ const BYTES_MAX = 3 * MESSAGE_BYTES_MAX;
 interface Unfinished {
   readonly flow: number;
   readonly bytes: Uint8Array;
+  /** How many of the bytes have arrived. */
   filled: number;
 }
 
@@ -19,7 +24,10 @@ interface Unfinished {
 export class BulkReceiver {
   readonly #unfinished = new Map<number, Unfinished>();
   #bytes = 0;
-  /** Ticks are counted instead of time, so that a process that was paused does not discard data that it has yet to read. */
+  /**
+   * For each flow, the ticks since its last activity. Ticks are counted instead of time, so that a process that was
+   * paused does not discard data that it has yet to read.
+   */
   readonly #quietTicks = FLOWS.map(() => ABANDONED_TICKS);
 
   /** Whether the peer has data of this flow in flight, or queued for the link. */
@@ -36,7 +44,7 @@ export class BulkReceiver {
     this.onActivity(flow);
     const message = this.#unfinished.get(number) ?? (from === 0 ? this.#begin(flow, number, length) : undefined);
     if (!message || (length > 0 && from < message.filled)) return undefined;
-    // A fragment without a length cancels its message. After a gap, the message is lost too.
+    // The sender cancels a message with a fragment whose `length` is 0. Also drop the message if a fragment is missing.
     if (length !== message.bytes.length || from > message.filled || from + part.length > length) {
       this.#drop(number);
       return undefined;

@@ -5,6 +5,12 @@ import type { Traffic } from '../service/status.ts';
 import { SendWindow } from './send-window.ts';
 import { FLOW, FLOWS, type Flow } from './traffic.ts';
 
+// A connection to a peer has an urgent lane, and a low-priority *bulk lane* for replication data and large messages.
+// A *flow* is one class of bulk traffic: the replication stream, pub/sub, requests or responses. The *send window*
+// limits the bytes in flight. A *mark* is a probe that the peer echoes, which acknowledges everything that was sent
+// before it.
+// A *tick* is one ping interval.
+
 const KIB = 1024;
 /** The maximum number of queued bytes per flow. It is checked before a message is added, so one message can exceed it. */
 const FLOW_BYTES_MAX = 64 * KIB * KIB;
@@ -36,6 +42,7 @@ export interface Transfer {
 export interface BulkSenderDependencies {
   readonly clock: Clock;
   readonly codec: MessageCodec;
+  /** Whether the peer is in another region. */
   readonly isFar: boolean;
   /** The bandwidth cap that the operator has set. */
   readonly bytesPerMsMax: number;
@@ -61,8 +68,7 @@ interface Queued {
  * The sending end of the bulk lane of one connection. Passes the transport only what the send window
  * allows. The rest is queued here, where flows are served round-robin and a message can still be dropped.
  * Large messages are split into fragments, so that none blocks the others.
- * *Marks* are probes that measure the lane: the peer echoes each mark, which shows that everything before it has left the
- * link. Nothing is ever retransmitted, so a message that loses a fragment is lost like any other message.
+ * Nothing is ever retransmitted, so a message that loses a fragment is lost like any other message.
  */
 export class BulkSender {
   readonly #dependencies: BulkSenderDependencies;
@@ -75,11 +81,14 @@ export class BulkSender {
   readonly #endsAt = FLOWS.map(() => 0);
   #endsAtLastTick = FLOWS.map(() => 0);
   #sentBytes = 0;
+  /** `#sentBytes` when the latest mark was sent. */
   #markedBytes = 0;
+  /** How many of the sent bytes the peer has acknowledged, by echoing a mark. */
   #receivedBytes = 0;
   #lastNumber = 0;
   /** Starts at the limit, so that the first tick sends a mark and measures the round trip. */
   #idleTicks = IDLE_TICKS;
+  /** When the bandwidth cap allows the next send. */
   #capFreeAtMs = Number.NEGATIVE_INFINITY;
   #cancelCapTimer: CancelTimer | undefined;
   #hasWaited = false;
@@ -162,6 +171,7 @@ export class BulkSender {
     return true;
   }
 
+  /** Handles the peer's echo of a mark. A mark in the urgent lane has a byte count of 0. */
   onMarkSeen([, receivedBytes, sentAtMs]: MarkSeen): void {
     const sample = { sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes };
     if (receivedBytes === 0) this.#window?.onUrgentSample(sample);
@@ -183,6 +193,7 @@ export class BulkSender {
     if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#mark();
   }
 
+  /** Sends a mark now, if data has been sent since the last one. */
   markSent(): void {
     if (this.#sentBytes > this.#markedBytes) this.#mark();
   }

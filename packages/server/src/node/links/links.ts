@@ -71,6 +71,8 @@ interface Bulk {
  * published messages and large calls use the bulk lane, which never saturates the link.
  * So an urgent message can overtake a bulk message that was sent before it. Never infer from a ping
  * that earlier bulk data has arrived: use `isArriving` instead.
+ * A *flow* is one of these classes of bulk traffic. A *mark* is a probe that the peer echoes, to acknowledge the bulk
+ * data before it. A *tick* is one call of `onTick`, every `PING_MS`.
  */
 export class Links {
   readonly #dependencies: LinkDependencies;
@@ -193,6 +195,10 @@ export class Links {
     };
   }
 
+  /**
+   * For how long the link has been saturated, which node relays it (`via`), and whether the transport reports it as
+   * failing.
+   */
   troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via' | 'isFailing'> {
     const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;
     return {

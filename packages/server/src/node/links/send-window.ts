@@ -1,3 +1,8 @@
+// A connection to a peer has an urgent lane for requests, and a bulk lane for large transfers. The *window* limits the
+// bulk bytes in flight, so that they do not delay the requests. It is sized from the round-trip times of *marks*:
+// probes that the peer echoes. Each echo yields a *sample*, and a *round* is the period between two resizings of the
+// window.
+
 const KIB = 1024;
 /** The minimum window. At 1 Mbit/s, sending this much takes about one intercontinental round trip. */
 const BYTES_MIN = 16 * KIB;
@@ -6,18 +11,25 @@ const FIRST_BYTES = 64 * KIB;
 const WINDOW_BYTES_MAX = 32 * KIB * KIB;
 /** How long bulk data may be queued in buffers along the path. Urgent messages share the routers with it, and are delayed just as long. */
 const QUEUE_MS = 40;
-/** The window is resized once per round. The minimum round trip of this many samples is not distorted by a busy moment at either end. */
+/**
+ * The minimum length of a round, in samples and in time. A round uses its shortest round trip, and needs several
+ * samples so that a busy moment on either node does not distort that.
+ */
 const ROUND = { samples: 4, urgentSamples: 6, ms: 50 };
 /** The minimum and maximum factor by which one round changes the window. */
 const GROWTH = { min: 1.1, max: 2 };
 const SHRINKING = 0.9;
 /** A link counts as lossy for this long after the last sign of packet loss. */
 const LOSSY_MS = 15_000;
-/** Marks count as arriving together if the gap between them is this many times shorter than the preceding pause. */
+/**
+ * Two echoes count as a burst, a sign of packet loss, if the pause before them is this many times the gap between them.
+ */
 const TOGETHER = 20;
 /**
- * How many round trips bulk data may take while the routers have no queue. A packet that is lost twice adds two. Without loss,
- * TCP needs only a little buffered data to probe for a higher rate, and more would delay large calls for no gain.
+ * The limit on the bulk lane's round-trip time while the routers have no queue, as a multiple of the unqueued
+ * round-trip time. On a lossy link, it allows two more round trips for a packet that must be retransmitted twice.
+ * Without loss, TCP needs only a little buffered data to probe for a higher rate, and more would delay large calls for
+ * no gain.
  */
 const TRIPS = { lossy: 3, clean: 1.5 };
 /** The maximum number of marks per round trip in the urgent lane. Each packet in that lane may be lost, which delays requests. */
@@ -52,11 +64,13 @@ export class SendWindow {
   #shortestMs = Number.POSITIVE_INFINITY;
   #urgentSamples = 0;
   #shortestUrgentMs = Number.POSITIVE_INFINITY;
+  /** The most bytes that were in flight during this round. */
   #peakBytes = 0;
   /** The latest sample, and for how long it was overdue while no other sample arrived. */
   #last: Sample | undefined;
   #pauseMs = 0;
   #lossyUntilMs = 0;
+  /** The factor by which `#resizeBySteps` grows the window next. */
   #step = GROWTH.max;
   #urgentMarkAtMs = 0;
 
@@ -94,7 +108,8 @@ export class SendWindow {
     // Urgent marks can be lost too. One fast mark proves that there is no queue, but it takes several slow
     // marks to prove that there is one.
     if (isLossy && this.#routerQueueMs >= QUEUE_MS / 2 && this.#urgentSamples < ROUND.urgentSamples) return;
-    // So little data causes no significant queueing. A longer round trip then means a longer route, or cross traffic.
+    // With at most `BYTES_MIN` in flight, this lane causes no significant queueing. A longer round trip then means a
+    // longer route, or cross traffic, so it becomes the new baseline.
     if (Math.min(this.bytes, this.#peakBytes) <= BYTES_MIN)
       this.#baseMs = Math.min(this.#shortestMs, this.#shortestUrgentMs);
     // Data sent in a burst arrives at the rate of the link, even while the window is too small to keep the link busy.
@@ -129,8 +144,8 @@ export class SendWindow {
   }
 
   /**
-   * Data that TCP has held back does not reveal the link's rate. So the window grows in steps, which are
-   * small after queueing was seen, and increase while none recurs.
+   * Resizes the window when TCP has held data back, so that the link's rate cannot be measured. It grows in steps,
+   * which are small after queueing was seen, and increase while none recurs.
    */
   #resizeBySteps(tripsMax: number): void {
     const queueMs = this.#routerQueueMs;

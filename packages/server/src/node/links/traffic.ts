@@ -1,31 +1,33 @@
-// Classifies peer messages by traffic category, for metrics, and by flow in the bulk lane.
+// Classifies peer messages by traffic category, for metrics, and by flow in the bulk lane. That is the low-priority
+// part of a connection, for replication data and large messages. Its flows are queued separately, and share the
+// bandwidth.
 
-import * as asked from '@meridian/core/protocol/calls';
+import * as calls from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
 import type { Traffic } from '../service/status.ts';
 
 /** The traffic category of a call and its response. */
-export function trafficOfCall(call: asked.Call): Traffic {
+export function trafficOfCall(call: calls.Call): Traffic {
   switch (call[KIND]) {
-    case asked.MERGE:
+    case calls.MERGE:
       return 'replication';
-    case asked.REGISTER:
-    case asked.LEASE:
-    case asked.RENEW_LEASES:
-    case asked.END_LEASE:
-    case asked.TOMBSTONES:
-    case asked.INSPECT:
-    case asked.RESOLVE:
+    case calls.REGISTER:
+    case calls.LEASE:
+    case calls.RENEW_LEASES:
+    case calls.END_LEASE:
+    case calls.TOMBSTONES:
+    case calls.INSPECT:
+    case calls.RESOLVE:
       return 'consensus';
-    case asked.SCAN:
-    case asked.SCAN_BACK:
-    case asked.FETCH:
-    case asked.DIGESTS:
-    case asked.ABSENT:
-    case asked.REMOVED:
+    case calls.SCAN:
+    case calls.SCAN_BACK:
+    case calls.FETCH:
+    case calls.DIGESTS:
+    case calls.ABSENT:
+    case calls.REMOVED:
       return 'scans';
-    case asked.WATCH:
+    case calls.WATCH:
       return 'watches';
     default:
       return 'requests';

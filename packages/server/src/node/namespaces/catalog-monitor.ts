@@ -42,7 +42,7 @@ export class CatalogMonitor {
   #isFresh: boolean;
   #rereading: Promise<void> | undefined;
   /** Counts the interruptions (silent peers, process suspensions) during which this node may have missed a definition change. */
-  #gaps = 0;
+  #interruptions = 0;
   /** The time of the last tick, measured by `Sleeps.uptimeMs`. */
   #tickedAtMs: number;
   /**
@@ -60,7 +60,9 @@ export class CatalogMonitor {
     this.#tickedAtMs = context.sleeps.uptimeMs();
     // A peer that was silent may have changed a namespace meanwhile. A new store ignores its first contact with each peer, because it has
     // no definitions yet that could be outdated.
-    context.peers.listen((silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onGap());
+    context.peers.listen(
+      (silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onInterruption(),
+    );
     this.#isDefaultUnverified = context.store.isNew;
     if (this.#isDefaultUnverified && context.peers.count > 0)
       this.#firstPing = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_HELLO_MS };
@@ -77,7 +79,7 @@ export class CatalogMonitor {
   /** Called every `PING_MS`. A tick that comes much too late reveals that the process was suspended. */
   onTick(): void {
     const nowMs = this.#context.sleeps.uptimeMs();
-    if (this.#wasSuspended(nowMs)) this.#onGap();
+    if (this.#wasSuspended(nowMs)) this.#onInterruption();
     this.#tickedAtMs = nowMs;
     if (this.#firstPing && nowMs >= this.#firstPing.untilMs) this.#stopWaitingForPing();
   }
@@ -114,8 +116,8 @@ export class CatalogMonitor {
    * Called after an interruption during which this node may have missed a namespace change. Marks the definitions as stale, and
    * starts to reread them. If they were already stale, the rereading is left to the read in progress, or to the next write.
    */
-  #onGap(): void {
-    this.#gaps += 1;
+  #onInterruption(): void {
+    this.#interruptions += 1;
     if (!this.#isFresh) return;
     this.#isFresh = false;
     this.#rereading = this.#reread();
@@ -123,9 +125,9 @@ export class CatalogMonitor {
 
   async #reread(): Promise<void> {
     const { clock } = this.#context;
-    for (let asked = -1; asked !== this.#gaps; ) {
+    for (let interruptionsAtRead = -1; interruptionsAtRead !== this.#interruptions; ) {
       await sleep(clock, SETTLE_MS);
-      asked = this.#gaps;
+      interruptionsAtRead = this.#interruptions;
       try {
         // Wait until the node is ready. Before that, it has had no contact with any peer that it could ask.
         await untilReady(this.#context, new Deadline(clock, ASK_MS_MAX), notReady);
@@ -144,11 +146,11 @@ export class CatalogMonitor {
    */
   async #learnFrom({ node }: Peer): Promise<void> {
     const { calls, catalog } = this.#context;
-    const gaps = this.#gaps;
+    const interruptionsBefore = this.#interruptions;
     const wanted = [definitionKey(DEFAULT_NAMESPACE)];
     const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, [FETCH, wanted], fetchResult).catch(() => []);
     catalog.learnRows(rows);
-    if (this.#gaps > gaps) {
+    if (this.#interruptions > interruptionsBefore) {
       await this.#reread();
       return;
     }
@@ -180,8 +182,8 @@ export class CatalogMonitor {
   }
 
   /**
-   * One read covers all hashes that arrived before it began. With a read per peer, the cluster's traffic would grow with the cube of its
-   * size, and could saturate a link until the reads time out and are repeated.
+   * Rereads the definitions once for all peers whose hashes have differed so far. With a read per peer, the cluster's
+   * traffic would grow with the cube of its size, and could saturate a link until the reads time out and are repeated.
    */
   async #checkDifferences(): Promise<void> {
     const covered = [...this.#differing.values()];

@@ -30,6 +30,7 @@ export class DefaultNamespace {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
+  /** False if this node is configured to keep the defaults of older releases. */
   readonly #isOn: boolean;
 
   constructor(context: Dependencies, definitions: DefinitionRegisters, keepsOldDefaults = false) {
@@ -60,6 +61,10 @@ export class DefaultNamespace {
     return this.#isOn && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && upgrade.mayBeMadeSince(NEW_DEFAULTS_SINCE);
   }
 
+  /**
+   * Withholds `default` (serves no request in it) if its definition is unsettled and the placement of keys may depend
+   * on it.
+   */
   start(): void {
     const { catalog, placement } = this.#context;
     const mayHaveShrunk = placement.layout.regions.some(({ formerStores = [] }) => formerStores.length > 0);
@@ -86,8 +91,9 @@ export class DefaultNamespace {
   }
 
   /**
-   * If the keys get different replicas, the definition starts a new generation. The first generation is
-   * empty, because no node has served it.
+   * The definition of `default` for a new cluster. If it places keys differently from the built-in definition, it
+   * starts a new generation, which is a namespace with the same name and a new id. That loses no data, because no node
+   * has served the first generation.
    */
   #ofNewCluster(): Definition {
     const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;

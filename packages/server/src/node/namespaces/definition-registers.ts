@@ -58,7 +58,9 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     for (;;) {
       const known = this.#context.catalog.chosen(name);
       const { definition: found, version } = await this.refresh(name, request);
-      // The stores were rolled back, and running nodes would ignore a change under a version that they already know.
+      // If this node knows a newer version than the majority has, the stores were rolled back. Running nodes would
+      // ignore a change under a version that they already know, so write the known definition until the version has
+      // caught up.
       if (known?.definition && known.version > version) {
         await this.#write(name, known.definition, version, request);
         continue;

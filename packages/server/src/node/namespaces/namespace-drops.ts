@@ -56,6 +56,10 @@ export class NamespaceDrops implements DropService {
     });
   }
 
+  /**
+   * The dropped namespaces that can be restored. Omits the hidden ones that a backup is being restored into
+   * (`isFilling`).
+   */
   restorable(): readonly DroppedNamespace[] {
     return this.#context.catalog.restorable().filter(({ isFilling }) => !isFilling);
   }
@@ -135,9 +139,9 @@ export class NamespaceDrops implements DropService {
     const { catalog, clusterClock, peers, self } = this.#context;
     const liveBefore = [...peers.all()].filter((peer) => peer.node < self.node && peers.isLive(peer));
     const dueMs = clusterClock.wallMs() - liveBefore.length * STAGGER_MS;
-    const over = catalog.restorable().filter(({ keptUntilMs }) => keptUntilMs <= dueMs);
+    const expired = catalog.restorable().filter(({ keptUntilMs }) => keptUntilMs <= dueMs);
     // Wait until a majority of the cluster's clocks is known, because the clock of a node that has just started may be wrong.
-    return over.length > 0 && clusterClock.isAgreed ? [...new Set(over.map(({ name }) => name))] : [];
+    return expired.length > 0 && clusterClock.isAgreed ? [...new Set(expired.map(({ name }) => name))] : [];
   }
 
   async #pass(): Promise<PassEnd> {

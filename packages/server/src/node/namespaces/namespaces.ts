@@ -48,12 +48,12 @@ export class Namespaces implements NamespaceService {
   constructor(
     context: Dependencies,
     definitions: DefinitionRegisters,
-    ofDefault: DefaultNamespace,
+    defaultNamespace: DefaultNamespace,
     move: MoveNamespace,
   ) {
     this.#context = context;
     this.#definitions = definitions;
-    this.#default = ofDefault;
+    this.#default = defaultNamespace;
     this.#move = move;
   }
 
@@ -76,6 +76,10 @@ export class Namespaces implements NamespaceService {
     throw namespaceNotFound(name, this.#context.catalog.restorable());
   }
 
+  /**
+   * Called before a command runs as separate operations, because the error `obstacle` keeps it from running atomically.
+   * Throws that error if the namespace is `atomicOnly`. Otherwise counts the command, and logs its first occurrence.
+   */
   permitNonAtomic(
     name: string,
     command: NonAtomic['command'],
@@ -194,8 +198,10 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Versions are fencing tokens, so they start above the versions of a dropped namespace with this name. If
-   * definitions were ever lost, there may have been such a namespace of which no record remains.
+   * Sets the base version of a new strong namespace. Clients use the versions of keys as fencing tokens, so these must
+   * start above the versions of any dropped namespace with this name. If definitions were ever lost, there may have
+   * been such a namespace of which no record remains. Each recorded loss has a `mark`, an upper bound on the base
+   * versions at that time.
    */
   #aboveEarlierVersions(definition: Definition, former: Definition | undefined): Definition {
     const { catalog, losses, clusterClock } = this.#context;
@@ -228,6 +234,10 @@ export class Namespaces implements NamespaceService {
   }
 }
 
+/**
+ * Rejects a change of a fixed setting, or a placement that still differs after `#movePlacement`, due to a concurrent
+ * request.
+ */
 function rejectMove(namespace: Namespace, change: NamespaceChange): void {
   const { placement } = change;
   rejectFixedSettings(namespace, change);

@@ -16,7 +16,10 @@ export class Purge {
   readonly #planned = new Set<{ readonly id: NamespaceId; readonly atMs: number }>();
   readonly #isNeeded: (id: NamespaceId) => boolean;
 
-  /** A purge is postponed while `isNeeded` returns true for its namespace. */
+  /**
+   * A purge is postponed while `isNeeded` returns true for its namespace: while this node still has to copy writes from
+   * it into the namespace that replaced it.
+   */
   constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>, isNeeded = (_id: NamespaceId) => false) {
     this.#isNeeded = isNeeded;
     this.#context = context;
@@ -64,7 +67,7 @@ export class Purge {
     if (this.#isNeeded(id))
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
-        'This node has yet to carry over writes from a replaced namespace.',
+        'The old data of a replaced namespace cannot be deleted yet: this node must first copy writes from it to the new namespace. Try again later.',
       );
     let removed = 0;
     for await (const rows of pagesOf(store, id, PAGE)) {

@@ -69,15 +69,17 @@ export class Channels implements ChannelService {
     checkName(channel);
     return this.#withNamespace(name, options, (namespace) => {
       this.#published += 1;
+      // `after` lists this connection's recent writes. Other nodes delay the message until they have those writes.
       const after = options.lastWrites?.size ? new Map(options.lastWrites) : EMPTY_VECTOR;
-      // This client's later messages are ordered after this message anyway.
+      // The connection's later messages need not list the same writes, because they are delivered after this one.
       if (after.size > 0) options.lastWrites?.clear();
       for (const peer of this.#context.peers.all())
-        if (this.#takesPart(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body, after);
+        if (this.#receivesMessagesOf(peer, namespace)) this.#relay.send(peer.node, namespace.id, channel, body, after);
       return this.#subscriptions.take(namespace.id, channel, body);
     });
   }
 
+  /** A dry run of `publish`: how many subscriptions at this node would get a message on the channel. */
   reach(name: string, channel: Channel): number {
     const { catalog } = this.#context;
     checkName(channel);
@@ -98,16 +100,16 @@ export class Channels implements ChannelService {
     });
   }
 
-  async count(name: string, asked: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>> {
+  async count(name: string, request: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>> {
     const { peers } = this.#context;
-    const { kind, names, start } = asked;
+    const { kind, names, start } = request;
     checkCounted(names?.length ?? 0);
     for (const one of [start, ...(names ?? [])]) checkName({ name: one });
     const namespace = await this.#withNamespace(name, options, (found) => found);
     const call: SubscribersCall = [SUBSCRIBERS, namespace.id, kind, names ?? null, start];
-    const own = this.onCall(call);
-    const others = [...peers.all()].filter((peer) => this.#takesPart(peer, namespace) && peers.isLive(peer));
-    const sums = new Map(own);
+    const localCounts = this.onCall(call);
+    const others = [...peers.all()].filter((peer) => this.#receivesMessagesOf(peer, namespace) && peers.isLive(peer));
+    const sums = new Map(localCounts);
     for (const counts of await Promise.all(others.map((peer) => this.#ask(peer, call, options))))
       for (const [counted, count] of counts) sums.set(counted, (sums.get(counted) ?? 0) + count);
     return sums;
@@ -121,7 +123,10 @@ export class Channels implements ChannelService {
     } catch (error) {
       if (!peers.isLive(peer) || (error instanceof MeridianError && error.code === 'SHUTTING_DOWN')) return [];
       if (!(error instanceof CallFailed)) throw error;
-      throw new MeridianError('REPLICA_UNAVAILABLE', `${peer.node} did not report its subscriber counts in time. Try again.`);
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        `${peer.node} did not report its subscriber counts in time. Try again.`,
+      );
     }
   }
 
@@ -138,7 +143,7 @@ export class Channels implements ChannelService {
     return known ? use(known) : this.#namespaces.find(name, options).then(use);
   }
 
-  #takesPart(peer: Peer, namespace: Namespace): boolean {
+  #receivesMessagesOf(peer: Peer, namespace: Namespace): boolean {
     return replicasPerRegion(namespace, peer.region) > 0 && !this.#context.peers.isRetired(peer);
   }
 

@@ -42,6 +42,7 @@ export class Inbox {
     queue.arrivals.push({ ...arrival, untilMs: this.#clock.monotonicMs() + CHANNEL_LIMITS.waitingMsMax });
     queue.bytes += arrival.bytes;
     if (!waiting) void this.#drain(from, queue);
+    // Wake up `#drain`, which stops waiting for writes once the queue is full.
     else if (isFull(queue)) this.#appliedSequences.onProgress();
   }
 

@@ -15,6 +15,7 @@ import { append, isContinued, type MessageRun, RUN_BYTES } from './run.ts';
 const RETRY_MS = 5;
 const ORIGIN_LENGTH = 12;
 
+/** A *run* is a sequence of consecutive messages on one channel. `sinceMs` is when its first message was queued. */
 interface QueuedRun extends MessageRun {
   readonly sinceMs: number;
   /** The writes that the publishers made before publishing this run's messages. */
@@ -122,6 +123,7 @@ export class Relay {
 /** Dequeues the next batch. A namespace that has more messages than fit into the batch moves to the end of the queue. */
 function nextBatch(queue: Queue): readonly QueuedRun[] {
   const batch: QueuedRun[] = [];
+  // The batch is full once the queue has shrunk to this size.
   const restBytes = queue.bytes - RUN_BYTES;
   for (const [namespace, outbox] of queue.outboxes) {
     batch.push(...takeWhile(queue, namespace, () => queue.bytes > restBytes));

@@ -28,7 +28,7 @@ export class Subscriber {
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
   readonly #unchecked = new Set<Group>();
   /** Set while the client's token is being verified. It buffers the messages that arrive until the result is known. */
-  #held: { readonly deliveries: (readonly [Group, Delivery])[]; bytes: number } | undefined;
+  #buffer: { readonly deliveries: (readonly [Group, Delivery])[]; bytes: number } | undefined;
 
   constructor(sink: ChannelSink, options: RequestOptions, dependencies: SubscriberDependencies) {
     this.sink = sink;
@@ -38,15 +38,15 @@ export class Subscriber {
 
   deliver(group: Group, delivery: Delivery, bytes: number): void {
     this.checkPermissions();
-    const held = this.#held;
-    if (!held) {
+    const buffer = this.#buffer;
+    if (!buffer) {
       this.#send(group, delivery);
       return;
     }
-    if (held.bytes >= CHANNEL_LIMITS.waitingBytesMax)
+    if (buffer.bytes >= CHANNEL_LIMITS.waitingBytesMax)
       this.fail(new MeridianError('RATE_LIMITED', 'Too many messages were queued while the token was being checked.'));
-    held.deliveries.push([group, delivery]);
-    held.bytes += bytes;
+    buffer.deliveries.push([group, delivery]);
+    buffer.bytes += bytes;
   }
 
   #send(group: Group, delivery: Delivery): void {
@@ -56,7 +56,7 @@ export class Subscriber {
 
   /** Ends all of the client's subscriptions if it has lost the permission for any of them. */
   checkPermissions(): void {
-    if (this.#held) return;
+    if (this.#buffer) return;
     try {
       const client = this.sink.reidentify();
       if (client instanceof Promise) void this.#checkLater(client);
@@ -68,13 +68,13 @@ export class Subscriber {
 
   async #checkLater(client: Promise<PermissionCheck>): Promise<void> {
     const deliveries: (readonly [Group, Delivery])[] = [];
-    this.#held = { deliveries, bytes: 0 };
+    this.#buffer = { deliveries, bytes: 0 };
     try {
       this.#check(await client);
     } catch (error) {
       this.fail(error);
     }
-    this.#held = undefined;
+    this.#buffer = undefined;
     for (const [group, delivery] of deliveries) this.#send(group, delivery);
   }
 

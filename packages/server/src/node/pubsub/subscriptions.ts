@@ -10,11 +10,15 @@ import { type Group, Subscriber } from './subscriber.ts';
 import { Topics } from './topics.ts';
 
 /**
- * Once this many deliveries are pending, they are flushed before another run is started. The work is then charged to the time slice of the
- * client that publishes.
+ * Once this many deliveries are pending, they are flushed before another run (consecutive messages on one channel) is
+ * started. The work is then charged to the time slice of the client that publishes.
  */
 const DUE_DELIVERIES = 1_024;
 
+/**
+ * A run that awaits delivery. `audience` has one group of subscribers per matching topic, and `receivers` counts them
+ * all.
+ */
 interface DueRun extends MessageRun {
   readonly audience: readonly Group[];
   readonly receivers: number;
@@ -77,18 +81,19 @@ export class Subscriptions {
    * @throws RATE_LIMITED
    */
   #makeRoomFor(namespace: NamespaceId, asking: Subscriber): void {
-    const full = new MeridianError(
+    const limitError = new MeridianError(
       'RATE_LIMITED',
       `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace has its share of them. End some, or use another node.`,
     );
     const largest = [...this.#topics.values()].reduce((one, other) =>
       other.subscriptions > one.subscriptions ? other : one,
     );
-    // If a lead of one subscription were enough, two namespaces would keep evicting each other.
-    if (largest.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw full;
+    // Evict only from a namespace that has at least two more subscriptions. Otherwise two would keep evicting each
+    // other.
+    if (largest.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw limitError;
     const loser = largest.largestSubscriber;
-    if (loser === asking) throw full;
-    loser.fail(full);
+    if (loser === asking) throw limitError;
+    loser.fail(limitError);
   }
 
   readonly #onEnd = (subscriber: Subscriber): void => {

@@ -7,7 +7,10 @@ import type { Group, Subscriber } from './subscriber.ts';
 /** Each pattern counts as at least this many bytes towards the limit, because a shorter pattern is no cheaper to match. */
 const PATTERN_BYTES_MIN = 32;
 
-/** The topics of one namespace that have subscribers at this node. */
+/**
+ * The topics of one namespace that have subscribers at this node. A *topic* is a channel, a pattern of channel names,
+ * or a shard channel (as in Redis), which no pattern matches. A *group* is the set of subscribers of one topic.
+ */
 export class Topics {
   readonly id: NamespaceId;
   readonly name: string;
@@ -19,7 +22,7 @@ export class Topics {
   #patternBytes = 0;
   #subscriptions = 0;
   /** The number of subscriptions per subscriber. */
-  readonly #held = new Map<Subscriber, number>();
+  readonly #countBySubscriber = new Map<Subscriber, number>();
 
   constructor(id: NamespaceId, name: string) {
     this.id = id;
@@ -32,14 +35,14 @@ export class Topics {
 
   /** The subscriber with the most subscriptions here. In a tie, the most recent subscriber. */
   get largestSubscriber(): Subscriber {
-    return [...this.#held].reduce((one, other) => (other[1] >= one[1] ? other : one))[0];
+    return [...this.#countBySubscriber].reduce((one, other) => (other[1] >= one[1] ? other : one))[0];
   }
 
   /** Records that a subscriber has joined or left a group. */
   recordMembership(subscriber: Subscriber, change: 1 | -1): void {
-    const held = (this.#held.get(subscriber) ?? 0) + change;
-    if (held > 0) this.#held.set(subscriber, held);
-    else this.#held.delete(subscriber);
+    const count = (this.#countBySubscriber.get(subscriber) ?? 0) + change;
+    if (count > 0) this.#countBySubscriber.set(subscriber, count);
+    else this.#countBySubscriber.delete(subscriber);
     this.#subscriptions += change;
   }
 
@@ -58,7 +61,7 @@ export class Topics {
     if (this.#patternBytes + patternBytesOf(topic) > patternBytesMax)
       throw new MeridianError(
         'RATE_LIMITED',
-        `The patterns of one namespace may have ${patternBytesMax} bytes at a node, because each message is compared with all. Subscribe to channels by name.`,
+        `The patterns of one namespace may have ${patternBytesMax} bytes at a node, because each message is matched against every pattern. Subscribe to channels by name.`,
       );
     const group: Group = { namespace: this.name, topic, members: new Set() };
     this.#groups[topic.kind].set(topic.name, group);

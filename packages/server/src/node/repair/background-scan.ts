@@ -14,8 +14,9 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lo
 const SCAN_EVERY_MS = 500;
 const SCAN_FOR_MS = 10;
 /**
- * A run finishes its last chunk, which can make it take several times as long. The next pause then grows in proportion, up to
- * this factor. The deferred work cannot pile up, because a chunk needs only one scan however often it has changed.
+ * A run always finishes the chunk (range of keys) that it has started, so it can take several times `SCAN_FOR_MS`. The
+ * next pause then grows in proportion, up to this factor. The deferred work cannot pile up, because a chunk needs only
+ * one scan however often it has changed.
  */
 const OVERRUN_MAX = 6;
 /** A namespace that has not been scanned since startup gets about 15% of the time, because its size is only an estimate until then. */
@@ -42,9 +43,11 @@ const CHECKED_CHUNKS_MAX = 10_000;
 export class BackgroundScan {
   readonly job: Job;
   readonly #context: Dependencies;
-  /** The namespaces that this round has yet to visit. `#place` is the index of the next chunk in the first of them. */
-  #left: readonly NamespaceId[] = [];
-  #place = 0;
+  /**
+   * The namespaces that this round has yet to visit. `#chunkIndex` is the index of the next chunk in the first of them.
+   */
+  #remainingNamespaces: readonly NamespaceId[] = [];
+  #chunkIndex = 0;
   #roundAtMs = Number.NEGATIVE_INFINITY;
   #savedAtMs: number;
 
@@ -71,7 +74,7 @@ export class BackgroundScan {
 
   get #isFirstScan(): boolean {
     const { catalog, storeChunks } = this.#context;
-    const [first] = this.#left;
+    const [first] = this.#remainingNamespaces;
     return first !== undefined && storeChunks.of(first)?.list.isScanned === false && !catalog.layout.isChanging;
   }
 
@@ -88,18 +91,18 @@ export class BackgroundScan {
       // A full disk is reported elsewhere, and the save is retried later.
       storeChunks.save().catch(() => undefined);
     }
-    if (this.#left.length === 0) this.#beginRound();
+    if (this.#remainingNamespaces.length === 0) this.#beginRound();
     for (let checked = 0; checked < CHECKED_CHUNKS_MAX && !this.job.isStopped; checked++) {
-      const id = this.#left[0];
+      const id = this.#remainingNamespaces[0];
       if (id === undefined) return;
       const chunks = this.#context.storeChunks.of(id);
-      const placed = chunks?.list.at(this.#place);
+      const placed = chunks?.list.at(this.#chunkIndex);
       if (!chunks || !placed) {
-        this.#left = this.#left.slice(1);
-        this.#place = 0;
+        this.#remainingNamespaces = this.#remainingNamespaces.slice(1);
+        this.#chunkIndex = 0;
         continue;
       }
-      this.#place += 1;
+      this.#chunkIndex += 1;
       if (!this.#isDue(placed)) continue;
       const leftMs = untilMs - this.#context.clock.monotonicMs();
       await chunks.scan(placed.after, Math.max(0, leftMs));
@@ -111,7 +114,7 @@ export class BackgroundScan {
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs - this.#roundAtMs < ROUND_EVERY_MS) return;
     this.#roundAtMs = nowMs;
-    this.#left = this.#context.storeChunks.namespaces();
+    this.#remainingNamespaces = this.#context.storeChunks.namespaces();
   }
 
   #isDue({ chunk, isStale }: PlacedChunk): boolean {

@@ -127,6 +127,7 @@ export class ClaimsOfLostStores {
     return isBehind ? live.filter((peer) => !this.#isCompared(peer)).map(({ storeName }) => storeName) : [];
   }
 
+  /** Whether the last comparison with the peer still covers everything that the peer now claims about lost stores. */
   #isCompared(peer: Peer): boolean {
     const compared = this.#lastCompared(peer.storeName);
     if (!compared) return false;
@@ -144,10 +145,10 @@ export class ClaimsOfLostStores {
     const others = this.#others();
     const compared = others.flatMap((name) => this.#lastCompared(name) ?? []);
     if (compared.length < others.length) return;
-    const more = [...this.#claimsAfter(compared)].filter(([id]) => this.#isLost(id));
+    const adoptable = [...this.#claimsAfter(compared)].filter(([id]) => this.#isLost(id));
     const bootstrapCount = bootstrap.count;
     await changePositions(store, (view) =>
-      more
+      adoptable
         .filter(([id, sequence]) => (view.position(id)?.applied ?? 0) < sequence && bootstrapCount === bootstrap.count)
         .map(([id, sequence]) => [id, { cursor: sequence, applied: sequence, isFilled: true }]),
     );
@@ -156,8 +157,10 @@ export class ClaimsOfLostStores {
   /** The claims that this store may adopt after anti-entropy comparisons with all other stores. */
   #claimsAfter(compared: readonly Compared[]): VersionVector {
     const { catalog, placement, self, appliedSequences } = this.#context;
-    const most = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
-    const lostDisks = [...most].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
+    const highestClaims = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
+    // For a disk that was gone before all comparisons began, this store has every surviving write. Take the highest
+    // claim.
+    const lostDisks = [...highestClaims].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
     // A store that seems lost may come back with writes that no other store has. If this store claimed too much, it would drop
     // those writes as already seen. So raise a claim only to a sequence that, for every key held here, some replica has reached.
     const placements = placementsOf(catalog.held());
@@ -169,9 +172,10 @@ export class ClaimsOfLostStores {
     // was never changed online. Then raise the claim only to a sequence that, for every key held here, some
     // other replica has reached. Keys with no other replica are ignored.
     const { hasRetired, epoch } = catalog.layout;
-    const ofOthers = hasRetired || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : most;
-    const ofLeft = [...ofOthers].filter(([id]) => this.#hasLeft(id));
-    return join(inherited, new Map([...ofLeft, ...lostDisks]));
+    const claimsOfPeers =
+      hasRetired || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : highestClaims;
+    const claimsAboutDeparted = [...claimsOfPeers].filter(([id]) => this.#hasLeft(id));
+    return join(inherited, new Map([...claimsAboutDeparted, ...lostDisks]));
   }
 
   #hasLeft(id: StoreId): boolean {

@@ -42,7 +42,11 @@ type Dependencies = ClusterView &
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
-/** A database is compared with many peers each hour. This age limit keeps it from rereading a small namespace for each peer. */
+/**
+ * Before a comparison, a store in a shared database rereads some key ranges (a *spot check*), because other programs
+ * may have deleted rows. Ranges that were read within this time are skipped. Otherwise the store would reread a small
+ * namespace for each of the many peers that it is compared with every hour.
+ */
 const SPOT_CHECK_AGE_MS = 1_800_000;
 
 interface Counts {
@@ -143,6 +147,7 @@ export class StoreComparison implements ComparisonService {
       { ...options, spotCheckAgeMs: SPOT_CHECK_AGE_MS },
       mayRecheck,
     );
+    // After a conclusive comparison, this store has caught up on any deletes that it had missed and the peer had seen.
     if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.settle(store, before);
   }
 
@@ -192,8 +197,8 @@ export class StoreComparison implements ComparisonService {
   }
 
   /**
-   * Filters out the namespaces in which the peer and this store share no partition. Skipping many of
-   * them one by one would block the node.
+   * Filters out the namespaces in which the peer and this store share no partition. `#compareNamespace` would skip them
+   * too, but its check is slow enough to block the node if there are many.
    */
   #sharedAmong(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
     const { catalog, self } = this.#context;
@@ -216,6 +221,7 @@ export class StoreComparison implements ComparisonService {
     for await (const range of differing) {
       const keysBefore = counts.keys;
       await this.#compareKeys(run, range);
+      // The digests differed but no key did, so a cached digest is out of date.
       if (counts.keys === keysBefore) scanAgain(this.#context, range);
     }
   }
@@ -228,6 +234,7 @@ export class StoreComparison implements ComparisonService {
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
       const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
       const mine = await store.scan(from, to, PAGE).catch(asMeridianError);
+      // The two pages may end at different keys. Compare only up to the earlier end, and continue from there.
       const boundary = least(
         mine.isComplete ? undefined : mine.rows.at(-1)?.key,
         theirsComplete ? undefined : theirRows.at(-1)?.[ROW_FIELD.key],
@@ -300,6 +307,7 @@ export class StoreComparison implements ComparisonService {
         rows.filter(([key]) => theirs.has(key) && !taken.has(key)),
         options,
       );
+      // Count the peer's undecided Paxos proposals that this store has still not accepted after the merge.
       const undecided = rows.filter(([, bytes]) => isUndecided(bytes));
       const own = undecided.length > 0 ? await localStore.readAllBytes(undecided.map(([key]) => key)) : [];
       counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(own[at], bytes)).length;

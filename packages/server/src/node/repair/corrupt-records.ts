@@ -19,8 +19,8 @@ const REPLACE_EVERY_MS = 5_000;
 const FETCH_TIMEOUT_MS = 10_000;
 /**
  * How long a corrupt Paxos register waits before it is replaced by the copies of the other replicas. The corruption has
- * erased the promises that this replica made. Once a round has ended, the other replicas know all of its promises that
- * matter. So the wait lets every round end that was running when the corruption occurred.
+ * erased the promises that this replica made, and a running Paxos round may rely on them. Once such a round has ended,
+ * the other replicas know all that matters of it. So the wait must outlast every round that was running at the time.
  */
 const REGISTER_WAIT_MS = 5 * 60_000;
 
@@ -59,6 +59,7 @@ export class CorruptRecords {
     );
   }
 
+  /** Resets the metric of recent corruption once all records have been repaired for `reportedMs`. */
   #expireReport(reportedMs: number): void {
     const { clock, metrics } = this.#context;
     if (this.#foundAtMs.size > 0) this.#unrepairedAtMs = clock.monotonicMs();

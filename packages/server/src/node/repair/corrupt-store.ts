@@ -11,6 +11,8 @@ type Dependencies = Pick<
  * Recovers a store whose files are corrupt. The store stops serving, and the node restarts with whatever data could be salvaged.
  * The salvaged store gets a new id and has no claims, so it bootstraps again from its peers. It counts in no quorum
  * until it has recovered what it lost. The peers in turn receive any salvaged writes that they lack.
+ * The recovery's stage is kept on disk: `salvaged`, then `filling` during the bootstrap, and `filled` once that is
+ * complete.
  */
 export class CorruptStore {
   readonly job: Job;
@@ -53,6 +55,7 @@ export class CorruptStore {
     return !(stage === 'filled' || (stage === 'filling' && bootstrap.isBootstrapped())) || lostKeys.hasAny;
   }
 
+  /** Resets the metric of corrupt files once the store has been repaired for `reportedMs`. */
   #expireReport(reportedMs: number): void {
     const { clock, metrics } = this.#context;
     if (metrics.filesCorrupt === 0) return;

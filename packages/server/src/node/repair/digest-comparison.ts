@@ -25,12 +25,12 @@ type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes'
  * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then
  * exchange only 150 bytes for a million keys. Where such a digest differs, the second step compares the digests of single chunks.
  */
-const CHUNKS_JOINED = 256;
+const CHUNKS_PER_DIGEST = 256;
 /**
  * How long a store may spend recomputing stale digests for one response. The response then covers only
  * the range that is up to date, and the caller requests the rest in another call.
  */
-const COUNT_MS = 500;
+const RECOMPUTE_MS_MAX = 500;
 /** How long a call to a running peer is retried. A response covers at least one chunk, and a chunk of large values can hold gigabytes. */
 const RETRY_FOR_MS = 120_000;
 /** The time within which a write normally reaches all reachable stores. Differences that last longer are not just writes in flight. */
@@ -39,7 +39,10 @@ const REPLICATED_MS = 2_000;
 const WORK_MS = 10;
 
 export interface ComparisonOptions extends RequestOptions {
-  /** If set, each side that is a shared database first runs `StoreChunks.spotCheck`. */
+  /**
+   * If set, each store in a shared database first rereads some chunks whose last scan is at least this old
+   * (`StoreChunks.spotCheck`). That detects rows which other programs have deleted.
+   */
   readonly spotCheckAgeMs?: number;
 }
 
@@ -57,7 +60,7 @@ export async function* differingIn(
   const { spotCheckAgeMs: ageMs } = options;
   if (ageMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(range.after), ageMs);
   const extras: Extras = ageMs !== undefined && peer.isStoreShared ? [[EXTRA.spotCheck, ageMs]] : [];
-  for await (const large of compare(context, peer, range, CHUNKS_JOINED, options, extras))
+  for await (const large of compare(context, peer, range, CHUNKS_PER_DIGEST, options, extras))
     yield* compare(context, peer, large, 1, options);
 }
 
@@ -93,13 +96,24 @@ async function* compare(
   const { store, storeChunks } = context;
   const keys = chunksJoined * storeChunks.chunkKeys;
   const pair = pairWith(context, peer.storeName);
-  for (let begun = after; begun !== upTo; ) {
-    const call = [DIGESTS, begun, upTo, keys] as const;
-    const [, coveredUpTo, bytes] = await askDigests(context, peer, call, options, begun === after ? firstExtras : []);
+  for (let rangeStart = after; rangeStart !== upTo; ) {
+    const call = [DIGESTS, rangeStart, upTo, keys] as const;
+    const [, coveredUpTo, bytes] = await askDigests(
+      context,
+      peer,
+      call,
+      options,
+      rangeStart === after ? firstExtras : [],
+    );
     await store.shared?.refresh().catch(asMeridianError);
-    const { chunks } = await readChunks(context, { after: begun, upTo: coveredUpTo }, Number.POSITIVE_INFINITY, pair);
-    yield* differingRanges({ after: begun, upTo: coveredUpTo }, chunks, decodeRanges(bytes), pair);
-    begun = coveredUpTo;
+    const { chunks } = await readChunks(
+      context,
+      { after: rangeStart, upTo: coveredUpTo },
+      Number.POSITIVE_INFINITY,
+      pair,
+    );
+    yield* differingRanges({ after: rangeStart, upTo: coveredUpTo }, chunks, decodeRanges(bytes), pair);
+    rangeStart = coveredUpTo;
   }
 }
 
@@ -115,8 +129,8 @@ async function askDigests(
     try {
       return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult, extras);
     } catch (error) {
-      const mayBeCounting = error instanceof CallFailed && error.wasSent && peers.isLive(peer) && peer.isServing;
-      if (!mayBeCounting || clock.monotonicMs() >= untilMs) throw error;
+      const mayStillBeComputing = error instanceof CallFailed && error.wasSent && peers.isLive(peer) && peer.isServing;
+      if (!mayStillBeComputing || clock.monotonicMs() >= untilMs) throw error;
     }
   }
 }
@@ -140,7 +154,7 @@ export async function handleDigestsCall(
   const pair = pairWith(context, placement.node(from)?.store as StoreName);
   await store.shared?.refresh().catch(asMeridianError);
   if (spotCheckAgeMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(after), spotCheckAgeMs);
-  const read = await readChunks(context, { after, upTo }, COUNT_MS, pair);
+  const read = await readChunks(context, { after, upTo }, RECOMPUTE_MS_MAX, pair);
   return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
 }
 
@@ -163,10 +177,10 @@ async function readChunks(context: Dependencies, { after, upTo }: DigestRange, f
   let workingSinceMs = clock.monotonicMs();
   const untilMs = workingSinceMs + forMs;
   const chunks: Chunk[] = [];
-  const counted = storeChunks.of(namespaceIdOf(after));
-  if (!counted) return { chunks, upTo };
+  const namespaceChunks = storeChunks.of(namespaceIdOf(after));
+  if (!namespaceChunks) return { chunks, upTo };
   for (let last = after; ; ) {
-    const { chunk } = await counted.next(last).catch(asMeridianError);
+    const { chunk } = await namespaceChunks.next(last).catch(asMeridianError);
     chunks.push(chunk);
     last = chunk.upTo;
     if (compareKeys(last, upTo) >= 0) return { chunks, upTo };

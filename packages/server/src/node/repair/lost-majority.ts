@@ -1,4 +1,7 @@
 // Detects, during a bootstrap, that a majority of some keys' replicas has lost its data, and records the loss.
+// A store can lack data in three ways. It is *empty* if its disk was replaced or was corrupt, *older* if its disk was
+// rolled back to an earlier copy, and *incomplete* if single rows have vanished from it. A *refill* is a bootstrap that
+// an operator starts to repair an incomplete store. A *report* is the state that a peer sends in its pings.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
@@ -48,7 +51,8 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
 
 /**
  * Records a loss for the keys that an incomplete store may lack, if each of their other replicas is empty,
- * or retired and down. Otherwise the end of a refill would clear the only alarm.
+ * or retired (declared lost) and down. Otherwise the store would no longer be reported as incomplete after the
+ * bootstrap, and nothing would show that those keys are gone.
  */
 async function recordLastCopyLost(context: Dependencies): Promise<void> {
   const { bootstrap, catalog, incompleteStores, losses, peers, self } = context;
@@ -83,10 +87,12 @@ async function recordOlderMajority(context: Dependencies, isEmptied: boolean): P
   const { peers, losses, self } = context;
   const seen = seenByAny(context);
   if (!isEmptied && !olderStores(context, seen).includes(self.store)) return;
+  // The loss that there would be if the peers `suspects` had older disks too.
   const lossWith = (suspects: readonly Peer[]) => {
     const empty = emptyStores(context).filter((name) => isEmptied || name !== self.store);
     const stores = [...new Set([...empty, ...olderStores(context, seen), ...suspects.map((peer) => peer.storeName)])];
-    // A single older disk needs an operator only if fencing tokens would go backwards.
+    // If a key's only replica was rolled back, that counts as a loss only in a strong namespace, whose versions serve
+    // as fencing tokens and would go backwards.
     const isLost = (replicas: readonly Replica[], isStrong: boolean): boolean =>
       (replicas.length > 1 || isStrong) && areMajorityOf(stores, replicas) && !areMajorityOf(empty, replicas);
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
@@ -116,9 +122,9 @@ function emptyStores(context: Dependencies): readonly StoreName[] {
 }
 
 /**
- * Whether the layout cannot have been agreed without one of the empty stores. This detects a loss even if
- * the survivors have lost their claims because they were bootstrapped again. It needs fresh pings, because
- * the stores of a new cluster may have been bootstrapped a moment ago.
+ * Whether the empty stores are a majority of the agreed layout. One of them must then have voted for that layout, and
+ * so once had data. This detects a loss even if the survivors have lost their claims because they were bootstrapped
+ * again. It needs fresh pings, because the stores of a new cluster may have been bootstrapped a moment ago.
  */
 async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   const { catalog } = context;
@@ -144,7 +150,10 @@ function notKnownYet(): MeridianError {
   );
 }
 
-/** Distinguishes a store's replacement disk from its first disk. A disk has stream positions for the ids that it has had itself. */
+/**
+ * Whether this disk replaces an earlier disk of the store: a peer knows an id of the store that this disk never had.
+ * A disk recognizes its own former ids, because it keeps a replication position for each.
+ */
 function hadAnotherDisk({ peers, self, store }: Dependencies): boolean {
   const ids = [...peers.all()].flatMap(({ applied }) => [...applied.keys()]);
   return ids.some((id) => storeNameOf(id) === self.store && id !== store.id && !store.positions.has(id));

@@ -24,10 +24,12 @@ interface Checked {
 }
 
 /**
- * Handles a record that a comparison finds on one side only, although the other side claims to have merged it.
- * No replica removes a tombstone before all replicas have merged it. So if a store that has always been current has a
- * live value, the key was not deleted: the other store has lost the row. The value is kept, and the other store is
- * reported as incomplete. Only a store that may have missed deletes removes its value instead.
+ * Handles a record that anti-entropy finds in only one of two stores, although the other claims to have merged it.
+ * Either the key was deleted and its tombstone garbage-collected, or the other store has lost the row.
+ * No replica removes a tombstone before all replicas have merged it. A store is *current* if it cannot have missed a
+ * tombstone, as it could while it was retired (declared lost) or rolled back. So if a store that has always been
+ * current has a live value, the key was not deleted: the other store has lost the row. The value is kept, and the other
+ * store is reported as incomplete. Only a store that may have missed deletes removes its value instead.
  */
 export class MissingRows {
   readonly #context: Dependencies;
@@ -46,11 +48,12 @@ export class MissingRows {
     if (keys.length === 0) return { toSend: keys, isConclusive: true };
     const absence = await this.#absentRecords.ask(peer, keys, options);
     if (absence.claims.size === 0) return { toSend: keys, isConclusive: false };
-    const isKnown = this.#context.incompleteStores.has(absence.id);
-    const removed = isKnown ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
+    const isKnownIncomplete = this.#context.incompleteStores.has(absence.id);
+    const removed = isKnownIncomplete ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
     const merged = await this.#mergedBy(absence);
     await this.#removeCopiedInRefill([...merged.keys()], options);
-    if (!isKnown && this.#lostAmong(merged, peer).length > 0) await this.#reportIfLost(peer, absence, options);
+    if (!isKnownIncomplete && this.#lostAmong(merged, peer).length > 0)
+      await this.#reportIfLost(peer, absence, options);
     return { toSend: keys.filter((key) => !removed.has(key) && !merged.has(key)), isConclusive: true };
   }
 
@@ -78,6 +81,10 @@ export class MissingRows {
     if (peer) await this.onMissingAt(peer, keys, options);
   }
 
+  /**
+   * Removes the local records whose deletion this store may have missed, among those that the peer lacks. Returns their
+   * keys.
+   */
   async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
     const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
     if (bootstrap.mayHaveMissedDeletes) return this.#absentRecords.remove(keys, claims);
@@ -90,7 +97,11 @@ export class MissingRows {
     return new Set([...exempt, ...outdated]);
   }
 
-  /** A refill ignores the store's claims, so a late message can resurrect a deleted value. No other replica still has such a key. */
+  /**
+   * During a refill (a bootstrap that restores lost rows), removes the newly copied records that no other replica still
+   * has.
+   * A refill ignores the store's claims, so a late message can resurrect a deleted value.
+   */
   async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { bootstrap, peers, store } = this.#context;
     const { currentUpTo } = bootstrap;
@@ -131,13 +142,18 @@ export class MissingRows {
   #lostAmong(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
     const { catalog, missedDeletes, status } = this.#context;
     if (!status.isCounted) return [];
+    // The witnesses are the stores that may have removed tombstones which this store never saw.
     const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isRetiredAndAway(name));
     const isCurrent = (key: RecordKey): boolean =>
       catalog.isReplicaHere(key) && !catalog.isArriving(key) && !witnesses.some((name) => catalog.isHeldBy(name, key));
     return [...merged].filter(([key, bytes]) => this.#isLive(bytes, peer) && isCurrent(key)).map(([key]) => key);
   }
 
-  /** A value may have been removed as expired before the clock was set back. The expiry promises record that time. */
+  /**
+   * Whether the record has a value that neither store can have removed as expired. The current time is not enough,
+   * because the clock may have been set back since a removal. So this also uses each store's *expiry promise*: the
+   * recorded time up to which that store treats values as expired.
+   */
   #isLive(bytes: Uint8Array, { promisedPastMs }: Peer): boolean {
     const { clusterClock, store } = this.#context;
     const { pastMs, ahead } = recordedPromise(store);
@@ -146,6 +162,7 @@ export class MissingRows {
   }
 
   /**
+   * Reports the peer as incomplete if it has really lost rows.
    * This store may be outdated without knowing it. If it was retired, it receives no more of the peer's
    * stream, and if it was rolled back, the peer has more of its writes. So before it reports a loss, it
    * must have every write of these two stores that the peer had.

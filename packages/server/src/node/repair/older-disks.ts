@@ -10,7 +10,10 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses' | 'peers' | 'store'>;
 
-/** The highest claims of all stores, except about disks whose loss was accepted. */
+/**
+ * For each store id, the highest sequence that any store has merged. Omits the disks that an operator has accepted as
+ * lost.
+ */
 export function seenByAny({ appliedSequences, losses, peers }: Dependencies): VersionVector {
   const witnesses = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isFenced);
   const seen = witnesses.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
@@ -21,6 +24,8 @@ export function seenByAny({ appliedSequences, losses, peers }: Dependencies): Ve
 export function olderStores({ bootstrap, peers, store }: Dependencies, seen: VersionVector): readonly StoreName[] {
   const ifOlder = (id: StoreId | undefined, reported: AnnouncedRollback | undefined): readonly StoreName[] => {
     if (!id || !reported) return [];
+    // A store that suspects a rollback reports whether that is proven, and how many writes of its former ids it has.
+    // Its current id is left out of the check, by treating all writes seen under that id as present.
     const [isProven, held] = reported;
     return isProven || lacksOwnWrites(id, vectorOf([...held, [id, sequenceIn(seen, id)]]), seen)
       ? [storeNameOf(id)]
@@ -33,7 +38,10 @@ export function olderStores({ bootstrap, peers, store }: Dependencies, seen: Ver
   ];
 }
 
-/** Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its report is newer than `seen`. */
+/**
+ * Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its last ping is
+ * newer than `seen`.
+ */
 export function seemsOlder(peer: Peer, seen: VersionVector): boolean {
   const report = claimsOf(peer);
   return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, seen);

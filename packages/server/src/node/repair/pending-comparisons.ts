@@ -34,7 +34,7 @@ const COMPARE_TIMEOUT_MS = 10_000;
 const COMPARE_TIMEOUT_MS_MAX = 80_000;
 
 /** Summarizes which writes a live store has received from a store that is down. */
-interface HeldOfAbsent {
+interface WritesFromDownStore {
   /** The names of the two stores. */
   readonly pair: string;
   /** A string that changes whenever the absent store sends a message, or the live store receives more of its writes. */
@@ -129,7 +129,10 @@ export class PendingComparisons {
     this.job.checkAfter(COMPARE_AFTER_MS);
   }
 
-  /** Sessions wait for the comparisons after a retirement, so those comparisons start without the usual pause. */
+  /**
+   * Starts the comparisons without the usual pause after a store was retired (declared lost), because requests with a
+   * session token may be waiting for them.
+   */
   hurryAfterRetirement(): void {
     if (this.#retirements.hasNewlyDue()) this.job.checkAfter(0);
   }
@@ -157,11 +160,11 @@ export class PendingComparisons {
     const { peers } = this.#context;
     this.#forgetFormerStores();
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
-    const again = [...this.#needSecondComparison, ...this.#context.missedDeletes.witnesses()].filter(
+    const dueAgain = [...this.#needSecondComparison, ...this.#context.missedDeletes.witnesses()].filter(
       (name) => peers.ofStore(name)?.isBootstrapped,
     );
-    const ofLost = [...this.#uncompared(), ...this.#lostClaims.due(), ...this.#retirements.due()];
-    const urgent = new Set([...this.pendingStores(), ...again, ...ofLost]);
+    const dueForLostStores = [...this.#uncompared(), ...this.#lostClaims.due(), ...this.#retirements.due()];
+    const urgent = new Set([...this.pendingStores(), ...dueAgain, ...dueForLostStores]);
     const due = new Set([...urgent, ...this.#regular.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const problems = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
@@ -181,17 +184,19 @@ export class PendingComparisons {
   #uncompared(): readonly StoreName[] {
     return this.#others()
       .map(({ name }) => name)
-      .filter((name) => this.#heldOfAbsent(name).some(({ pair, state }) => this.#comparedStates.get(pair) !== state));
+      .filter((name) =>
+        this.#writesFromDownStores(name).some(({ pair, state }) => this.#comparedStates.get(pair) !== state),
+      );
   }
 
   /**
    * Describes which writes the peer `other` has received from each store that is down. Such a store is listed only once things have been
    * quiet for `AWAY_MS`: it has sent no message, and `other` has received no more of its writes.
    */
-  #heldOfAbsent(other: StoreName): readonly HeldOfAbsent[] {
+  #writesFromDownStores(other: StoreName): readonly WritesFromDownStore[] {
     const { peers, clock } = this.#context;
     const nowMs = clock.monotonicMs();
-    const held: HeldOfAbsent[] = [];
+    const downStoreWrites: WritesFromDownStore[] = [];
     for (const [name, nodes] of peers.otherStores()) {
       if (name === other || peers.isStoreLive(name)) continue;
       const pair = `${other} ${name}`;
@@ -200,9 +205,9 @@ export class PendingComparisons {
       const state = `${lastMessageAtMs} ${claims.join(' ')}`;
       const last = this.#lastStates.get(pair);
       if (last?.state !== state) this.#lastStates.set(pair, { state, sinceMs: nowMs });
-      else if (nowMs - Math.max(lastMessageAtMs, last.sinceMs) >= AWAY_MS) held.push({ pair, state });
+      else if (nowMs - Math.max(lastMessageAtMs, last.sinceMs) >= AWAY_MS) downStoreWrites.push({ pair, state });
     }
-    return held;
+    return downStoreWrites;
   }
 
   /**
@@ -216,7 +221,7 @@ export class PendingComparisons {
     const wasBootstrapped = this.#context.peers.ofStore(other)?.isBootstrapped;
     const { added } = pendingIn(store.metadataEntry(PENDING_ENTRY));
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
-    const held = this.#heldOfAbsent(other);
+    const downStoreWrites = this.#writesFromDownStores(other);
     const claimed = this.#lostClaims.reportOf(other);
     const afterRetirement = this.#retirements.begin(other);
     try {
@@ -226,7 +231,7 @@ export class PendingComparisons {
       this.#regular.onCompared(other);
       if (!wasBootstrapped) this.#needSecondComparison.add(other);
       else if (!isFirst) this.#needSecondComparison.delete(other);
-      for (const { pair, state } of held) this.#comparedStates.set(pair, state);
+      for (const { pair, state } of downStoreWrites) this.#comparedStates.set(pair, state);
       if (!this.job.isStopped) await this.#settle(other, added);
       if (!this.job.isStopped) await this.#retirements.onCompared(other, afterRetirement);
       if (!this.job.isStopped) await this.#lostClaims.onCompared(other, claimed);

@@ -15,7 +15,8 @@ type Dependencies = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'placement' | 'status'>;
 
 /**
- * Implements `meridian layout refill`: the store takes a new id, and is bootstrapped in place.
+ * Implements `meridian layout refill`, which repairs a store that has lost rows: the store takes a new id, and is
+ * bootstrapped again while keeping the data that it has.
  * The store cannot vote meanwhile, so two stores must never do this concurrently. A node first marks itself as starting, and
  * then asks all other nodes. So if two nodes start together, at least one of them detects the other.
  */
@@ -65,14 +66,16 @@ export class Refills implements RefillService {
   async #start(options: RequestOptions): Promise<void> {
     const { clock, incompleteStores, peers, self, store } = this.#context;
     const { id } = store;
-    const half = { ...options, timeoutMs: Math.ceil(options.timeoutMs / 2) };
+    const halfTimeout = { ...options, timeoutMs: Math.ceil(options.timeoutMs / 2) };
     this.#ensurePossible();
     const others = [...peers.all()].filter((peer) => peers.isLive(peer) && peer.isServing && !peers.sharesStore(peer));
-    await Promise.all(others.map((peer) => this.#call(peer, false, half)));
-    // The operator may know of lost rows that no comparison has found yet. Restores must not trust this id either.
+    await Promise.all(others.map((peer) => this.#call(peer, false, halfTimeout)));
+    // Record the current id as incomplete, because the operator may know of lost rows that anti-entropy has not found
+    // yet.
+    // That also tells a later restore not to trust the backups that were made under this id.
     await incompleteStores.add([id]).catch(asMeridianError);
     if (store.id === id) this.#identity.renewIncomplete();
-    if (!(await isDoneWithin(clock, half.timeoutMs, () => store.id !== id)))
+    if (!(await isDoneWithin(clock, halfTimeout.timeoutMs, () => store.id !== id)))
       throw new MeridianError(
         'OUTCOME_UNKNOWN',
         `${self.store} has not saved its new id yet. Check "meridian status".`,
@@ -99,6 +102,11 @@ export class Refills implements RefillService {
     if (this.#starting || !status.mayVote) throw mustWaitFor([self.store]);
   }
 
+  /**
+   * With `isStart`, makes the peer refill its own store. Otherwise asks whether this store may start a refill, which
+   * the peer checks with `ensureVoting`. Both travel as an extra field of an empty ABSENT call. Returns the peer's
+   * store id.
+   */
   async #call({ node }: Peer, isStart: boolean, { requestId, timeoutMs }: RequestOptions): Promise<StoreId> {
     try {
       const [id] = await this.#context.calls.call(node, requestId, timeoutMs, [ABSENT, []], absentResult, [

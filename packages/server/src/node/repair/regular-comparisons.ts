@@ -26,7 +26,7 @@ export class RegularComparisons {
   readonly #context: Dependencies;
   readonly #linkOwner: LinkOwner;
   readonly #everyMs: number;
-  readonly #seen = new Map<StoreName, StoreSchedule>();
+  readonly #schedules = new Map<StoreName, StoreSchedule>();
 
   constructor(context: Dependencies, linkOwner: LinkOwner, everyMs: number) {
     this.#context = context;
@@ -40,29 +40,30 @@ export class RegularComparisons {
     const nowMs = clock.monotonicMs();
     const due: StoreName[] = [];
     for (const [name] of peers.otherStores()) {
-      const seen = this.#seenOf(name, nowMs);
+      const schedule = this.#scheduleOf(name, nowMs);
       if (!peers.isStoreLive(name)) {
-        seen.awaySinceMs ??= nowMs;
+        schedule.awaySinceMs ??= nowMs;
         continue;
       }
-      const awayMs = nowMs - (seen.awaySinceMs ?? nowMs);
-      seen.awaySinceMs = undefined;
-      if (awayMs >= AWAY_MS) seen.dueAtMs = Math.min(seen.dueAtMs, nowMs + COMPARE_AFTER_RETURN_MS);
-      const isCounted = bootstrap.isBootstrapped() && peers.ofStore(name)?.isBootstrapped;
-      if (nowMs >= seen.dueAtMs && isCounted && this.#linkOwner.isDoneHere('comparisons')) due.push(name);
+      const awayMs = nowMs - (schedule.awaySinceMs ?? nowMs);
+      schedule.awaySinceMs = undefined;
+      if (awayMs >= AWAY_MS) schedule.dueAtMs = Math.min(schedule.dueAtMs, nowMs + COMPARE_AFTER_RETURN_MS);
+      const areBothBootstrapped = bootstrap.isBootstrapped() && peers.ofStore(name)?.isBootstrapped;
+      // If several nodes share this store, `isDoneHere` picks the one that runs the comparisons.
+      if (nowMs >= schedule.dueAtMs && areBothBootstrapped && this.#linkOwner.isDoneHere('comparisons')) due.push(name);
     }
     return due;
   }
 
-  #seenOf(name: StoreName, nowMs: number): StoreSchedule {
-    const seen = this.#seen.get(name) ?? { awaySinceMs: undefined, dueAtMs: nowMs + this.#everyMs };
-    this.#seen.set(name, seen);
-    return seen;
+  #scheduleOf(name: StoreName, nowMs: number): StoreSchedule {
+    const schedule = this.#schedules.get(name) ?? { awaySinceMs: undefined, dueAtMs: nowMs + this.#everyMs };
+    this.#schedules.set(name, schedule);
+    return schedule;
   }
 
   /** Restarts the interval for a store after any comparison with it, periodic or not. */
   onCompared(name: StoreName): void {
     const nowMs = this.#context.clock.monotonicMs();
-    this.#seenOf(name, nowMs).dueAtMs = nowMs + this.#everyMs;
+    this.#scheduleOf(name, nowMs).dueAtMs = nowMs + this.#everyMs;
   }
 }

@@ -1,4 +1,5 @@
 // The entry file of repair/: anti-entropy, and recovery from corruption and lost disks. Other directories import only this file.
+// A *comparison* is one run of anti-entropy between this store and another.
 
 import { flag, whole } from '@meridian/core/base/shape';
 import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
@@ -63,10 +64,11 @@ interface Collaborators {
 export interface Repair {
   /** Compares this store with other stores on demand. */
   readonly comparison: ComparisonService & Pick<StoreComparison, 'takeRegistersOf'>;
+  /** Bootstraps a store again at an operator's request, to restore rows that it has lost. */
   readonly refills: RefillService;
   /** The pending comparisons, which are the only way in which the last writes of a lost disk propagate. */
   readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
-  /** Detects when this store has all surviving writes of a retired store. */
+  /** Detects when this store has all surviving writes of a retired store (one that was declared lost). */
   readonly retirements: Pick<RetirementComparisons, 'hasAllOf'>;
   /** Lets the remaining stores agree on how many writes of a lost disk they have. */
   readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
@@ -111,14 +113,16 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
     calls: {
       [DIGESTS]: (call, from, request) =>
         handleDigestsCall(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
+      // ABSENT asks which of some keys this store lacks. Its extra fields carry three more requests: start a refill
+      // here (`refill` is true), check that the sender may start one (false), or check why the sender lacks the keys.
       [ABSENT]: async (call, from, request) => {
         const [, keys] = call;
         const [requestId, timeoutMs] = [request[REQUEST_FIELD.requestId], request[REQUEST_FIELD.timeoutMs]];
-        const asked = { requestId, timeoutMs, level: 'eventual' } as const;
+        const callOptions = { requestId, timeoutMs, level: 'eventual' } as const;
         const refill = extraOf(request, EXTRA.refill, flag);
-        if (refill === true) await refills.startHere(asked);
+        if (refill === true) await refills.startHere(callOptions);
         if (refill === false) refills.ensureVoting();
-        if (extraOf(request, EXTRA.senderLacks, flag)) await missingRows.onCall(from, keys, asked);
+        if (extraOf(request, EXTRA.senderLacks, flag)) await missingRows.onCall(from, keys, callOptions);
         return collaborators.absentRecords.onCall(call);
       },
     },

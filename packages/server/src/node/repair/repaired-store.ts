@@ -12,7 +12,9 @@ export async function backUpRepairedStore({
   clusterClock,
 }: Pick<NodeContext, 'store' | 'clusterClock'>): Promise<void> {
   if (!store.metadataEntry(REPAIRED_METADATA)) return;
+  // Discard the saved digests of key ranges, which the repair may have made wrong.
   await forgetChunks(store);
+  // Record that rows may have been removed without tombstones. This is what forces the full backup.
   await store.setMetadataEntry(...untracedRemoval(clusterClock.wallMs()));
   await store.setMetadataEntry(REPAIRED_METADATA, '');
 }

@@ -17,9 +17,10 @@ interface ComparisonStart {
 }
 
 /**
- * Tracks the anti-entropy comparisons that a retirement requires. The retired store's last writes may have reached
- * only some replicas, and no stream delivers them to the others. A comparison with each surviving replica does. Any
- * write that this store lacks after that is lost, so sessions stop waiting for it.
+ * Tracks the anti-entropy comparisons that are required after a store is retired (declared lost). The retired store's
+ * last writes may have reached only some replicas, and no stream delivers them to the others. A comparison with each
+ * surviving replica does. Any write that this store lacks after that is lost, so requests with a session token stop
+ * waiting for it.
  */
 export class RetirementComparisons {
   readonly #context: Dependencies;
@@ -30,7 +31,10 @@ export class RetirementComparisons {
     this.#context = context;
   }
 
-  /** Whether this store has every surviving write of the retired disk `id`, for keys whose replicas are all among `matters`. */
+  /**
+   * Whether this store has every surviving write of the retired disk `id` to some set of keys. `matters` must return
+   * true for every replica of those keys.
+   */
   hasAllOf(id: StoreId, matters: (store: StoreName) => boolean): boolean {
     const { bootstrap, catalog } = this.#context;
     // An id that the retirement does not list may be the store's new id, after a return that this node has not learned of yet.
@@ -85,7 +89,10 @@ export class RetirementComparisons {
     return this.#survivors().filter((name) => !isComparedSince(compared, name, version));
   }
 
-  /** A peer that can still reach a retired store may receive more of its writes after the comparison. */
+  /**
+   * Whether a comparison with `other` that began now would be final. It is not if that peer can still reach a retired
+   * store, because the peer may then receive more of that store's writes afterwards.
+   */
   #wouldCount(other: StoreName): boolean {
     const { bootstrap, catalog, peers } = this.#context;
     const unreachable = peers.ofStore(other)?.layout?.unreachable;

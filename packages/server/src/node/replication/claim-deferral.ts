@@ -5,12 +5,16 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'store'>;
 
-/** A store without other commits syncs its deferred claims after this time. Only background work of other stores waits for them. */
+/**
+ * A deferred claim is saved with the store's next commit, or after this time if there is none. The delay is harmless,
+ * because only background work of other stores waits for it.
+ */
 export const DEFERRED_MS_MAX = 5_000;
 
 /**
- * Saves disk syncs by deferring claims (replication watermarks): decides which replication batches need
- * no commit of their own, and when their claims must be saved (`DeferredClaims`).
+ * Saves disk syncs by deferring claims (replication watermarks). A replication batch without rows only advances this
+ * store's claim about the sender, so the new claim can stay in memory until a later commit. This class decides which
+ * batches are treated that way, and when their claims must be saved (`DeferredClaims`).
  */
 export class ClaimDeferral {
   readonly #context: Dependencies;
@@ -25,9 +29,11 @@ export class ClaimDeferral {
   tryDefer([, origin, _follower, from, upTo, isWhole, rows]: ReplicationBatch, mergedTo: Sequence): boolean {
     if (rows.length > 0 || !isWhole || from !== mergedTo) return false;
     const { bootstrap, catalog, clock, localStore, peers, store } = this.#context;
-    // With one store per region, a write causes only a few such batches. A layout change waits for the claims in each phase.
+    // Do not defer with one store per region, where empty batches are too few to matter. Nor during a layout change,
+    // which waits for the claims in each phase.
     if (!catalog.hasRegionOfSeveralStores || catalog.layout.isChanging || !bootstrap.isBootstrapped()) return false;
-    // The nodes of a shared store learn its claims only from the database, and measure their lag by the claims that followers announce.
+    // Do not defer if several nodes share either store. The nodes of this store learn its claims only from the
+    // database, and the nodes of the sending store measure replication lag by the claims that this store announces.
     if (store.shared || peers.nodesOf(storeNameOf(origin)).length > 1) return false;
     return localStore.deferredClaims.defer(origin, from, upTo, clock.monotonicMs());
   }

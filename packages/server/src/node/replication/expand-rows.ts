@@ -24,6 +24,11 @@ import { fetchDifferences } from './fetch-differences.ts';
 import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
 import { StreamBases, type StreamName } from './stream-bases.ts';
 
+// To save bandwidth, the *origin* (the store that sends a replication stream) may send a row as a *delta*: its
+// difference from a *base*, a row that the receiver can find nearby. This file turns such deltas back into whole rows.
+// A *neighbour* is another store in this region. A key's *gateway* is the one that gets its rows whole from other
+// regions.
+
 export type ExpandDependencies = Pick<
   NodeContext,
   'bootstrap' | 'cacheLimits' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self'
@@ -32,7 +37,7 @@ export type ExpandDependencies = Pick<
 /** How long to wait for a delta's base that should be in flight, while no other base arrives. After that, the whole row is fetched. */
 const WAIT_MS_MAX = 15_000;
 /**
- * The pauses between two attempts to find a base. A neighbour (another store in this region) usually
+ * The pauses between two attempts to find a base. A neighbour usually
  * has a row one disk sync after this node has received its delta.
  */
 const PAUSE_MS = { min: 2, max: 250 };
@@ -53,12 +58,15 @@ interface Row {
   readonly key: RecordKey;
   /** The last sequence of the row's batch. */
   readonly upTo: Sequence;
+  /** The bytes as they arrived: a delta, or the whole row. */
   readonly sent: Uint8Array;
   /** The previous row with the same key. */
   readonly earlier: Row | undefined;
-  /** See `deltaRows`. */
+  /** Whether the origin has sent the row to a neighbour, from which this store should fetch it. */
   readonly isAtNeighbour: boolean;
+  /** The sequence of the origin's last write in the record, or 0 if the batch does not state it. */
   readonly sequence: number;
+  /** The reconstructed row, once it is known. */
   whole: Uint8Array | undefined;
 }
 
@@ -94,10 +102,10 @@ export class RowExpander {
     await this.#findNearby(source, rows.filter(isUnresolved));
     if (!source.isCurrent()) return undefined;
     await this.#fetchChanges(source, rows.filter(isUnresolved).filter(isChange));
-    const open = rows.filter(isUnresolved);
-    const fetched = await this.#fetch(source.node, open);
-    for (const row of open) row.whole = fetched.get(row.key);
-    if (open.some(isUnresolved)) return undefined;
+    const unresolved = rows.filter(isUnresolved);
+    const fetched = await this.#fetch(source.node, unresolved);
+    for (const row of unresolved) row.whole = fetched.get(row.key);
+    if (unresolved.some(isUnresolved)) return undefined;
     return batches.map(([kind, origin, follower, from, upTo, isWhole, , stream], at) => {
       const entries = (byBatch[at] as Row[]).map(({ key, whole }) => [key, whole as Uint8Array] as const);
       return [kind, origin, follower, from, upTo, isWhole, entries, stream];
@@ -106,34 +114,35 @@ export class RowExpander {
 
   async #findNearby(source: SourceStream, all: readonly Row[]): Promise<void> {
     const { clock } = this.#context;
-    let movedAtMs = clock.monotonicMs();
-    for (let [open, attempts] = [all, 0]; open.length > 0 && source.isCurrent(); attempts++) {
-      const { rows, neighbours } = await this.#tryBases(source, open);
-      if (rows.length < open.length) [movedAtMs, attempts] = [clock.monotonicMs(), 0];
-      if (clock.monotonicMs() - movedAtMs >= WAIT_MS_MAX) {
+    let progressAtMs = clock.monotonicMs();
+    for (let [unresolved, attempts] = [all, 0]; unresolved.length > 0 && source.isCurrent(); attempts++) {
+      const { rows, neighbours } = await this.#tryBases(source, unresolved);
+      if (rows.length < unresolved.length) [progressAtMs, attempts] = [clock.monotonicMs(), 0];
+      if (clock.monotonicMs() - progressAtMs >= WAIT_MS_MAX) {
         for (const peer of neighbours) this.#distrustedUntilMs.set(peer, clock.monotonicMs() + DISTRUST_MS);
         return;
       }
-      open = rows;
-      if (open.length > 0) await sleep(clock, backoffMs(attempts, PAUSE_MS.min, PAUSE_MS.max));
+      unresolved = rows;
+      if (unresolved.length > 0) await sleep(clock, backoffMs(attempts, PAUSE_MS.min, PAUSE_MS.max));
     }
   }
 
   /** Tries the bases that are currently available. Returns the rows whose base may still arrive, and the neighbours that they wait for. */
   async #tryBases(
     source: SourceStream,
-    open: readonly Row[],
+    unresolved: readonly Row[],
   ): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
     const { localStore, links, catalog } = this.#context;
+    // The base of a strong key's row is its value, which may still be on its way here in a large Paxos accept request.
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
-    const own = await localStore.readAllBytes(open.map(({ key }) => key));
-    for (const [at, row] of open.entries()) {
-      if (isChange(row)) this.#expandChange(source, row, own[at]);
-      else this.#apply(row, row.earlier?.whole, own[at]);
+    const localRows = await localStore.readAllBytes(unresolved.map(({ key }) => key));
+    for (const [at, row] of unresolved.entries()) {
+      if (isChange(row)) this.#expandChange(source, row, localRows[at]);
+      else this.#apply(row, row.earlier?.whole, localRows[at]);
       this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
       this.#apply(row, ...localStore.recent.earlierRows(row.key));
     }
-    const left = open.filter(isUnresolved);
+    const left = unresolved.filter(isUnresolved);
     const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));
     const accepted = left.filter(
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
@@ -160,12 +169,12 @@ export class RowExpander {
     return { rows: left.filter((row) => isUnresolved(row) && awaited.has(row)), neighbours };
   }
 
-  #expandChange(source: SourceStream, row: Row, own: Uint8Array | undefined): void {
+  #expandChange(source: SourceStream, row: Row, localRow: Uint8Array | undefined): void {
     const { key, sequence } = row;
     const last = this.#received.get(source, key);
     // A record that was fetched already includes the writes of the rows that were in flight meanwhile.
     if (last && last.sequence >= sequence) row.whole = last.row;
-    this.#apply(row, last?.row, row.earlier?.whole, own);
+    this.#apply(row, last?.row, row.earlier?.whole, localRow);
     if (row.whole) this.#received.keepIfNewer(source, key, { row: row.whole, sequence });
   }
 
@@ -218,7 +227,7 @@ function isStrong(catalog: NodeContext['catalog'], key: RecordKey): boolean {
   return typeof namespace === 'object' && namespace.mode === 'strong';
 }
 
-/** Whether the row is a changed record from an origin that keeps `StreamBases`. */
+/** Whether the delta's base is the key's previous record in the same stream, which both ends cache in `StreamBases`. */
 function isChange({ isAtNeighbour, sequence }: Row): boolean {
   return !isAtNeighbour && sequence > 0;
 }

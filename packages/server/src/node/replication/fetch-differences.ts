@@ -13,8 +13,10 @@ type Dependencies = Pick<NodeContext, 'calls' | 'hashes' | 'localStore' | 'peers
 const NO_ROW = new Uint8Array(0);
 
 /**
- * Fetches a peer's records as deltas against this store's records. Any record may be missing from the result. `stream` is the
- * number of the peer's stream that is waiting for the records. Without a stream, only records that differ slightly are fetched.
+ * Fetches a peer's records as deltas against this store's records. As in rsync, the request carries checksums of the
+ * blocks of the local records. Any record may be missing from the result. `stream` is the number of the peer's
+ * replication stream that is waiting for the records. If it is `null`, only records that exist here and have a small
+ * delta are fetched.
  * @throws CallFailed, MeridianError
  */
 export async function fetchDifferences(
@@ -23,9 +25,9 @@ export async function fetchDifferences(
   keys: readonly RecordKey[],
   stream: number | null,
 ): Promise<RowEntries> {
-  const own = await localStore.readAllBytes(keys);
+  const localRows = await localStore.readAllBytes(keys);
   const bases = new Map(
-    keys.flatMap((key, at) => (own[at] || stream !== null ? [[key, own[at] ?? NO_ROW] as const] : [])),
+    keys.flatMap((key, at) => (localRows[at] || stream !== null ? [[key, localRows[at] ?? NO_ROW] as const] : [])),
   );
   if (bases.size === 0) return [];
   const held: HeldRows = [stream, [...bases.values()].map(blockSumsOf)];

@@ -29,9 +29,9 @@ export async function learnNamespaces(
   isFollowed: () => boolean,
 ): Promise<void> {
   const { catalog, localStore } = context;
-  const early = rows.filter(({ key }) => !catalog.knows(key));
-  if (early.length === 0) return;
-  const unknown = new Set(early.map(({ key }) => definitionKey(namespaceNameOf(namespaceIdOf(key)))));
+  const rowsWithoutDefinition = rows.filter(({ key }) => !catalog.knows(key));
+  if (rowsWithoutDefinition.length === 0) return;
+  const unknown = new Set(rowsWithoutDefinition.map(({ key }) => definitionKey(namespaceNameOf(namespaceIdOf(key)))));
   const found = await fetchRecords(context, sender, [...unknown], isFollowed);
   await localStore.merge(found.map(([key, bytes]) => ({ key, bytes })));
   const missing = rows.find(({ key }) => !catalog.knows(key));
@@ -52,8 +52,8 @@ async function fetchRecords(
     try {
       return await calls.call(node, 'catalog', timeoutMs, [FETCH, keys], fetchResult);
     } catch (error) {
-      const isThere = isFollowed() && peers.get(node)?.isUp;
-      if (!(error instanceof CallFailed) || !isThere || timeoutMs >= FETCH_TIMEOUT_MS_MAX) throw error;
+      const isPeerAvailable = isFollowed() && peers.get(node)?.isUp;
+      if (!(error instanceof CallFailed) || !isPeerAvailable || timeoutMs >= FETCH_TIMEOUT_MS_MAX) throw error;
     }
   }
 }

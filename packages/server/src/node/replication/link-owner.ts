@@ -86,17 +86,18 @@ export class LinkOwner {
   }
 
   /**
-   * Only a link that has been saturated the whole time explains a stall. A link that carries nothing
-   * also fills up, but is soon reconnected.
+   * Whether replication from `origin` has stood still for too long. The limit is higher if the origin's link to another
+   * node of this store has been saturated for the whole stall. A shorter saturation does not count: a broken link also
+   * fills up, but it is soon reconnected.
    */
-  #isTooLong(origin: StoreName, stillMs: number): boolean {
-    if (stillMs <= STALL_MS) return false;
+  #isTooLong(origin: StoreName, stalledMs: number): boolean {
+    if (stalledMs <= STALL_MS) return false;
     const { peers } = this.#context;
     const serving = peers.sharingStore().filter((peer) => peer.isServing && peers.isLive(peer));
     const isLinkFull = peers
       .nodesOf(origin)
       .flatMap(({ troubledLinks }) => troubledLinks)
-      .some(([to, seconds]) => seconds * 1_000 + REPORT_LAG_MS >= stillMs && serving.some(({ node }) => node === to));
-    return !isLinkFull || stillMs > FULL_LINK_STALL_MS;
+      .some(([to, seconds]) => seconds * 1_000 + REPORT_LAG_MS >= stalledMs && serving.some(({ node }) => node === to));
+    return !isLinkFull || stalledMs > FULL_LINK_STALL_MS;
   }
 }

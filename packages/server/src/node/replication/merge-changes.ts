@@ -13,6 +13,10 @@ import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
 import { type MergeView, type MissingRecords, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
+// The *origin* is the store that sends a replication stream. This store keeps a *position* for each origin: `cursor` is
+// how far it has read the origin's changes, `applied` is its claim, and `isFilled` says that its bootstrap from that
+// origin is done.
+
 /** The state of the replication stream that delivered the batches. */
 interface Stream {
   /** The sequence of the origin up to which this node has merged this stream. */
@@ -49,6 +53,7 @@ export interface MergedBatches {
   readonly mergedTo: Sequence;
   readonly rows: number;
   readonly newConflicts: number;
+  /** Set if a record shows a write of this store that its disk no longer has, as after a rollback. */
   readonly missingOwnSequence: Sequence | undefined;
 }
 
@@ -121,6 +126,10 @@ export function mergeChanges(
   };
 }
 
+/**
+ * The positions to commit. When a stream of all records has just been read to its end, this store also has the writes
+ * that the origin made under its former ids, so their positions advance too.
+ */
 function positionsAfter(
   { origin, stream, missingOfFormerIds }: Receiver,
   before: StreamPosition,

@@ -15,8 +15,9 @@ const PAGE_MAX = { rowsMax: 256, bytesMax: LARGE_BYTES };
 const ROUND_MAX = { pages: 64, readBytes: 16 * 1024 * 1024, smallBytes: 4 * LARGE_BYTES };
 
 /**
- * Avoids head-of-line blocking: sends a follower the small writes that are queued behind a large row of its
- * stream. It reads the index of changes a second time, so unlike `SendAhead` it misses no write. For a large
+ * Avoids head-of-line blocking: sends a follower (a node that replicates from this store) the small writes that are
+ * queued behind a large row of its stream. `SendAhead` does the same for new commits, but skips those over its budget.
+ * This class reads the store's index of changes separately from the stream, so it misses no write. For a large
  * record it sends only the key, and the follower fetches the change if that is small.
  * The stream still delivers all these writes, so failures here are not retried.
  */
@@ -34,11 +35,15 @@ export class Overtaker {
     this.#isWanted = isWanted;
   }
 
+  /** Skips a commit that `SendAhead` has already sent, if it is the next one to read. */
   onSentAhead({ from, upTo }: StoreCommit): void {
     if (this.#readTo === from) this.#readTo = upTo;
   }
 
-  /** `heldUpAt` is the follower's cursor while a large row is in flight. A row that is delivered between two ticks is not overtaken. */
+  /**
+   * Sends a round of writes if the follower has been stuck at the same cursor since the last tick. `heldUpAt` is that
+   * cursor while a large row is in flight, and otherwise `undefined`.
+   */
   onTick(heldUpAt: Sequence | undefined): void {
     const isStuck = heldUpAt !== undefined && heldUpAt === this.#heldUpAt;
     this.#heldUpAt = heldUpAt;

@@ -79,7 +79,9 @@ interface Collaborators {
 
 /**
  * The receiving side of replication. It requests a stream of changes from each other store (the origin), merges the batches, and requests
- * the stream again after a gap or a stall.
+ * the stream again after a gap or a stall. To *follow* a store is to receive its stream. The stored position of a
+ * stream has `cursor` (how far it was read), `applied` (this store's claim), and `isFilled` (the bootstrap from that
+ * origin is done).
  *
  * Invariants:
  * - Batches of one stream are merged in order, and never across a gap.
@@ -228,7 +230,7 @@ export class StreamReceiver {
     const { node, storeId } = origin;
     const { cursor, applied, isFilled } = store.positions.get(storeId) ?? START_POSITION;
     const isBootstrap = !isFilled && (!bootstrap.isBootstrapped() || this.#missingOfFormerIds(origin).length > 0);
-    const from = isBootstrap && bootstrap.isBootstrapped() ? allReadTo(origin) : cursor;
+    const from = isBootstrap && bootstrap.isBootstrapped() ? resumePointOfFullStream(origin) : cursor;
     origin.mergedTo = from;
     origin.isBootstrap = isBootstrap;
     const send = () => {
@@ -459,7 +461,7 @@ export class StreamReceiver {
  * made under earlier store ids. The cursor on disk cannot be used here, because it tracks only the writes of the sender's
  * current id. So the progress is kept in memory, and the stream starts over after a restart.
  */
-function allReadTo({ isBootstrap, mergedTo }: Origin): Sequence {
+function resumePointOfFullStream({ isBootstrap, mergedTo }: Origin): Sequence {
   return isBootstrap ? mergedTo : NO_SEQUENCE;
 }
 

@@ -25,11 +25,15 @@ export function rowCalls(
   handover: Pick<Handover, 'onAnnounced'>,
 ): CallHandlers<typeof MERGE | typeof FETCH | typeof LATEST> {
   return {
+    // Instead of rows, the peer may send the keys of large records that have changed. Those are then fetched as deltas.
     [MERGE]: ([, rows], from, request) => {
       const changed = extraOf(request, EXTRA.changed, changedKeys);
       if (!changed) return merge(context, rows);
       return fetchDifferences(context, from, changed, null).then((fetched) => merge(context, fetched));
     },
+    // With `isDeciding`, the peer announces that it is about to commit an atomic update of these keys. This node
+    // handles the announcement before it reads them, so that two replicas cannot both commit an update from the same
+    // value.
     [FETCH]: ([, keys], from, request) =>
       extraOf(request, EXTRA.isDeciding, flag)
         ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
@@ -64,6 +68,7 @@ async function read(
     // Omit a corrupt record, because the caller would fail to decode it.
     return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
   });
+  // If the caller has sent checksums of the records that it already holds, respond with deltas against those.
   const held = extraOf(request, EXTRA.held, heldRows);
   if (!held) return rows;
   sender.onFetched(from, held[heldRows.field.stream], rows);

@@ -1,4 +1,6 @@
 // The rules that both ends of a replication stream must agree on when a row is sent as a delta.
+// A delta is the row's difference from a *base*, a row that the receiver can find. The *origin* is the sending store,
+// and a store's *neighbours* are the other stores of its region.
 
 import { compareKeys, type RecordKey, type RegionName, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';

@@ -8,8 +8,8 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'links'>;
 
 /**
- * How much one namespace may send ahead to one follower per tick. A namespace that writes more is
- * causing the backlog, or contributing to it.
+ * How much one namespace may send ahead to one follower (a node that replicates from this store) per tick. A namespace
+ * that writes more is causing the backlog, or contributing to it, so the rest of its writes wait for the stream.
  */
 const NAMESPACE_BYTES_MAX = 8 * 1024;
 /** All namespaces together may send this share of the link's bandwidth-delay product. */
@@ -29,7 +29,10 @@ export class SendAhead {
     this.#context = context;
   }
 
-  /** Offers the rows of one commit, and returns whether all were sent. A namespace's rows are sent all together or not at all. */
+  /**
+   * Sends the rows of one commit as far as this tick's budget allows, and returns whether all were sent. A namespace's
+   * rows are sent all together or not at all.
+   */
   offer(node: NodeName, rows: readonly StoredRow[]): boolean {
     const { calls, links } = this.#context;
     const spent = this.#spent.get(node) ?? { bytes: 0, byNamespace: new Map<NamespaceId, number>() };

@@ -33,6 +33,10 @@ import { lastWriteIn } from './row-sources.ts';
 import { SendAhead } from './send-ahead.ts';
 import { RowShortener, type ShortenDependencies } from './shorten-rows.ts';
 
+// A *follower* is a node that replicates from this store. The store's *index of changes* lists its rows by the sequence
+// of their last write, and a follower's *cursor* is its position in that index. A batch is *whole* (`isWhole`) if it
+// reaches the end of the index. Only a whole batch advances the follower's claim.
+
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log' | 'placement' | 'self' | 'status'> &
   ShortenDependencies;
 
@@ -85,7 +89,9 @@ interface Follower {
   isWhole: boolean;
   /** The follower's cursor once everything that was sent has arrived. The next batch begins at this sequence. */
   sentTo: Sequence;
+  /** The sequence up to which the follower has acknowledged all of this store's writes. */
   claim: Sequence;
+  /** Whether the follower needs all records, and not only this store's own writes. */
   isBootstrap: boolean;
   /** The last sequence of the latest batch that reached the end of the index. Only such a batch advances the follower's claim. */
   wholeTo: Sequence;
@@ -135,7 +141,7 @@ interface Collaborators {
  * Invariants:
  * - Only durable commits are sent.
  * - Each batch starts where the previous one ended, so the follower can detect a gap.
- * - No batch is sent while a full window of bytes is unacknowledged, or while a whole batch is queued for the link.
+ * - No batch is sent while a full window of bytes is unacknowledged, or while a full-size batch is queued for the link.
  * - No changes are queued for a disconnected follower, because the index has everything that it will need.
  */
 export class StreamSender {
@@ -174,7 +180,7 @@ export class StreamSender {
     for (const store of stores) this.#served.add(store);
   }
 
-  /** See `OwnStreams`. */
+  /** Whether the peer's stream has sent the write with this sequence, or will send it in its next batch. */
   carries({ node, storeId }: Peer, sequence: Sequence): boolean {
     const follower = this.#followers.get(node);
     return (
@@ -187,8 +193,8 @@ export class StreamSender {
   }
 
   /**
-   * The sequence up to which every other store has acknowledged all of this store's writes that concern it. It does not depend on the
-   * claims that followers defer, nor on an absent follower for which nothing was written.
+   * The sequence up to which every other store has acknowledged all of this store's writes that concern it. It advances
+   * even if a follower has yet to acknowledge empty batches, or is down while nothing is written for it.
    */
   deliveredTo(): Sequence {
     const { catalog, peers, store } = this.#context;
@@ -207,7 +213,8 @@ export class StreamSender {
 
   /**
    * Sends each connected follower the batch that raises its claim to `sequence`, without waiting for a tick. Returns whether all have
-   * received it. A follower does not acknowledge a claim that it defers, so the link confirms the batch instead.
+   * received it. A follower may postpone committing and acknowledging an empty batch, so the link confirms its arrival
+   * instead.
    */
   sendClaims(sequence: Sequence): boolean {
     const { links } = this.#context;
@@ -384,7 +391,7 @@ export class StreamSender {
         if (this.#followers.get(follower.node) === follower) this.#followers.delete(follower.node);
         this.#context.log.warn(
           { event: 'replication.store_id_not_saved', peer: follower.node, reason: (error as Error).message },
-          'failed to record the id of a new store; replication to it starts when it asks again',
+          'failed to save the id of a new peer store on this disk; its bootstrap is delayed until its automatic retry succeeds; check the disk',
         );
       },
     );
@@ -402,7 +409,10 @@ export class StreamSender {
     this.#pump(follower);
   }
 
-  /** See `RowShortener.onFetched`. */
+  /**
+   * Records rows that a follower has fetched outside its stream, as bases for later deltas. See
+   * `RowShortener.onFetched`.
+   */
   onFetched(node: NodeName, stream: number | null, rows: RowEntries): void {
     const follower = this.#followers.get(node);
     if (follower?.stream === stream) this.#shortener.onFetched(follower, rows);
@@ -469,7 +479,8 @@ export class StreamSender {
 
   #maySendAhead({ isBootstrap }: Follower): boolean {
     const { catalog, status } = this.#context;
-    // While keys are being copied, only the streams can determine which rows a store may accept.
+    // Rows may bypass a backlogged stream (`SendAhead`, `Overtaker`), but not during a bootstrap or a layout change.
+    // Only the streams can then determine which rows a store may accept.
     return !isBootstrap && !catalog.layout.isChanging && status.mayVote;
   }
 
@@ -632,8 +643,9 @@ export class StreamSender {
   }
 
   /**
-   * Whether a record is new only because of writes that this store has merged from other stores. By the time it arrived, an
-   * earlier batch would have raised the follower's claim above this store's writes in it. Small records are not worth the check.
+   * Whether a record can be skipped because it has changed only through writes merged from other stores. This store's
+   * own writes in it are covered by an earlier whole batch, which the follower may not have acknowledged yet. Small
+   * records are not worth the check.
    */
   #isEcho({ isBootstrap, wholeTo }: Follower, { record }: StoredRow): boolean {
     if (isBootstrap || record.length < this.#context.links.limits.deltasFromBytes || isRegisterBytes(record))
@@ -659,6 +671,7 @@ export class StreamSender {
     follower.heldBytes = 0;
     const { links, store } = this.#context;
     const { node, storeId, sentTo, stream } = follower;
+    // Replace rows by deltas where the follower can reconstruct them.
     const short = this.#shortener.shorten(follower, rows);
     const batch: ReplicationBatch = [
       REPLICATION_BATCH,

@@ -55,6 +55,7 @@ const METADATA_NAME = 'layout-arrived';
 interface Progress {
   /** Identifies the phase and the state of the sources. If it changes, the copy restarts. */
   readonly basis: string;
+  /** The claims of each source (a store that is copied from) when the copy started. */
   readonly claimedBefore: readonly VersionVector[];
   /** The next key to copy, by source and namespace. */
   readonly cursors: Map<string, RecordKey>;
@@ -200,6 +201,7 @@ export class Arrivals {
     if (this.#copied !== before) await recordCopied(store, since, this.#copied);
   }
 
+  /** The gained keys and catalog keys of a peer's page whose records this store lacks, or has with other contents. */
   async #differing(page: Fingerprints): Promise<readonly RecordKey[]> {
     const { localStore, hashes } = this.#context;
     const keys = [...page.keys()].filter((key) => isInCatalog(key) || this.#isGained(key));
@@ -222,9 +224,10 @@ export class Arrivals {
     // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
     // phase `rewriting` proposes them again.
     const chosen = rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []);
-    // This store's floor must not block a gained register. The row was read from a replica after all
-    // removals had stopped, so it is not a late copy of a removed value. The store would otherwise serve
-    // the key as absent until it had read it through consensus.
+    // A store normally ignores a register value that is as old as the deleted registers that it has garbage-collected
+    // (its *floor*), because that may be a late copy of a removed value. `takesAll` skips this check for gained keys:
+    // their rows were read from a replica after all removals had stopped. With the check, the store would serve such
+    // a key as absent until it had read it through consensus.
     const takesAll = !keys.some(isInCatalog);
     await localStore.merge(chosen, false, takesAll);
   }

@@ -39,6 +39,8 @@ export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverByte
   const stays = catalog.layout.latest?.running?.after.some(({ stores }) =>
     stores.some(({ name }) => name === self.store),
   );
+  // `expect` records that deleted data must also be erased from the store's files, and `remove` erases it.
+  // A store that leaves the cluster always erases its data.
   if (!stays) await leftoverBytes.expect();
   await inParallel(catalog.held(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
     cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
@@ -69,6 +71,7 @@ async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBy
   }
 }
 
+/** Makes sure that every new replica of these rows has them, unless that replica is retired (declared lost). */
 async function confirm(context: Dependencies, rows: readonly Row[]): Promise<void> {
   const { catalog, self } = context;
   const stores = new Set<StoreName>(rows.flatMap(({ key }) => catalog.replicas(key).map(({ store }) => store)));
@@ -79,7 +82,8 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
       'All stores that should receive some keys were retired, so this store keeps them until one is back.',
     );
   const near = peers.filter(({ region }) => region === self.region);
-  // If a store in this region confirms its copy, the claims of distant replicas are sufficient proof, which saves a round trip per page.
+  // Replicas in this region are always asked whether they have a row. If the row has such a replica, a replica in
+  // another region is not asked when its claims cover the row's version vector. That saves a round trip per page.
   const staysNear = ({ key }: Row): boolean => near.some(({ storeName }) => catalog.isHeldBy(storeName, key));
   const vectors = rows.map((row) =>
     staysNear(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,
@@ -94,16 +98,20 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
   await Promise.all(confirmed);
 }
 
+/**
+ * Compares the rows with the peer's by their fingerprints (short hashes), and sends it those that are missing or
+ * differ.
+ */
 async function confirmAt(context: Dependencies, peer: Peer, rows: readonly Row[]): Promise<void> {
   const [first, last] = [rows[0], rows.at(-1)];
   if (!first || !last) return;
-  const open = new Map(rows.map(({ key, record }) => [key, record]));
+  const unconfirmed = new Map(rows.map(({ key, record }) => [key, record]));
   for await (const page of fingerprintsAt(context, peer, first.key, above(last.key)))
     for (const [key, fingerprint] of page) {
-      const record = open.get(key);
-      if (record && sameBytes(fingerprint, fingerprintOf(record, context.hashes))) open.delete(key);
+      const record = unconfirmed.get(key);
+      if (record && sameBytes(fingerprint, fingerprintOf(record, context.hashes))) unconfirmed.delete(key);
     }
-  const missing = [...open].map(([key, bytes]) => ({ key, bytes }));
+  const missing = [...unconfirmed].map(([key, bytes]) => ({ key, bytes }));
   if (missing.length > 0) await sendRows(context.calls, peer.node, missing, OPTIONS);
 }
 

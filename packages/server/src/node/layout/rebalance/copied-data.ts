@@ -21,8 +21,9 @@ export function recordCopied(store: Store, since: number, { keys, bytes }: Size)
  * An estimate of the keys and bytes that a newly added store has received so far. `since` identifies the layout
  * change that added the store. The estimate changes constantly, so it is kept in memory only.
  */
-const heldNow = new WeakMap<Store, Size & { readonly since: number }>();
+const liveEstimates = new WeakMap<Store, Size & { readonly since: number }>();
 
+/** The progress that this store has recorded on disk for the current layout change. */
 function recordedHere({ store, catalog }: Dependencies): Size {
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable') return ZERO_SIZE;
@@ -34,7 +35,7 @@ function recordedHere({ store, catalog }: Dependencies): Size {
 export function copiedHere(context: Dependencies): Size {
   const running = context.catalog.layout.latest?.running;
   const recorded = recordedHere(context);
-  const held = heldNow.get(context.store);
+  const held = liveEstimates.get(context.store);
   return held && held.since === running?.since && running.phase !== 'stable' && held.keys > recorded.keys
     ? { keys: held.keys, bytes: held.bytes }
     : recorded;
@@ -58,7 +59,7 @@ export async function recordBootstrapProgress(context: Dependencies): Promise<vo
   const keys = records - catalog.layout.rows;
   const { planned = ZERO_SIZE, since } = running;
   const bytes = planned.keys > 0 ? Math.round((planned.bytes / planned.keys) * keys) : 0;
-  heldNow.set(store, { since, keys, bytes });
+  liveEstimates.set(store, { since, keys, bytes });
 }
 
 /** The keys and bytes that all stores together have received in the current change, according to their latest pings. */

@@ -13,15 +13,16 @@ const LEAVING_MS = 10_000;
 export class LayoutConnections {
   readonly #context: Dependencies;
   readonly #transport: Transport;
-  readonly #news: LayoutPropagation;
+  readonly #propagation: LayoutPropagation;
   #leaving: readonly LayoutNode[] = [];
+  /** The nodes of the new layout. Set only from the end of a change until the leaving nodes are disconnected. */
   #remaining: readonly LayoutNode[] | undefined;
   #changedAtMs = 0;
 
-  constructor(context: Dependencies, transport: Transport, news: LayoutPropagation) {
+  constructor(context: Dependencies, transport: Transport, propagation: LayoutPropagation) {
     this.#context = context;
     this.#transport = transport;
-    this.#news = news;
+    this.#propagation = propagation;
   }
 
   follow({ before, after, phase }: RunningLayout): void {
@@ -41,13 +42,13 @@ export class LayoutConnections {
     return nodes.some(({ name }) => name === this.#context.self.node);
   }
 
-  /** Called every `PING_MS`. */
+  /** After a change, keeps sending the layout to the nodes that have left, and disconnects them after `LEAVING_MS`. */
   onTick(): void {
     const remaining = this.#remaining;
     if (!remaining) return;
     if (this.#context.clock.monotonicMs() - this.#changedAtMs >= LEAVING_MS) {
       this.#remaining = undefined;
       this.#transport.follow(remaining);
-    } else if (this.#isIn(remaining)) for (const { name } of this.#leaving) this.#news.sendLayoutTo(name);
+    } else if (this.#isIn(remaining)) for (const { name } of this.#leaving) this.#propagation.sendLayoutTo(name);
   }
 }

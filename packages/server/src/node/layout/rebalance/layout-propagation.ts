@@ -52,10 +52,10 @@ export class LayoutPropagation {
   /** Compares this node's phase with `epoch`, the phase number of `node`. */
   fitOf(node: NodeName, epoch: number): LayoutFit {
     const { catalog, peers, hashes } = this.#context;
-    const own = catalog.layout.epoch;
-    if (epoch === own) return 'fits';
-    if (epoch > own) return 'ahead';
-    if (epoch < own - 1) return 'behind';
+    const ownEpoch = catalog.layout.epoch;
+    if (epoch === ownEpoch) return 'fits';
+    if (epoch > ownEpoch) return 'ahead';
+    if (epoch < ownEpoch - 1) return 'behind';
     if (epoch > 0) return 'fits';
     // The other node still places keys by its cluster file, because it has not learned of the first online
     // layout change. That is safe only if its file has the old layout. A joining node's file has the new
@@ -95,6 +95,7 @@ export class LayoutPropagation {
     const { calls, localStore } = this.#context;
     const bytes = await localStore.readBytes(LAYOUT_KEY);
     const options = { requestId: 'layout', level: 'eventual', timeoutMs: CALL_TIMEOUT_MS } as const;
+    // The layout is stored in a Paxos register. Send only its chosen value, without this store's voting state.
     const row = bytes && withoutPromises({ key: LAYOUT_KEY, bytes });
     if (row) await sendRows(calls, node, [row], options);
   }

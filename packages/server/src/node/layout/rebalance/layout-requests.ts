@@ -77,7 +77,10 @@ export class LayoutRequests implements LayoutService {
     return startAlone(this.#context);
   }
 
-  /** A layout change could not finish while a data loss blocks strong keys, because it proposes their values to the new replicas. */
+  /**
+   * Rejects a layout change while keys of a strong namespace are blocked after a data loss. The change could not
+   * finish, because it must propose the values of those keys to their new replicas.
+   */
   #rejectAfterLoss(): void {
     const { catalog, losses } = this.#context;
     for (const { id, mode } of catalog.held()) if (mode === 'strong') losses.rejectIfNamespaceLost(id);
@@ -114,7 +117,7 @@ export class LayoutRequests implements LayoutService {
       : await balancedLayout(this.#context);
     if (!wanted && layoutFingerprint({ regions }) === layoutFingerprint({ regions: present })) return this.status();
     this.#rejectAfterLoss();
-    await this.#settled();
+    await this.#waitForPreviousChange();
     await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, ZERO_SIZE)));
     return this.status();
   }
@@ -125,12 +128,12 @@ export class LayoutRequests implements LayoutService {
    */
   async move(namespace: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
     this.#rejectAfterLoss();
-    await this.#settled();
+    await this.#waitForPreviousChange();
     await this.#changes.move(namespace, placement, options);
   }
 
   /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be rejected. */
-  async #settled(): Promise<void> {
+  async #waitForPreviousChange(): Promise<void> {
     await isDoneWithin(this.#context.clock, SETTLE_MS_MAX, () => this.#changes.waitsFor().length === 0);
   }
 

@@ -78,8 +78,10 @@ export class StoreSteps {
 
   async #work(running: RunningLayout, epochBefore: number): Promise<void> {
     const { store, bootstrap, askToWrite } = this.#context;
-    // Wait while the store is not ready for writes: its disk may still prove to be an old copy that lacks writes which peers have seen.
+    // `askToWrite` returns a promise while the store is not ready for writes. Do no work then, because its disk may
+    // still prove to be an old copy that lacks writes which peers have seen.
     if (askToWrite()) return;
+    // A store that had left the cluster, and is added again with its old disk, first needs a new id.
     if (mustRejoin(this.#context, running)) {
       rejoin(this.#context, this.#collaborators.identity, running);
       return;

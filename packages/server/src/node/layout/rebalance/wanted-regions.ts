@@ -28,16 +28,19 @@ export function completeRegions(
 function problemOfNodes(regions: readonly LayoutRegion[], present: readonly LayoutRegion[]): string | undefined {
   const nodes = regions.flatMap((region) => region.nodes);
   const before = new Map(present.flatMap((region) => region.nodes).map((node) => [node.name, node]));
-  for (const { name, stores, nodes: own } of regions) {
-    const without = stores.find((store) => own.every((node) => node.store !== store.name));
-    if (without) return `The store ${without.name} has no node. Add one with its addresses to the nodes of ${name}.`;
-    const stray = own.find((node) => stores.every((store) => store.name !== node.store));
-    if (stray) return `The node ${stray.name} has the store ${stray.store}, which is not among the stores of ${name}.`;
+  for (const { name, stores, nodes: regionNodes } of regions) {
+    const storeWithoutNode = stores.find((store) => regionNodes.every((node) => node.store !== store.name));
+    if (storeWithoutNode)
+      return `The store ${storeWithoutNode.name} has no node. Add one with its addresses to the nodes of ${name}.`;
+    const strayNode = regionNodes.find((node) => stores.every((store) => store.name !== node.store));
+    if (strayNode)
+      return `The node ${strayNode.name} has the store ${strayNode.store}, which is not among the stores of ${name}.`;
   }
   for (const [at, node] of nodes.entries()) {
     const others = nodes.slice(0, at);
     if (others.some(({ name }) => name === node.name)) return `Two nodes have the name ${node.name}.`;
     const former = before.get(node.name);
+    // Two nodes may not share an address, unless both keep the addresses that they have in the current layout.
     const isKept = ({ name, peer, http }: LayoutNode): boolean =>
       before.get(name)?.peer === peer && before.get(name)?.http === http;
     const sharing = others.find(
