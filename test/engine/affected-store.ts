@@ -23,11 +23,14 @@ export function optionsFor(path: string): EmbeddedStoreOptions {
   return { path, storeName: 'us-1' as StoreName, random: systemRandom, reserveBytes: 0, limits };
 }
 
+/** In 0.5.0, `setMetadataEntry` was called `setNote`. */
+type ReleasedStore = Store & { readonly setNote: Store['setMetadataEntry'] };
+
 /** Opens a store with the code of release 0.5.0. */
-export async function openAsReleased(path: string): Promise<Store> {
+export async function openAsReleased(path: string): Promise<ReleasedStore> {
   const [file] = globSync(join(dirname(await releasedProgram('0.5.0')), 'dist/open-store-*.js'));
   const released = (await import(file as string)) as { openEmbeddedStore: typeof openEmbeddedStore };
-  return released.openEmbeddedStore(optionsFor(path));
+  return (await released.openEmbeddedStore(optionsFor(path))) as ReleasedStore;
 }
 
 export function write(store: Store, key: RecordKey, version: number | undefined): Promise<void> {
@@ -74,7 +77,7 @@ export async function writeAffectedStore(path: string): Promise<Versions> {
     }
     // Each commit starts a flush, unless one is running.
     while (KEYS.some((key) => level.getSync(KIND.record + key)?.at(-1) !== acknowledged[key]))
-      await store.setMetadataEntry('turn', randomUUID());
+      await store.setNote('turn', randomUUID());
   };
   await writeAll(0);
   await level.compactRange(FIRST_KEY, LAST_KEY);

@@ -131,7 +131,7 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
 
   async function change(prefix: string): Promise<readonly string[]> {
     const lines = [
-      ...(await frontEnds.scheduleDecode(prefix, CHANGES_IN_TURN)),
+      ...(await frontEnds.oneByOne(prefix, CHANGES_IN_TURN)),
       ...(await frontEnds.inSplit(prefix, CHANGES_IN_SPLIT)),
     ];
     const client = frontEnds.cluster.client(US, { namespace: NAMESPACES.lww });
@@ -152,9 +152,9 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
     frontEnds = await FrontEnds.start({ 'us-east': [US], 'eu-central': [EU], 'ap-northeast': [AP] }, executable);
     await frontEnds.makeNamespaces();
     for (const prefix of ['kept:', 'released:', 'upgraded:', 'later:']) {
-      await frontEnds.scheduleDecode(prefix, FIRST_STEPS);
+      await frontEnds.oneByOne(prefix, FIRST_STEPS);
       await frontEnds.inSplit(prefix, SPLIT_STEPS);
-      await frontEnds.scheduleDecode(prefix, LAST_STEPS);
+      await frontEnds.oneByOne(prefix, LAST_STEPS);
     }
     kept = await frontEnds.shownInAll('kept:');
     const url = frontEnds.cluster.url(US);

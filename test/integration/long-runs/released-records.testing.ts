@@ -71,7 +71,7 @@ export class FrontEnds {
   }
 
   /** Sends the steps to the keys with this prefix in each namespace, and returns the replies. Each node sees all earlier steps. */
-  async scheduleDecode(prefix: string, steps: readonly Step[]): Promise<readonly string[]> {
+  async oneByOne(prefix: string, steps: readonly Step[]): Promise<readonly string[]> {
     const replies: string[] = [];
     for (const [at, step] of steps.entries()) {
       for (const kind of KINDS) replies.push(await this.#take(kind, prefix, step));
@@ -80,7 +80,7 @@ export class FrontEnds {
     return replies;
   }
 
-  /** Like `scheduleDecode`, but in the eventual namespaces no region sees the steps of another until all are taken. */
+  /** Like `oneByOne`, but in the eventual namespaces no region sees the steps of another until all are taken. */
   async inSplit(prefix: string, steps: readonly Step[]): Promise<readonly string[]> {
     const replies: string[] = [];
     for (const step of steps) replies.push(await this.#take('strong', prefix, step));
