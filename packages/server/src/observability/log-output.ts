@@ -23,20 +23,20 @@ export class LogOutput {
   #waitingChars = 0;
   /** The remainder of a partially written line. */
   #rest: Buffer | undefined;
-  #lost = 0;
+  #lostLines = 0;
   /** Whether the last write ended within a line. */
   #isTorn = false;
-  #isGone = false;
+  #isPipeClosed = false;
 
   constructor(options: LogOutputOptions) {
     this.#options = options;
   }
 
   write(line: string): void {
-    if (this.#isGone) return;
+    if (this.#isPipeClosed) return;
     const isIdle = this.#waiting.length === 0 && !this.#rest;
     if (this.#waitingChars + line.length > WAITING_CHARS_MAX) {
-      this.#lost += 1;
+      this.#lostLines += 1;
       return;
     }
     this.#waiting.push(line);
@@ -53,8 +53,8 @@ export class LogOutput {
       this.#failed((error as NodeJS.ErrnoException).code);
       return;
     }
-    const lost = this.#lost;
-    this.#lost = 0;
+    const lost = this.#lostLines;
+    this.#lostLines = 0;
     if (lost > 0) this.#options.onLost(lost);
   }
 
@@ -64,8 +64,8 @@ export class LogOutput {
       this.#waitingChars -= line.length;
       this.#rest = Buffer.from(this.#isTorn ? `\n${line}` : line);
     }
-    const taken = this.#options.write(this.#rest);
-    this.#rest = taken < this.#rest.length ? this.#rest.subarray(taken) : undefined;
+    const writtenBytes = this.#options.write(this.#rest);
+    this.#rest = writtenBytes < this.#rest.length ? this.#rest.subarray(writtenBytes) : undefined;
     this.#isTorn = this.#rest !== undefined;
   }
 
@@ -74,8 +74,8 @@ export class LogOutput {
       this.#options.retryLater(() => this.flush());
       return;
     }
-    this.#isGone = code === 'EPIPE';
-    this.#lost += this.#waiting.length + (this.#rest ? 1 : 0);
+    this.#isPipeClosed = code === 'EPIPE';
+    this.#lostLines += this.#waiting.length + (this.#rest ? 1 : 0);
     this.#rest = undefined;
     this.#waiting = [];
     this.#waitingChars = 0;

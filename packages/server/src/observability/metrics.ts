@@ -30,7 +30,7 @@ export class Metrics {
     const add = (name: string, help: string, read: (now: NodeMetricsSnapshot) => number): void =>
       this.#readOne(name, help, () => read(metrics()));
     add('reads_local_total', 'Reads served from this store alone', (now) => now.readsLocal);
-    add('reads_quorum_total', 'Reads of a majority', (now) => now.readsQuorum);
+    add('reads_quorum_total', 'Reads served by a majority of replicas', (now) => now.readsQuorum);
     add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
     add('writes_passed_on_total', 'Writes forwarded to another node that holds the key', (now) => now.writesPassedOn);
     add(
@@ -48,19 +48,19 @@ export class Metrics {
     });
     this.#readEach({
       name: 'packed_bytes_total',
-      help: 'Bytes of the values that this node has packed, before and after',
+      help: 'Bytes of the values that this node has compressed, before and after compression',
       labels: ['form'],
       read: () => Object.entries(metrics().compressedBytes).map(([form, value]) => ({ labels: { form }, value })),
     });
-    add('stores_replaced_total', 'Peers that came back with another store', (now) => now.storesReplaced);
-    add('comparisons_total', 'Comparisons with other stores that have ended', (now) => now.comparisons);
+    add('stores_replaced_total', 'Peers that came back with a different store id', (now) => now.storesReplaced);
+    add('comparisons_total', 'Finished anti-entropy comparisons with other stores', (now) => now.comparisons);
     add(
       'records_repaired_total',
-      'Records that comparisons have changed, on either side',
+      'Records that anti-entropy has changed, on either side',
       (now) => now.recordsRepaired,
     );
-    add('records_damaged_total', 'Records found damaged on the disk', (now) => now.recordsCorrupt);
-    add('records_replaced_total', 'Damaged records replaced from other replicas', (now) => now.recordsReplaced);
+    add('records_damaged_total', 'Corrupt records found on the disk', (now) => now.recordsCorrupt);
+    add('records_replaced_total', 'Corrupt records replaced from other replicas', (now) => now.recordsReplaced);
     add(
       'store_damaged_files',
       'Corrupted files of this store, until an hour after their repair',
@@ -99,7 +99,7 @@ export class Metrics {
     );
     add(
       'channel_delivered_total',
-      'Messages passed to subscribers of this node, once for each',
+      'Messages passed to subscribers of this node, counted once per subscriber',
       (now) => now.channels.delivered,
     );
     add(
@@ -116,19 +116,23 @@ export class Metrics {
     );
     add(
       'removal_waiting_keys',
-      'Deleted and expired keys that stay for watchers, or until other stores have seen that they are gone',
+      'Deleted and expired keys that are retained for watchers, or until other stores have seen that they are gone',
       (now) => now.removal.waitingKeys,
     );
-    add('removal_waiting_bytes', 'Bytes of these keys and their records', (now) => now.removal.waitingBytes);
+    add(
+      'removal_waiting_bytes',
+      'Bytes of the retained deleted and expired keys, with their records',
+      (now) => now.removal.waitingBytes,
+    );
     this.#readEach({
       name: 'removal_waiting_for_keys',
-      help: 'Of these keys, those that wait for this store',
+      help: 'Deleted and expired keys whose removal waits for the labeled store',
       labels: ['store'],
       read: () => metrics().removal.waitingFor.map(({ store, keys }) => ({ labels: { store }, value: keys })),
     });
     this.#readEach({
       name: 'removal_waiting_since_seconds',
-      help: 'When the first of the keys that wait for this store was deleted or expired, in seconds since 1970',
+      help: 'When the oldest key whose removal waits for the labeled store was deleted or expired, in seconds since 1970',
       labels: ['store'],
       read: () =>
         metrics().removal.waitingFor.map(({ store, sinceMs }) => ({
@@ -138,7 +142,7 @@ export class Metrics {
     });
     this.#readEach({
       name: 'backup_covered_until_seconds',
-      help: 'Up to when each backup has what this store held, in seconds since 1970. It is 0 until a complete copy is known',
+      help: 'The time up to which each backup has the data of this store, in seconds since 1970. It is 0 until a complete copy is known',
       labels: ['target'],
       read: () =>
         metrics().backups.map(({ target, ageSeconds }) => {
@@ -154,7 +158,7 @@ export class Metrics {
     });
     this.#readEach({
       name: 'backup_uncovered',
-      help: '1 for each namespace that none of the backups in the cluster file gets',
+      help: '1 for each namespace that no backup in the cluster file includes',
       labels: ['namespace'],
       read: () => metrics().namespacesWithoutBackup.map((namespace) => ({ labels: { namespace }, value: 1 })),
     });
@@ -173,10 +177,10 @@ export class Metrics {
       labels: ['version'],
       read: () => [{ labels: { version: metrics().version }, value: 1 }],
     });
-    this.#storeGauge('store_used_bytes', 'What this store takes on its disk', metrics, 'bytesUsed');
-    this.#storeGauge('store_free_bytes', 'What is free on the disk of this store', metrics, 'bytesFree');
+    this.#storeGauge('store_used_bytes', 'Disk space used by this store', metrics, 'bytesUsed');
+    this.#storeGauge('store_free_bytes', 'Free space on the disk of this store', metrics, 'bytesFree');
     add('store_writable', '0 while the disk is full or failing', (now) => (now.isWritable ? 1 : 0));
-    add('store_slow', '1 while its commits are much slower than those of the other stores', (now) =>
+    add('store_slow', '1 while this store commits much more slowly than the other stores', (now) =>
       Number(now.slow.disk),
     );
     add('node_slow', '1 while this node responds late to most of its peers', (now) => Number(now.slow.node));
@@ -195,11 +199,11 @@ export class Metrics {
     const sizes = () => metrics().namespaces;
     const quotas = () => metrics().quotas;
     this.#namespaceGauge('namespace_keys', 'Keys with a value in this store', sizes, ({ keys }) => keys);
-    this.#namespaceGauge('namespace_bytes', 'Bytes of these keys and their values', sizes, ({ bytes }) => bytes);
+    this.#namespaceGauge('namespace_bytes', 'Bytes of the keys and values in this store', sizes, ({ bytes }) => bytes);
     this.#namespaceGauge('namespace_quota_bytes', 'The quota of the namespace', quotas, ({ quotaBytes }) => quotaBytes);
     this.#namespaceGauge(
       'namespace_quota_used_bytes',
-      'What the namespace uses of its quota',
+      'Bytes that count against the quota of the namespace',
       quotas,
       ({ bytes }) => bytes,
     );
@@ -208,7 +212,7 @@ export class Metrics {
     const counted = adapterMetrics.filter(({ counter }) => counter !== undefined);
     for (const [name = '', sources] of Map.groupBy(counted, ({ counter }) => counter))
       this.#readCounters(name, sources);
-    for (const ofEach of labeledMetrics) this.#readEach(ofEach);
+    for (const labeledMetric of labeledMetrics) this.#readEach(labeledMetric);
   }
 
   /** Registers the count of rejected requests, labeled by the name of the limit. */
@@ -260,7 +264,12 @@ export class Metrics {
     this.#peerGauge('link_failing', '1 while large data does not cross the link', metrics, ({ link }) =>
       Number(link.isFailing),
     );
-    this.#peerGauge('link_queued_bytes', 'What waits in memory for the link', metrics, ({ link }) => link.queuedBytes);
+    this.#peerGauge(
+      'link_queued_bytes',
+      'Bytes queued in memory for the link',
+      metrics,
+      ({ link }) => link.queuedBytes,
+    );
     this.#readEach({
       name: 'link_sent_bytes_total',
       help: 'Bytes sent to each other node before compression, by the kind of traffic',

@@ -1,3 +1,6 @@
+// The interface to the storage that holds backups. A store's backup is a chain of *segments* (files of records). A
+// *pack* is a tar file of several segments.
+
 import type { StoreId } from '@meridian/core/base/ids';
 
 /** An object in a backup target. Its name is a `/`-separated path of letters, digits, `.`, `-` and `_`. */
@@ -99,11 +102,11 @@ export interface BackupWriter {
    */
   readonly mayBegin: boolean;
   /**
-   * Whether the writer may continue in a location used by a former cluster of the same name, or by its own
+   * Whether the writer may take over a location used by a former cluster of the same name, or by its own
    * cluster under a former name. Only one node at a time may be given this flag.
    */
   readonly maySucceed?: boolean;
-  /** Whether another disk has backed up the writer's store to this location since the writer last did. */
+  /** Whether another disk with the writer's store name has written a backup to `place` since the writer last did. */
   readonly isBehind?: (place: BackupTarget) => Promise<boolean>;
 }
 

@@ -11,8 +11,8 @@ export interface CacheEntry {
    */
   readonly sequence: Sequence;
   /**
-   * Claims that the store is known to have had at the time, including its own sequence. Captured before
-   * the read, or in the write's transaction.
+   * How far the store had merged each store's writes when the entry was made, including its own sequence. They are
+   * captured before the record is read, or in the transaction that writes it.
    */
   readonly claims: VersionVector;
   /** When the claims were captured, in milliseconds since 1970 by that node's clock. */
@@ -29,6 +29,7 @@ export interface CacheLookup {
   readonly lease?: CacheLease;
 }
 
+/** An entry to put into the cache, after its record was read from the store. */
 export interface CacheFill {
   readonly key: RecordKey;
   readonly entry: CacheEntry;
@@ -43,6 +44,7 @@ export interface CacheWrite {
 }
 
 /**
+ * The result of a fill or a write, for one key:
  * - `kept`: the new entry was stored
  * - `younger`: the cache has an entry that is as new or newer, and keeps it
  * - `absent`: the cache has neither an entry nor a lease that it could replace

@@ -12,6 +12,7 @@ export interface DeadEntry extends DeadOrder {
   readonly key: RecordKey;
 }
 
+/** Encodes a position in that index as a paging cursor (a *place*) for `Store.deadRows`. */
 export function deadPlaceOf({ deadFromMs, sequence }: DeadOrder): DeadPlace {
   return `${deadFromMs}/${sequence}`;
 }
@@ -22,7 +23,7 @@ export function deadPlaceOf({ deadFromMs, sequence }: DeadOrder): DeadPlace {
  */
 export function parseDeadPlace(place: DeadPlace): DeadOrder {
   const [, deadFromMs, sequence] = /^(\d{1,16})\/(\d{1,16})$/.exec(place) ?? [];
-  if (deadFromMs === undefined) throw new RangeError('The place in the order of dead rows is not valid.');
+  if (deadFromMs === undefined) throw new RangeError('Invalid cursor into the index of deleted and expired rows.');
   return { deadFromMs: Number(deadFromMs), sequence: Number(sequence) as Sequence };
 }
 

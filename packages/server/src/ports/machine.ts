@@ -4,7 +4,7 @@ export interface TokenExpiry {
   readonly expiresAtMs: number;
 }
 
-/** What `/health/` adds to the node's own view. */
+/** Security risks that `/health/` reports in addition to the node's status. */
 export interface Precautions {
   /** Whether traffic to other nodes may go without TLS, although they are on other machines or clients use TLS. */
   readonly hasUnencryptedLinks: boolean;
@@ -52,7 +52,7 @@ export interface MachineStats {
   /** The earliest expiry among the node's certificates. */
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
-  /** Whether the cluster file has this setting. */
+  /** Whether the cluster file makes a node that starts with an empty store wait for its cluster. */
   readonly emptyNodesWait: boolean;
   /** Digests of the settings and the secret with which the node runs, and of the layout currently in its cluster file. */
   readonly files: { readonly settings: string; readonly secret: string; readonly layout: string };

@@ -21,6 +21,7 @@ export interface TracedRequest extends Span {
   /** The `tracestate` header, not validated. */
   readonly state: string | undefined;
   readonly hasFailed: boolean;
+  /** Child spans for the periods in which the request waited. */
   readonly waits: readonly Span[];
 }
 

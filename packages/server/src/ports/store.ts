@@ -29,6 +29,7 @@ export interface UpdateView {
   readonly applied: VersionVector;
   /** Returns the record of the key at index `at` in the keys that were passed to `update`. */
   record(at: number): Uint8Array | undefined;
+  /** How far this store has replicated the writes of the store `origin`. */
   position(origin: StoreId): StreamPosition | undefined;
   metadataEntry(name: string): string | undefined;
 }
@@ -180,11 +181,12 @@ export const CLUSTER_ID_METADATA = 'cluster-id';
 export const SALVAGE_METADATA = 'salvage';
 
 /**
- * Describes the salvage of a corrupt store. The new store has a new id and no replication positions,
+ * Describes a *salvage*: the rebuilding of a corrupt store from its readable data.
+ * The new store has a new id and no replication positions,
  * so it must be bootstrapped again from other replicas.
  */
 export interface Salvage {
-  /** The recovery stage. The store sets `salvaged`; the node sets the later stages as it bootstraps the store. */
+  /** The recovery stage. The store sets `salvaged`. The node sets `filling` during the bootstrap, then `filled`. */
   readonly stage: 'salvaged' | 'filling' | 'filled';
   /** The names of the corrupt files, without their directory. */
   readonly files: readonly string[];
@@ -247,12 +249,15 @@ export interface Shared {
   /** The latest transaction of any node that this process knows of. */
   readonly latest: TransactionRef;
   /**
-   * After the write connection was lost, the database may lack transactions that only other nodes know
-   * of. So the next write waits for `ask`, which never rejects. It resolves with each node's latest
-   * transaction, or `undefined` for a node that does not respond.
+   * Registers `ask`, which queries the store's other nodes. After the write connection was lost, the database may lack
+   * transactions that only those nodes know of, so the next write waits for `ask`. It never rejects, and resolves with
+   * each node's latest transaction, or `undefined` for a node that does not respond.
    */
   onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void;
-  /** The newest timeline of the database that this process knows of. `undefined` before the first failover, or if the engine has none. */
+  /**
+   * The newest timeline (one primary's period in the database's history) that this process knows of. `undefined` before
+   * the first failover, or if the engine has no timelines.
+   */
   readonly timeline: Timeline | undefined;
   /** Reports that another node of the store has seen this timeline. No later read or write uses a server that the timeline has replaced. */
   followTimeline(timeline: Timeline): void;
@@ -302,6 +307,7 @@ export interface TransactionRef {
   readonly transaction: string;
 }
 
+/** The message with which a node tells the other nodes of a shared store about its commit. */
 export interface CommitNotice {
   readonly store: StoreId;
   readonly from: Sequence;
@@ -314,7 +320,7 @@ export interface CommitNotice {
   readonly transaction: { readonly version: number; readonly name: string; readonly before: string };
 }
 
-/** This process's updates that are waiting to commit. A backup that falls behind the writers applies backpressure here. */
+/** This process's updates that are waiting to commit. A backup that falls behind pauses them. */
 export interface UpdateQueue {
   /** While the queue is paused, no further commit starts, and the updates keep their order. Closing the store ends the pause. */
   setPaused(isPaused: boolean): void;
@@ -380,7 +386,8 @@ export interface Store {
   /**
    * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/replication/stored-record`) defines it. They are ordered
    * by their time of death and then by sequence, so deleted rows come first. Pages are not one consistent view: a row that is written
-   * meanwhile may be missed, but no other, wherever the first page begins. Rows that an earlier release wrote may be missing until the store has scanned all of its records.
+   * during the paging may be missed. No other row after the first page's start is missed, except that rows written by
+   * an earlier release may be missing until the store has scanned all of its records.
    */
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage>;
   /** Gives the store a new id before the next update. Sequences continue, and the store records that it has all writes of its old id. */

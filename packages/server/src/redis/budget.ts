@@ -5,7 +5,7 @@ import type { FrontEnd } from './front-end.ts';
 import { LARGE_BYTES } from './limits.ts';
 import { rejection } from './protocol/replies.ts';
 
-/** Aborts an attempt that has to wait for memory. Clients never see this error. */
+/** Aborts an *attempt* (one run of a command's work) that has to wait for memory. Clients never see this error. */
 const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, and is then repeated.');
 
 /**
@@ -36,18 +36,18 @@ export class Budget {
   /** Set by the connection, which then recounts `gatheredBytes`, and starts further commands if allowed. */
   onChange: (() => void) | undefined;
   readonly #frontEnd: Pick<FrontEnd, 'limits' | 'memory'>;
-  readonly #own: ByteSemaphore;
+  readonly #connectionMemory: ByteSemaphore;
   #unsentBytes = 0;
   #waiting = 0;
 
   constructor(frontEnd: Pick<FrontEnd, 'limits' | 'memory'>) {
     const { workMsMax, connectionBytesMax } = frontEnd.limits;
     this.#frontEnd = frontEnd;
-    this.#own = new ByteSemaphore(connectionBytesMax);
+    this.#connectionMemory = new ByteSemaphore(connectionBytesMax);
     const error = (): Error =>
       rejection(
         'VALUE_TOO_LARGE',
-        `A command may process one key for at most ${workMsMax} ms. Nothing was written. Ask for less at once.`,
+        `A command may process one key for at most ${workMsMax} ms. Nothing was written. Split it into smaller commands.`,
       );
     this.queue = new WorkQueue({ msMax: workMsMax, error }, () => this.onChange?.());
   }
@@ -69,9 +69,9 @@ export class Budget {
    */
   setUnsent(bytes: number): void {
     if (bytes === this.#unsentBytes) return;
-    const more = bytes - this.#unsentBytes;
+    const extraBytes = bytes - this.#unsentBytes;
     this.#unsentBytes = bytes;
-    this.#own.add(more);
+    this.#connectionMemory.add(extraBytes);
   }
 
   /**
@@ -81,58 +81,58 @@ export class Budget {
    */
   withMemory<Result>(
     attempt: BudgetedWork<Result>,
-    held: Reservation = { bytes: 0, wantedBytes: 0 },
+    reservation: Reservation = { bytes: 0, wantedBytes: 0 },
   ): Result | Promise<Result> {
     let result: Result | Promise<Result>;
     try {
-      result = attempt((bytes) => this.#reserve(held, bytes));
+      result = attempt((bytes) => this.#reserve(reservation, bytes));
     } catch (thrown) {
-      return this.#failed(attempt, held, thrown);
+      return this.#retryOrThrow(attempt, reservation, thrown);
     }
-    if (!(result instanceof Promise)) return this.#released(held, result);
+    if (!(result instanceof Promise)) return this.#release(reservation, result);
     return result.then(
-      (later) => this.#released(held, later),
-      (thrown: unknown) => this.#failed(attempt, held, thrown),
+      (later) => this.#release(reservation, later),
+      (thrown: unknown) => this.#retryOrThrow(attempt, reservation, thrown),
     );
   }
 
-  #reserve(held: Reservation, bytes: number): void {
-    const more = bytes - held.bytes;
-    if (bytes < LARGE_BYTES || more <= 0) return;
-    held.wantedBytes = bytes;
-    if (!this.#own.has(more) || !this.#frontEnd.memory.has(more)) throw NO_MEMORY;
-    this.#add(held, more);
+  #reserve(reservation: Reservation, bytes: number): void {
+    const extraBytes = bytes - reservation.bytes;
+    if (bytes < LARGE_BYTES || extraBytes <= 0) return;
+    reservation.wantedBytes = bytes;
+    if (!this.#connectionMemory.has(extraBytes) || !this.#frontEnd.memory.has(extraBytes)) throw NO_MEMORY;
+    this.#add(reservation, extraBytes);
   }
 
-  #add(held: Reservation, bytes: number): void {
-    held.bytes += bytes;
-    this.#own.add(bytes);
+  #add(reservation: Reservation, bytes: number): void {
+    reservation.bytes += bytes;
+    this.#connectionMemory.add(bytes);
     this.#frontEnd.memory.add(bytes);
   }
 
-  #released<Result>(held: Reservation, result: Result): Result {
-    if (held.bytes > 0) this.#add(held, -held.bytes);
+  #release<Result>(reservation: Reservation, result: Result): Result {
+    if (reservation.bytes > 0) this.#add(reservation, -reservation.bytes);
     return result;
   }
 
-  #failed<Result>(attempt: BudgetedWork<Result>, held: Reservation, thrown: unknown): Promise<Result> {
-    this.#released(held, undefined);
+  #retryOrThrow<Result>(attempt: BudgetedWork<Result>, reservation: Reservation, thrown: unknown): Promise<Result> {
+    this.#release(reservation, undefined);
     if (thrown !== NO_MEMORY) throw thrown;
-    return this.#repeated(attempt, held);
+    return this.#retryWithMemory(attempt, reservation);
   }
 
-  async #repeated<Result>(attempt: BudgetedWork<Result>, held: Reservation): Promise<Result> {
+  async #retryWithMemory<Result>(attempt: BudgetedWork<Result>, reservation: Reservation): Promise<Result> {
     this.#waiting += 1;
     const beganAtMs = performance.now();
-    await this.#own.take(held.wantedBytes);
+    await this.#connectionMemory.take(reservation.wantedBytes);
     const queuedAtMs = performance.now();
-    await this.#frontEnd.memory.take(held.wantedBytes);
-    held.bytes = held.wantedBytes;
+    await this.#frontEnd.memory.take(reservation.wantedBytes);
+    reservation.bytes = reservation.wantedBytes;
     this.#waiting -= 1;
     // A client that is still connected expects to wait for its own earlier commands, so that time does not count.
     if (performance.now() - (this.isGone ? beganAtMs : queuedAtMs) > this.#frontEnd.limits.operationTimeoutMs)
-      throw this.#released(held, tooManyValues());
-    return this.queue.call(() => this.withMemory(attempt, held));
+      throw this.#release(reservation, tooManyValues());
+    return this.queue.call(() => this.withMemory(attempt, reservation));
   }
 }
 

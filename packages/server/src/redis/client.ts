@@ -50,7 +50,7 @@ export class Client {
   expectedBytes = FIRST_REPLY_BYTES;
   /** Whether the client has sent `QUIT`. */
   isLeaving = false;
-  /** Set by the client's connection. */
+  /** Pushes pub/sub messages to the client. Set by the client's connection. */
   outlet: Outlet | undefined;
   /** Set by the client's first subscribe command. */
   subscriptions: { readonly count: number; close(): void } | undefined;
@@ -90,7 +90,10 @@ export class Client {
     return this.#database;
   }
 
-  /** Takes effect even if the token is wrong, so that the commands pipelined after the login do not reach another namespace. */
+  /**
+   * Sets the user and token. That happens even if the token is wrong, so that the commands pipelined after the login do
+   * not reach another namespace.
+   */
   logIn(user: string, token: string): void {
     // Both strings are kept for the connection's lifetime, so they are truncated. No name or token is valid at the truncation length.
     this.#user = copyOf(user.slice(0, USER_LENGTH_MAX));
@@ -193,6 +196,7 @@ export class Client {
 
 export const DATABASES = 16;
 
+/** Each Redis database is a namespace: database 0 of the user `shop` is `shop`, and database 3 is `shop-3`. */
 export function namespaceOf(user: string, database: number): string {
   return database === 0 ? user : `${user}-${database}`;
 }

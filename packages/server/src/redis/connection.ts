@@ -13,7 +13,7 @@ import { RedisError, Rejection } from './protocol/replies.ts';
 
 /** The most commands started before yielding to other connections. The connection yields earlier if the commands are slow. */
 const COMMANDS_PER_SLICE = 128;
-/** Reading the clock for every command would add 3% to a small read. */
+/** The clock is read once per this many commands. Reading it for every command would add 3% to a small read. */
 const CLOCK_EVERY = 4;
 /** How much input is read ahead while earlier commands run. */
 const READ_AHEAD_BYTES = 256 * 1024;
@@ -22,7 +22,7 @@ const WRITTEN_BYTES = 256 * 1024;
 /** How long a closed connection still accepts input. Otherwise the client's operating system might drop the last replies. */
 const LINGER_MS = 1_000;
 const HTTP_RESPONSE =
-  'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. Its HTTP API has another one.\n';
+  'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. The HTTP API is on a different port.\n';
 
 const LEFT_DURING_PAUSE = new Rejection(
   'left during a pause',
@@ -77,7 +77,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#pipeline = new Pipeline(client, onProgress, this.#abort);
     client.budget.onChange = () => this.#flushSoon();
     client.outlet = this;
-    socket.on('data', (bytes: Buffer) => this.#take(bytes));
+    socket.on('data', (bytes: Buffer) => this.#onData(bytes));
     socket.on('drain', () => {
       this.#stalledMs = 0;
       this.#flushSoon();
@@ -121,7 +121,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#client.subscriptions?.close();
     this.#pipeline.clear();
     this.#part = '';
-    this.#account();
+    this.#updateHeldBytes();
   }
 
   /** Replies to the commands that have started, and closes. Clients know that the other commands may not have run. */
@@ -157,7 +157,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.destroy();
   }
 
-  /** Called periodically, with the time since the previous call. */
+  /** Closes the connection if a transfer has stalled. Called periodically, with the time since the previous call. */
   watch(sinceMs: number): void {
     this.#quietMs += sinceMs;
     const isHalfSent = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
@@ -172,7 +172,7 @@ export class Connection implements LimitedConnection, Outlet {
     return this.#socket.writableNeedDrain;
   }
 
-  #take(bytes: Buffer): void {
+  #onData(bytes: Buffer): void {
     if (this.#isEnding) return;
     this.#parser.push(bytes.toString('latin1'));
     this.#needsInput = false;
@@ -195,8 +195,9 @@ export class Connection implements LimitedConnection, Outlet {
   }
 
   /**
-   * A client that has closed its side may still read. It is sent an error, unless it could mistake the
-   * error for the reply to a command that has run.
+   * Drops the waiting commands of a client that closed its side of the connection while this process was stalled: the
+   * client has probably given up on them. It may still read, so it is sent an error, unless it could mistake the error
+   * for the reply to a command that has run.
    */
   #dropAfterPause(): void {
     const error = this.#client.failed(LEFT_DURING_PAUSE);
@@ -283,7 +284,7 @@ export class Connection implements LimitedConnection, Outlet {
 
   #afterWrite(): void {
     const socket = this.#socket;
-    this.#account();
+    this.#updateHeldBytes();
     const isOver = this.#isEnding || (socket.readableEnded && this.#needsInput);
     if (isOver && this.#isIdle && this.#unsentBytes === 0) {
       this.#close();
@@ -329,7 +330,7 @@ export class Connection implements LimitedConnection, Outlet {
     });
   }
 
-  #account(): void {
+  #updateHeldBytes(): void {
     const before = this.heldBytes;
     const queued = this.#client.transaction?.bytes ?? 0;
     this.heldBytes = this.#socket.destroyed

@@ -1,3 +1,8 @@
+// A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows), and has an *offset*
+// (read position) in each source. A *view* is one choice of sources for a namespace, and a watcher *moves* when its
+// sources change. A watcher that can neither resume nor move is *reset*: it gets the full state again. Watchers that
+// have caught up share the pages of a *feed*. This file reads pages for the other watchers, until they can join a feed.
+
 import type { StoreId } from '@meridian/core/base/ids';
 import {
   awaitsPartialExpiry,
@@ -23,7 +28,7 @@ import type { Watcher } from './watcher.ts';
 /** The retry delay after a source has failed or requested a reset, and while its clock is behind the watcher's offset. */
 const RETRY_MS = 100;
 
-/** What a watcher does after one step: keep reading, keep reading after a pause, wait for its client, or join the feed. */
+/** What a watcher does after one step: keep reading, read again after a pause, wait for its client, or join a feed. */
 type Next = 'again' | 'later' | 'blocked' | 'caught up';
 
 interface CatchUpDependencies {
@@ -89,14 +94,19 @@ export class WatcherCatchUp {
     const { view, focus } = next;
     watcher.view = view;
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
-    const begun = await this.#begin(watcher, view, keys, focus);
-    if (!begun) return 'later';
-    if (watcher.knownTo !== view.servers && view.of.mode === 'eventual' && awaitsPartialExpiry(begun.checkpoint))
-      return this.#review(watcher, view, keys, begun);
+    const startProgress = await this.#begin(watcher, view, keys, focus);
+    if (!startProgress) return 'later';
+    // New or restarted sources do not know when parts of the watcher's keys, such as single siblings, will expire.
+    if (
+      watcher.knownTo !== view.servers &&
+      view.of.mode === 'eventual' &&
+      awaitsPartialExpiry(startProgress.checkpoint)
+    )
+      return this.#review(watcher, view, keys, startProgress);
     watcher.knownTo = view.servers;
     watcher.review = undefined;
     const fetched = await Promise.all(
-      view.sources.map((source) => pages.fetch(view, source, keys, offsetIn(begun, source))),
+      view.sources.map((source) => pages.fetch(view, source, keys, offsetIn(startProgress, source))),
     );
     for (const page of fetched) {
       if (page?.reset) {
@@ -109,18 +119,21 @@ export class WatcherCatchUp {
     if (!fetched.every((page) => page?.isComplete)) return 'again';
     const progress = watcher.own as WatchProgress;
     if (!watcher.isReady) {
+      // A store that has just restarted may lag. At `ready`, the client would treat the keys that it lacks as absent.
       const mayLackKeys = watcher.getsAllKeys && views.hasJustRestarted;
       if (mayLackKeys && fetched.some((page) => page?.freshAtMs === null)) return 'later';
       watcher.sendReady(progress);
     }
+    // Join the feed only once no source's clock is behind the time in the watcher's offset.
     if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
     if (!watcher.isOver) this.#dependencies.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
 
   /**
-   * Runs one step of the watcher's `Review`. The watcher's offsets do not advance meanwhile, so it
-   * receives the expiries from that period afterwards.
+   * Runs one step of a `Review`: a scan of the watcher's keys that sends no events, and from which the sources learn
+   * when parts of these keys expire. The watcher's offsets do not advance meanwhile, so it receives the expiries from
+   * that period afterwards.
    */
   async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, progress: WatchProgress): Promise<Next> {
     const review = watcher.review?.view === view ? watcher.review : new Review(view);
@@ -182,11 +195,15 @@ export class WatcherCatchUp {
     const after = afterPage(before, page, view.epoch);
     const upTo = (entry: PageEntry): WatchProgress =>
       withOffset(before, page.source, offsetBefore(entry, offsetIn(before, page.source), page.to));
-    // A client that accepts only a few events per connection must still make progress. The full state,
-    // however, must be received in one go.
-    const isStepwise = !watcher.isReady && !isWalking(before.checkpoint);
-    const left = watcher.deliver(entries, after.checkpoint, isStepwise ? (entry) => upTo(entry).checkpoint : undefined);
-    watcher.own = left ? upTo(left) : after;
-    return !left;
+    // Until `ready`, each event gets its own cursor, so that a client that accepts only a few events per connection
+    // still makes progress. The exception is the scan of all keys: the full state must be received in one go.
+    const hasCursorPerEvent = !watcher.isReady && !isWalking(before.checkpoint);
+    const firstUnsent = watcher.deliver(
+      entries,
+      after.checkpoint,
+      hasCursorPerEvent ? (entry) => upTo(entry).checkpoint : undefined,
+    );
+    watcher.own = firstUnsent ? upTo(firstUnsent) : after;
+    return !firstUnsent;
   }
 }

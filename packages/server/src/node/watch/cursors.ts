@@ -8,15 +8,19 @@ import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
 
-/** The signing purpose. It includes the format version, so a cursor in another format causes a reset. */
+/**
+ * The signing purpose. It includes the format version, so a cursor in another format fails verification, and its
+ * watcher gets the full state again.
+ */
 const PURPOSE = 'watch 1';
 const CURSOR = /^([\w-]+)\.([0-9a-z]{1,7})$/;
 const writer = new ByteWriter();
 
 /**
- * Encodes and verifies watch cursors. A cursor is a signed checkpoint, a dot, and a hash of the
- * watched keys. All watchers of a feed share the signed checkpoint, so it is encoded once. The
- * signature detects a corrupt cursor, which could otherwise skip changes.
+ * Encodes and verifies the cursors with which clients resume a watch. A cursor is `<signed checkpoint>.<tag>`. The
+ * *checkpoint* holds the watcher's read positions in the stores, and the *tag* is a hash of the watched namespace and
+ * key or prefix. Many watchers share one checkpoint, so it is encoded only once. The signature detects a corrupt
+ * cursor, which could otherwise skip changes.
  */
 export class Cursors {
   readonly #seal: Seal;
@@ -43,16 +47,17 @@ export class Cursors {
    * @throws INVALID_CURSOR if the text is not a cursor, or is a cursor for other keys
    */
   open(text: string, tag: string): Checkpoint | undefined {
-    const [, signed, itsTag] = CURSOR.exec(text) ?? [];
+    const [, signed, tagInCursor] = CURSOR.exec(text) ?? [];
     if (signed === undefined) throw invalid('This is not the cursor of a watch. Send the "id" of an event, or "now".');
     const bytes = this.#seal.open(PURPOSE, signed);
-    if (bytes && itsTag !== tag) throw invalid('This cursor belongs to a watch of another namespace, prefix or key.');
+    if (bytes && tagInCursor !== tag)
+      throw invalid('This cursor belongs to a watch of another namespace, prefix or key.');
     return bytes && decoded(new ByteReader(bytes));
   }
 }
 
 function invalid(detail: string): MeridianError {
-  return new MeridianError('INVALID_CURSOR', `${detail} Leave it out to get the whole state.`);
+  return new MeridianError('INVALID_CURSOR', `${detail} Omit the cursor to get the full state.`);
 }
 
 /** Optional numbers are written plus one, so that 0 means absent. */

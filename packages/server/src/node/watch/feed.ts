@@ -1,3 +1,8 @@
+// A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows), and has an *offset*
+// (read position) in each source. A *view* is one choice of sources for a namespace, and a *scope* is a watched key or
+// prefix. Watchers that have caught up on the same view all need the same pages, so a *feed* fetches each page once for
+// them.
+
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { WATCH_SCOPES_MAX } from '@meridian/core/protocol/calls';
@@ -26,6 +31,7 @@ export interface FeedDependencies {
   readonly log: Log;
   readonly pages: Pages;
   readonly catchUp: WatcherCatchUp;
+  /** How many watchers are sent a page before the feed yields to other work. */
   readonly watchersInTurn: number;
   /** Whether the node still uses this view of the namespace. */
   readonly isCurrent: (view: NamespaceView) => boolean;
@@ -58,7 +64,10 @@ export class Feed {
   /** The scopes requested from the sources. They may include keys of members that have left. */
   #scopes: readonly WatchScope[] | undefined;
   #progress: WatchProgress;
-  /** The last event per register, for deduplication: a register's row is written several times for one value. */
+  /**
+   * The last event per register, for deduplication: a register's row is written several times for one value.
+   * `joins` is the number of watchers that had joined when the event was sent.
+   */
   #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
   #joins = 0;
   /** Pages are delivered one at a time, so that a page's cursor never covers another page that is half delivered. */
@@ -69,7 +78,8 @@ export class Feed {
 
   constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
-    // The first watcher's watermark may omit stores that hold the keys of watchers that join later.
+    // A watermark says where a watcher could resume in other stores. In a view for single-partition watchers, the first
+    // watcher's watermark may omit stores that hold the keys of later watchers, so the feed starts without one.
     this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
     this.#dependencies = dependencies;
   }
@@ -135,7 +145,7 @@ export class Feed {
         pages.fetch(this.view, source, keys, from, waitMs).then(resolve, reject);
       });
       this.#interrupts.delete(source);
-      if (page && page !== 'interrupted') await this.#take(page, keys, joining);
+      if (page && page !== 'interrupted') await this.#processPage(page, keys, joining);
       await (page ? yieldToOthers(clock) : sleep(clock, RETRY_MS));
     }
     this.end();
@@ -146,7 +156,7 @@ export class Feed {
     return { scopes: this.#scopes, has: (key) => this.#byScope.has(key) };
   }
 
-  async #take(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
+  async #processPage(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
     if (page.reset || isBehind(page, this.#progress)) return this.end();
     const entries = await this.#dependencies.pages.entriesOf(this.view, page, keys);
     const delivered = this.#delivered.then(() => this.#deliver(page, entries, joining));
@@ -159,11 +169,12 @@ export class Feed {
     this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
     const after = afterPage(this.#progress, page, this.view.epoch);
     let served = 0;
-    for (const [member, its] of this.#batchesOf(page, entries, joining)) {
+    for (const [member, memberEntries] of this.#batchesOf(page, entries, joining)) {
       if (++served % watchersInTurn === 0) await yieldToOthers(clock);
-      if (this.#members.has(member)) this.#serve(member, page, its, after);
+      if (this.#members.has(member)) this.#serve(member, page, memberEntries, after);
     }
     this.#progress = after;
+    // A joining member that has reached the feed's offsets in all sources shares the feed's progress from now on.
     for (const member of joining) {
       const { own, unserved } = member;
       if (
@@ -188,7 +199,7 @@ export class Feed {
     const batches = new Map<Member, PageEntry[]>([...joining].map((member) => [member, []]));
     const offset = offsetIn(this.#progress, source);
     for (const entry of entries) {
-      const newFrom = isBeyond(entry, offset) ? this.#firstWithout(entry) : this.#joins;
+      const newFrom = isBeyond(entry, offset) ? this.#firstMemberLacking(entry) : this.#joins;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
         const isNew = member.number >= newFrom;
         if (!(member.own ? joining.has(member) && isBeyond(entry, offsetIn(member.own, source)) : isNew)) continue;
@@ -201,11 +212,14 @@ export class Feed {
   }
 
   /**
-   * The number of the first member that may lack this event. A tombstone can be removed and written again,
-   * and a member that joined in between has never seen it. An expiry has the same version as its value. If
-   * the row is written at that moment, no other list reports the expiry.
+   * Deduplicates a register's events. Returns the lowest `Member.number` that may lack this event: 0 for a new event.
+   * - A repeated put goes to nobody.
+   * - A repeated delete goes to the members that have joined since it was last sent. A tombstone can be removed and
+   *   written again, and a member that joined in between has never seen it.
+   * - Events with the same version but different types are not repeats. An expiry has the same version as its value,
+   *   and if the row is rewritten just as it expires, only that write reports the expiry.
    */
-  #firstWithout({ list, key, event: { type, version } }: PageEntry): number {
+  #firstMemberLacking({ list, key, event: { type, version } }: PageEntry): number {
     if (version === undefined || list !== WRITTEN) return 0;
     const last = this.#lastEvents.get(key);
     const isRepeated = last?.version === version && last.type === type;

@@ -16,15 +16,19 @@ const PAUSE_MS = 2_000;
 const RUNNING_MAX = 8;
 const OPTIONS = { requestId: 'watch', level: 'eventual', timeoutMs: 5_000 } as const;
 
+/** The state of one namespace's checks. */
 interface Checked {
+  /** When the last successful check began. */
   freshAtMs: number;
+  /** The earliest start of the next check. */
   dueAtMs: number;
 }
 
 /**
- * Keeps a watched strong namespace fresh while one of its stores is down or cannot write. Simply excluding that store
- * from the staleness would be wrong: only its own stream carries the values that it proposed. But every majority has
- * each acknowledged value, so the local store compares itself with a majority.
+ * Bounds the staleness reported to watchers of a strong namespace, while one of its stores is down or cannot write.
+ * Ignoring that store would be wrong: only its own replication stream carries the values that it proposed. But every
+ * majority has each acknowledged value. So a *check* runs anti-entropy (a *comparison*) for the namespace with a
+ * majority of its stores. Afterwards the local store has every value that was acknowledged before the check began.
  */
 export class MajorityChecks {
   readonly #context: MajorityContext;
@@ -77,15 +81,16 @@ export class MajorityChecks {
 
   async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
     // A store that has just started may still discover that its disk was rolled back to an old snapshot.
-    const counts = (peer: Peer): boolean => this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
-    const asked = this.#holders(namespace).filter(counts);
-    if (!this.#isMajority(namespace, asked)) return false;
-    const areTaken = await Promise.all(
-      asked.map((peer) => this.#comparison.takeRegistersOf(peer, namespace.id, OPTIONS).catch(() => false)),
+    const countsForMajority = (peer: Peer): boolean =>
+      this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
+    const queriedPeers = this.#holders(namespace).filter(countsForMajority);
+    if (!this.#isMajority(namespace, queriedPeers)) return false;
+    const succeeded = await Promise.all(
+      queriedPeers.map((peer) => this.#comparison.takeRegistersOf(peer, namespace.id, OPTIONS).catch(() => false)),
     );
     return this.#isMajority(
       namespace,
-      asked.filter((peer, at) => areTaken[at] && counts(peer)),
+      queriedPeers.filter((peer, at) => succeeded[at] && countsForMajority(peer)),
     );
   }
 

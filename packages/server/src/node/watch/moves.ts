@@ -1,3 +1,8 @@
+// A watcher reads each key from one replica, its *source*. A *view* is one choice of sources for a namespace, and a
+// *detour* is a view whose sources are not the nearest replicas. To *move* to another view, a watcher needs a
+// *watermark* from its current sources: for each other store, a sequence up to which the watcher already has that
+// store's data. Without one it is *reset*, and must receive the full state again.
+
 import type { StoreId } from '@meridian/core/base/ids';
 import { type Checkpoint, cursorActionFor } from '@meridian/core/replication/watch/checkpoint';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
@@ -8,6 +13,7 @@ import type { Detours, NamespaceView, ScopedView, Views } from './views.ts';
 /** Matches no key, because keys are never empty. A page for this scope has a watermark and no rows. */
 const NO_KEYS = keysIn([{ text: '', isPrefix: false }]);
 
+/** A test of whether a store currently provides a watermark. `outcome` is unset while the test runs. */
 interface Probe {
   outcome?: 'watermark' | 'no watermark' | 'no response';
   readonly ended: Promise<void>;
@@ -41,32 +47,36 @@ export class Moves {
     const detours = step === 'stays' ? undefined : this.#views.detoursIn(name);
     if (!detours) return nearest;
     const allBut = (ids: readonly StoreId[]) => detours.usable.filter((id) => !ids.includes(id));
-    // A watcher from another node resumes at the sources in its cursor, if this node assigns them the same partitions. This does
-    // not apply to an eventual namespace, where a store gets a watermark within seconds unless it lags.
+    // Look for a detour on which the watcher keeps its sources. A watcher that comes from another node, and would be
+    // reset, tries the sources in its cursor. That works if this node assigns them the same partitions. It is not tried
+    // in an eventual namespace, where a store gets a watermark within seconds unless it lags.
     const resumes = !former && step === 'reset' && nearest.view.of.mode === 'strong';
-    const kept = resumes
+    const formerSourcesView = resumes
       ? this.#views.avoiding(name, scope, allBut([...checkpoint.offsets.keys()]))
       : former && this.#views.keeping(former, scope);
-    const staying = kept && stepTo(kept) === 'stays' ? kept : undefined;
-    if (step === 'reset') return staying ?? nearest;
-    if (staying && !detours.isCalm) return staying;
+    const unchangedView = formerSourcesView && stepTo(formerSourcesView) === 'stays' ? formerSourcesView : undefined;
+    if (step === 'reset') return unchangedView ?? nearest;
+    // Do not move voluntarily while stores are still coming and going.
+    if (unchangedView && !detours.isCalm) return unchangedView;
 
+    // Prefer *safe* sources: those that have not failed a probe, so that the watcher can move again later.
     const probes = this.#probes.get(detours) ?? new Map<StoreId, Probe>();
     this.#probes.set(detours, probes);
-    const found = (outcome: Probe['outcome']) =>
+    const storesWith = (outcome: Probe['outcome']) =>
       [...probes].flatMap(([id, probe]) => (probe.outcome === outcome ? id : []));
-    const unsafe = [...found('no watermark'), ...found('no response')];
+    const unsafe = [...storesWith('no watermark'), ...storesWith('no response')];
     const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafe.includes(id));
-    if (staying && !isSafe(nearest)) return staying;
+    if (unchangedView && !isSafe(nearest)) return unchangedView;
     const safest = isSafe(nearest) ? nearest : this.#views.avoiding(name, scope, unsafe);
-    // If this must be the watcher's last move, the stores that have restarted already are the least likely to stop.
-    const target = isSafe(safest) ? safest : this.#views.avoiding(name, scope, allBut(found('no watermark')));
-    const awaited = target.view.sources.flatMap((id) => {
+    // Without safe sources, the watcher cannot move again. It then picks the stores that have no watermark: they have
+    // just restarted, and so are the least likely to stop next.
+    const target = isSafe(safest) ? safest : this.#views.avoiding(name, scope, allBut(storesWith('no watermark')));
+    const runningProbes = target.view.sources.flatMap((id) => {
       const probe = probes.get(id) ?? this.#probe(target.view, id, detours.usable);
       probes.set(id, probe);
       return probe.outcome ? [] : probe.ended;
     });
-    if (awaited.length > 0) return Promise.all(awaited);
+    if (runningProbes.length > 0) return Promise.all(runningProbes);
     return stepTo(target) === 'reset' ? nearest : target;
   }
 

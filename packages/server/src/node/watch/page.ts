@@ -1,4 +1,5 @@
-// The request and result types for a page of changes from a watched store, and their wire encoding.
+// The request and result types for a *page*, and their wire encoding. A page is a batch of the changes that a store has
+// after a watcher's *offset* (its read position in that store).
 
 import type { NamespaceId, StoreId, StoreName } from '@meridian/core/base/ids';
 import { WATCH, type WatchCall, type WatchOffset, type WatchResult } from '@meridian/core/protocol/calls';
@@ -34,16 +35,21 @@ export interface PageRow extends RowOffset {
 
 /** A store's changes after a given offset, for watchers. */
 export interface WatchPage {
-  /** Set if the store cannot report every change since that offset. The page then has no rows. */
+  /** Set if the store cannot report every change since that offset, so the watcher must start over. `rows` is empty. */
   readonly reset: ResetReason | null;
   readonly rows: readonly PageRow[];
+  /** The offset after this page. */
   readonly to: SourceOffset;
   /** Whether a watcher at `to` has everything that is visible in the store. */
   readonly isComplete: boolean;
   /** The store's clock. It may be behind `to`, if that offset comes from another store. */
   readonly clockMs: number;
-  /** The store's watermark and epoch before it read the page. */
+  /**
+   * For each other store, a sequence up to which this store had that store's data before it read the page. After a
+   * complete page, a watcher can resume in the other stores at these sequences.
+   */
   readonly watermark: VersionVector;
+  /** The store's layout epoch before it read the page. */
   readonly epoch: number;
   readonly waitedMs: number;
   /** How stale the store was after the wait. */

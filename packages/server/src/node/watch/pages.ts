@@ -1,3 +1,6 @@
+// A watcher reads each key from one replica, its *source*. A *page* is a batch of the rows that changed there after the
+// watcher's *offset* (read position). A *view* says which store is the source of each key of a namespace.
+
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { BrokenInvariant } from '@meridian/core/base/invariant';
 import { watchResult } from '@meridian/core/protocol/calls';
@@ -132,6 +135,7 @@ export class Pages {
     });
     const values = withValues ? entries.flatMap(({ event }) => valuesOf(event)) : [];
     if (values.every(({ plainBytes }) => plainBytes === undefined)) return entries;
+    // Some values are compressed. Decompress them in one batch, and put them back into their events in order.
     const plain = (await this.#context.valueCompressor.decompress(values))[Symbol.iterator]();
     return entries.map((entry) => {
       const { event } = entry;
@@ -142,10 +146,11 @@ export class Pages {
   }
 
   #eventOf({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
-    const showing = { ...viewOptionsOf(this.#context, namespace, record), nowMs };
-    const values = seenValues(this.#context, this.#tokens, key, record, showing);
+    const viewOptions = { ...viewOptionsOf(this.#context, namespace, record), nowMs };
+    const values = seenValues(this.#context, this.#tokens, key, record, viewOptions);
     const [first] = record.siblings;
     const isStrong = namespace.mode === 'strong';
+    // For a deleted strong key, `ABSENT_ENTRY` marks the context token as coming from a read that found no value.
     const seen =
       isStrong && first?.body === null
         ? { vector: new Map([...record.vector, [ABSENT_ENTRY, 1 as Sequence]]) }
@@ -154,7 +159,8 @@ export class Pages {
     const bareContext = isPlainRecord(record) ? context : this.#tokens.context(key, contextOfAll(record, false));
     const ofKey = { key: plainKeyOf(key), context, bareContext, version: isStrong ? first?.dot.sequence : undefined };
     if (values.length > 0) return { type: 'put', ...ofKey, values };
-    return { type: 'delete', ...ofKey, isExpired: isShown(record, { ...showing, nowMs: 0 }) };
+    // A record that has no value now, but would have had one at time 0, has expired and was not deleted.
+    return { type: 'delete', ...ofKey, isExpired: isShown(record, { ...viewOptions, nowMs: 0 }) };
   }
 }
 

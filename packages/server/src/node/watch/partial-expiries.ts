@@ -18,8 +18,9 @@ export function partialEndsOf(record: VersionedRecord, bytes: Uint8Array): reado
 }
 
 /**
- * Remembers the partial expiries of the rows that this process has served to watchers. The store's
- * index has only the time at which a whole row is dead.
+ * Remembers the partial expiries of the rows that this process has served to watchers. A watcher needs an event for
+ * each of them, but the store's index has only the time at which an entire row expires. Memory is limited, so a watcher
+ * that would miss an evicted expiry is *reset*: it receives the full state again.
  */
 export class PartialExpiries {
   readonly #keysMax: number;
@@ -68,8 +69,9 @@ export class PartialExpiries {
   }
 
   /**
-   * Two times suffice: the latest past time, for watchers that are behind, and the earliest future time.
-   * A reset recovers the later expiries.
+   * Records that watchers must be reset when they pass `endMs`, the time of an evicted expiry. Two such times per
+   * namespace suffice: the latest past one, for watchers that are behind, and the earliest future one. The reset at
+   * that time serves all rows again, which restores the later expiries.
    */
   #resetAt(namespace: NamespaceId, endMs: number, nowMs: number): void {
     const times = [...(this.#resetsAtMs.get(namespace) ?? []), endMs];

@@ -1,3 +1,8 @@
+// Pure functions that track how far a watcher has read. It reads each key from one replica, its *source*, in *pages*
+// (batches of changed rows). Its *checkpoint* holds an *offset* (read position) per source, and a *watermark*: for each
+// store, a sequence up to which the watcher has that store's data. The watermark lets it resume at other sources. A
+// page is *complete* if it reaches the end of its source's changes.
+
 import type { StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import {
@@ -12,12 +17,14 @@ import type { FetchedPage } from './pages.ts';
 /** What a source guaranteed with its last complete page. */
 interface SourceGuarantee {
   readonly watermark: Watermark;
+  /** The time as of which the source had all writes. `null` if unknown. */
   readonly freshAtMs: number | null;
 }
 
 /** The position of a watcher, or of all watchers of a feed: the checkpoint for its cursor, and its sources' guarantees. Immutable. */
 export interface WatchProgress {
   readonly checkpoint: Checkpoint;
+  /** The guarantee of each source that has sent a complete page. */
   readonly vouched: ReadonlyMap<StoreId, SourceGuarantee>;
 }
 
@@ -37,7 +44,10 @@ export function withOffset(
   return { checkpoint: { ...checkpoint, offsets: new Map(checkpoint.offsets).set(source, offset) }, vouched };
 }
 
-/** Call this before the watcher receives rows that have partial expiries up to this time. */
+/**
+ * Records that part of a key, such as one sibling, may expire as late as `partsUntilMs`. Call it before the watcher
+ * receives that key's row.
+ */
 export function withPartsUntil(progress: WatchProgress, partsUntilMs: number): WatchProgress {
   const { checkpoint } = progress;
   return partsUntilMs > (checkpoint.partsUntilMs ?? 0)
@@ -50,7 +60,8 @@ export function afterPage(before: WatchProgress, page: FetchedPage, epoch: numbe
   const { source, to, freshAtMs } = page;
   assertContinues(before, page);
   const progress = withOffset(before, source, laterOf(offsetIn(before, source), to));
-  // Rows move within the index, so only reaching its end proves that the watcher has everything that the source had.
+  // A rewritten row moves to the end of the change index. So only a complete page proves that the watcher has
+  // everything that the source had.
   if (!page.isComplete) return progress;
   const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
   const vouched = new Map(before.vouched).set(source, { watermark, freshAtMs });
@@ -76,15 +87,16 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, s
 }
 
 /**
- * A node that has just started has no watermark yet, or only a partial one. The watcher's previous
- * watermark is then still valid, because the watcher has only advanced since.
+ * Updates the watcher's watermark with the one that its sources report `now`. A source that has just started has no
+ * watermark yet, or only a partial one. The previous entries are then kept. They are still valid, because the watcher
+ * has only advanced since.
  */
 function newerOf(before: Watermark | undefined, now: Watermark): Watermark {
   if (before?.epoch === now.epoch) return { ...now, sequences: new Map([...before.sequences, ...now.sequences]) };
   return before && now.sequences.size === 1 && before.sequences.size > 1 ? before : now;
 }
 
-/** The watcher has every write that any region had acknowledged this long ago. */
+/** Returns an age in ms, such that the watcher has every write acknowledged before then. `null` if unknown. */
 export function stalenessOf({ checkpoint, vouched }: WatchProgress, nowMs: number): number | null {
   const times = [...checkpoint.offsets.keys()].map((source) => vouched.get(source)?.freshAtMs ?? null);
   return times.includes(null) ? null : Math.max(0, Math.ceil(nowMs - Math.min(...(times as number[]))));

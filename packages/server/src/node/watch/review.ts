@@ -5,14 +5,16 @@ import { type Pages, partsUntilMsOf } from './pages.ts';
 import type { NamespaceView } from './views.ts';
 
 /**
- * A scan of a watcher's keys that sends the watcher no events. It makes the sources record the partial expiries of these rows
- * (`PartialExpiries`), which they would not know for rows that the watcher received from elsewhere.
+ * A scan of a watcher's keys that sends the watcher no events. A *partial expiry* is the time at which part of a key,
+ * such as one sibling, expires. The stores that a watcher reads (its *sources*) know these times only for rows that
+ * they have served. After the watcher changes sources, or a source restarts, this scan makes them serve every row once,
+ * in pages (batches), so that they can report those expiries.
  */
 export class Review {
   readonly view: NamespaceView;
   /** The last partial expiry among the rows so far. */
   partsUntilMs = 0;
-  /** The offset per unfinished source. `null` before the source's first page. */
+  /** The read position per unfinished source. `null` before the source's first page. */
   readonly #offsets: Map<StoreId, SourceOffset | null>;
 
   constructor(view: NamespaceView) {
@@ -32,6 +34,7 @@ export class Review {
       if (!page || page.reset) return false;
       const entries = await pages.entriesOf(this.view, page, keys, false);
       this.partsUntilMs = Math.max(this.partsUntilMs, partsUntilMsOf(entries));
+      // The first page has only the source's current position. `walkFrom: ''` starts the scan at the first key.
       if (page.isComplete) this.#offsets.delete(source);
       else this.#offsets.set(source, from ? page.to : { ...page.to, walkFrom: '' });
       return true;

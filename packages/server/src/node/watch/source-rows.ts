@@ -1,3 +1,8 @@
+// Finds the rows for a *page*: a batch of the changes that this store has after a watcher's *offset* (read position). A
+// page draws on three lists. *Written* rows come from the change index, in sequence order. *Expired* rows come from the
+// index of dead (deleted or expired) rows, in time order. *Existing* rows come from a scan in key order, and only while
+// the watcher fetches the full state: `walkFrom` in the offset is then the key at which that scan continues.
+
 import {
   endOfNamespace,
   NO_SEQUENCE,
@@ -66,11 +71,11 @@ export class SourceRows {
   }
 
   async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ListBatch<keyof SourceOffset>> {
-    const [written, whole] = (await this.#byKey(request, from, nowMs)) ?? [
+    const [written, fullyExpired] = (await this.#byKey(request, from, nowMs)) ?? [
       await this.#written(request, from),
       await this.#expired(request, from, nowMs),
     ];
-    const expired = await this.#withPartial(request, from, whole);
+    const expired = await this.#withPartial(request, from, fullyExpired);
     const isAtEnd = written.isComplete && expired.isComplete;
     // The key scan continues only once the index is exhausted. Otherwise garbage collection of tombstones could overtake a long scan.
     const existing = isAtEnd && from.walkFrom !== null ? await this.#existing(request, from.walkFrom) : undefined;
@@ -89,9 +94,9 @@ export class SourceRows {
     nowMs: number,
   ): Promise<readonly [Written, Expired] | undefined> {
     const { sequence } = this.#store;
-    const [scope, another] = request.keys.scopes;
+    const [scope, secondScope] = request.keys.scopes;
     const isBehind = sequence - from.sequence > this.#limits.rowsMax || nowMs - from.timeMs > BEHIND_MS;
-    if (!scope || another || !isBehind || sequence < from.sequence) return undefined;
+    if (!scope || secondScope || !isBehind || sequence < from.sequence) return undefined;
     const page = await this.#store.scan(...rangeOf(request, scope), this.#limits);
     if (!page.isComplete) return undefined;
     const rows = page.rows
@@ -140,7 +145,7 @@ export class SourceRows {
     return { rows, to: { timeMs: next.deadFromMs, expiredUpTo: next.sequence }, isComplete: false };
   }
 
-  /** Adds the rows that had a partial expiry in the same interval, and sorts all rows. */
+  /** Adds the rows of which only a part, such as one sibling, expired in the same interval, and sorts all rows. */
   async #withPartial(request: PageRequest, from: SourceOffset, expired: Expired): Promise<Expired> {
     const to = { ...from, ...expired.to };
     if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
@@ -155,7 +160,10 @@ export class SourceRows {
     return { ...expired, rows: rows.sort((one, other) => one.timeMs - other.timeMs || one.sequence - other.sequence) };
   }
 
-  /** Deleted rows are included. A watcher needs their versions to recognize an older value that another store sends later. */
+  /**
+   * Continues the key scan. Deleted rows are included, because a watcher needs their versions to recognize an older
+   * value that another store sends later.
+   */
   async #existing(request: PageRequest, walkFrom: string): Promise<ListBatch<'walkFrom'>> {
     const range = rangeOf(request, request.keys.scopes[0] as WatchScope, walkFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
@@ -177,7 +185,10 @@ function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, tim
   return { list, key, sequence, timeMs, record };
 }
 
-/** Lists only the rows that had a value. The index also lists a register's tombstone, at the time when its idempotency keys expire. */
+/**
+ * Converts dead rows to expired rows. Deleted rows are omitted: the index of dead rows also lists a register's
+ * tombstone, at the time when its idempotency keys expire, but no value expires then.
+ */
 function expiredOf(rows: readonly StoredRow[]): readonly PageRow[] {
   return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
 }

@@ -1,3 +1,8 @@
+// A watcher reads each key from one replica, its *source*, by requesting *pages*: batches of the rows that changed
+// after its *offset* (read position). Each page also states the store's staleness, and its *watermark*: the sequences
+// at which the watcher could resume in other stores. If the store can no longer report every change since the offset,
+// as after garbage collection, the page demands a *reset*, and the watcher fetches the full state again.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
@@ -28,9 +33,10 @@ type Dependencies = Clocks &
 /** The maximum clock skew between two nodes. An offset that is further ahead comes from a faulty clock. */
 const CLOCK_SKEW_MS_MAX = 5_000;
 
+/** A page request that waits for a commit to one of its keys. */
 interface Waiter {
   readonly request: PageRequest;
-  /** No row up to this sequence is wanted. */
+  /** The commits up to this sequence have not touched the request's keys. */
   sequence: Sequence;
   readonly wake: () => void;
 }
@@ -71,9 +77,10 @@ export class WatchSource {
     const { clock, store } = this.#context;
     const beganAtMs = clock.monotonicMs();
     const namespace = this.#ensureServing(request);
-    const flagged = namespace.mode === 'strong' ? this.#flags.watch(namespace.id) : undefined;
+    // Watchers see a strong value only once its row is flagged as chosen. This has such flags written without delay.
+    const flagsWritten = namespace.mode === 'strong' ? this.#flags.watch(namespace.id) : undefined;
     // A watcher that catches up must see a write that this node has just acknowledged.
-    if (request.waitMs === 0) await flagged;
+    if (request.waitMs === 0) await flagsWritten;
     try {
       if (!request.from) return await this.#currentOffsetPage(request);
       const isAtEnd =
@@ -159,7 +166,7 @@ export class WatchSource {
         namespace.mode === 'strong' ? this.#unshown.stalenessMs(request) : this.#stalenessMs(namespace, request),
     };
     const found = await this.#rows.after(request, from, before.clockMs);
-    // Removals, in contrast, must be checked afterwards.
+    // Whether garbage collection has removed rows that the watcher needs, in contrast, must be checked afterwards.
     await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
     if (catalog.layout.epoch > before.epoch + 1) throw notReady();
@@ -200,6 +207,8 @@ export class WatchSource {
     if (upTo > from.sequence) return 'removed';
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
     if (this.#partial.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
+    // The offset holds the sum of `untracedTimes`, which changes with each such removal. An offset that is new to this
+    // store has no sum yet, so the removal times are compared with the offset's time instead.
     const isUntraced =
       from.untraced === null
         ? Math.max(...untracedTimes) > from.timeMs - CLOCK_SKEW_MS_MAX
@@ -208,8 +217,9 @@ export class WatchSource {
   }
 
   /**
-   * The latest times at which values were removed in a way that cannot be compared with an offset. A
-   * removal time from a faulty clock is one such case.
+   * An *untraced* removal leaves no sequence or time from which to tell whether a watcher has seen it. Returns the time
+   * of the latest one of each kind, or 0: the removal of values whose tombstones the store never held, that of a
+   * register whose row still had a value, and that of a row whose expiry time came from a faulty clock.
    */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
     const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
@@ -234,10 +244,10 @@ export class WatchSource {
   /** A corrupt row is omitted. It is repaired from the other replicas, and then arrives as a change. */
   #isServed(row: PageRow, clockMs: number): boolean {
     invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
-    const isWhole = isReadable(row.record);
-    if (isWhole) this.#partial.onServed(row, clockMs);
+    const isIntact = isReadable(row.record);
+    if (isIntact) this.#partial.onServed(row, clockMs);
     else this.#context.localStore.onCorrupt(row.key);
-    return isWhole;
+    return isIntact;
   }
 }
 

@@ -11,12 +11,13 @@ import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
 
 /**
- * The interval between scans of the pending keys. It is slightly shorter than a feed's wait for a
- * page, so that an idle feed gets a fresh scan each time.
+ * The interval between scans of the pending keys. It is slightly shorter than the time for which idle watchers wait for
+ * a change before they poll again, so that each poll gets a new scan.
  */
 const SCAN_MS = 200;
 /** A scan is discarded once its namespace has not been queried for this long. */
 const KEPT_MS = 10_000;
+/** The most concurrent reads of pending keys' rows. */
 const READS_MAX = 256;
 const UNKNOWN = Number.NEGATIVE_INFINITY;
 
@@ -29,21 +30,23 @@ export interface UnshownDependencies {
 interface PendingKey {
   /** The key's row reflects all writes acknowledged by this time. */
   freshAtMs: number;
-  /** Once the row shows this version, it is as fresh as the store was when the version was found. */
+  /** A version that the row holds but does not show yet. Once it does, the key's `freshAtMs` advances to this one. */
   awaited?: { readonly version: number; readonly freshAtMs: number } | undefined;
 }
 
 interface PendingScan {
   readonly atMs: number;
-  /** Applies to the keys that are not in `doubted`. */
+  /** The rows of all keys that are not in `doubted` reflect all writes acknowledged by this time. */
   readonly freshAtMs: number;
+  /** The keys that were pending at this scan. */
   readonly doubted: ReadonlyMap<RecordKey, PendingKey>;
 }
 
 /**
- * Computes how stale the rows of a strong namespace are for watchers. A store can have all writes without
- * showing them yet: a value is accepted but not flagged as chosen, or is still in a transaction's intent. Such a
- * key keeps the freshness that it had at the last scan before it became pending.
+ * Computes how stale the rows of a strong namespace are for watchers. A row *shows* a value to watchers only once the
+ * value is flagged as chosen. So a store can have all writes without showing them yet: a value is accepted but not
+ * flagged, or is still in a transaction's intent. Such a key is *pending*. It keeps the freshness that it had at the
+ * last scan before it became pending.
  */
 export class UnshownValues {
   readonly #context: MajorityContext;
@@ -72,8 +75,8 @@ export class UnshownValues {
   #scan(id: NamespaceId, last: PendingScan | undefined, nowMs: number): PendingScan {
     const { strong } = this.#dependencies;
     const behindMs = stalenessMs(this.#context, id);
-    const heldAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
-    const freshAtMs = strong.knowsAllPending() ? heldAtMs : UNKNOWN;
+    const storeFreshAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
+    const freshAtMs = strong.knowsAllPending() ? storeFreshAtMs : UNKNOWN;
     const doubted = new Map<RecordKey, PendingKey>();
     for (const key of strong.pendingKeys()) {
       if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
@@ -93,22 +96,28 @@ export class UnshownValues {
     return scan;
   }
 
+  /** Reads a pending key's row, and advances the key's freshness if the row shows the version that was awaited. */
   async #update(key: RecordKey, doubted: PendingKey, freshAtMs: number): Promise<void> {
     const flag = this.#dependencies.strong.chosenFlags.of(key);
     this.#reads += 1;
     const state = await this.#stateOf(key).finally(() => this.#reads--);
     if (!state) return;
     const { accepted, committed, missed } = state;
-    const shown = committed?.value?.version ?? 0;
+    const shownVersion = committed?.value?.version ?? 0;
+    // The row may lack a chosen value altogether, so the version to wait for is unknown.
     const isMissing = missed || (flag && (!accepted || compareBallots(flag.ballot, accepted.ballot) > 0));
-    const held = [accepted?.value, accepted?.value?.markers?.intent?.next, committed?.value?.markers?.intent?.next];
-    const version = isMissing ? Number.POSITIVE_INFINITY : Math.max(...held.map((value) => value?.version ?? 0));
-    const reached = version <= shown ? { version, freshAtMs } : doubted.awaited;
-    if (reached && reached.version <= shown) {
+    const candidates = [
+      accepted?.value,
+      accepted?.value?.markers?.intent?.next,
+      committed?.value?.markers?.intent?.next,
+    ];
+    const version = isMissing ? Number.POSITIVE_INFINITY : Math.max(...candidates.map((value) => value?.version ?? 0));
+    const reached = version <= shownVersion ? { version, freshAtMs } : doubted.awaited;
+    if (reached && reached.version <= shownVersion) {
       doubted.freshAtMs = reached.freshAtMs;
       doubted.awaited = undefined;
     }
-    if (version > shown && !isMissing) doubted.awaited ??= { version, freshAtMs };
+    if (version > shownVersion && !isMissing) doubted.awaited ??= { version, freshAtMs };
   }
 
   /** `undefined` if the row is missing or unreadable. The key then stays in doubt. */

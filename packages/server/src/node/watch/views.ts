@@ -1,3 +1,8 @@
+// A watcher reads each partition from one replica, its *source*, in *pages* (batches of changed rows). When its sources
+// change, the watcher *moves*. That uses up its *watermark*, the positions at which it can resume in other stores. If
+// it must move again before its new sources have provided another watermark, it is *reset*, and receives the full state
+// again. The choice of sources therefore avoids needless changes.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
@@ -20,10 +25,13 @@ export type ViewDependencies = Pick<
   'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'peers' | 'placement' | 'self' | 'status' | 'store' | 'upgrade'
 >;
 
-/** A store that has returned no page for this long is avoided for a while, even if its node seems healthy. */
+/** A store that has returned no page for this long is avoided for `AVOIDED_MS`, even if its node seems healthy. */
 const FAILING_MS = 1_000;
-const SHUNNED_MS = 3_000;
-/** A node that has just started may be able to use its own store shortly. Two moves in that time, away and back, would cause a reset. */
+const AVOIDED_MS = 3_000;
+/**
+ * For this long after startup, a node whose own store is not usable yet rejects watchers. They would otherwise move
+ * twice, to another store and back, which causes a reset.
+ */
 const STARTING_MS = 3_000;
 /** A peer that has been connected for this long has reported in a ping whether it is still verifying its disk. */
 const RETURNING_MS = 2 * PING_MS;
@@ -52,6 +60,7 @@ export interface NamespaceView extends View {
 
 export interface ScopedView {
   readonly view: NamespaceView;
+  /** Set if the watched keys are all in one partition. */
   readonly focus?: Focus;
 }
 
@@ -75,6 +84,7 @@ interface Sourcing {
   readonly ids: readonly StoreId[];
   /** The source of each partition that has one. */
   readonly assigned: readonly (StoreId | undefined)[];
+  /** The stores that hold the namespace, but cannot be used as sources at the moment. */
   readonly absent: readonly StoreName[];
   /** The view of all partitions, unless a partition has no source. */
   readonly whole: NamespaceView | undefined;
@@ -94,7 +104,7 @@ export class Views {
   readonly #hadData: boolean;
   readonly #byName = new Map<string, Sourcing>();
   readonly #failingSinceMs = new Map<StoreName, number>();
-  readonly #shunnedUntilMs = new Map<StoreName, number>();
+  readonly #avoidedUntilMs = new Map<StoreName, number>();
 
   constructor(context: ViewDependencies) {
     this.#context = context;
@@ -115,9 +125,9 @@ export class Views {
     const { catalog } = this.#context;
     const sourcing = this.#sourcingOf(name);
     const { namespace, assigned, whole } = sourcing;
-    const only = this.#onlyPartitionOf(namespace, scope);
-    if (only === undefined && whole) return { view: whole };
-    const partition = only ?? (assigned.indexOf(undefined) as Partition);
+    const onlyPartition = this.#onlyPartitionOf(namespace, scope);
+    if (onlyPartition === undefined && whole) return { view: whole };
+    const partition = onlyPartition ?? (assigned.indexOf(undefined) as Partition);
     const replicas = catalog.replicasAt(namespace, partition, this.#servingSide());
     const source = assigned[partition];
     if (!source) throw noSourceReached(replicas);
@@ -139,19 +149,25 @@ export class Views {
 
   /** The detour that keeps the sources of an earlier view, unless one of them is no longer a healthy replica. */
   keeping(former: NamespaceView, scope: WatchScope): ScopedView | undefined {
-    return this.#detour(former.of.name, scope, `keeping ${former.assignment}`, ({ namespace }, fit) => (partition) => {
-      const id = former.assigned[former.sources.length === 1 ? 0 : partition] as StoreId;
-      const replicas = this.#context.catalog.replicasAt(namespace, partition, this.#servingSide());
-      return fit.includes(id) && replicas.some(({ store }) => store === storeNameOf(id)) ? id : undefined;
-    });
+    return this.#detour(
+      former.of.name,
+      scope,
+      `keeping ${former.assignment}`,
+      ({ namespace }, healthyIds) =>
+        (partition) => {
+          const id = former.assigned[former.sources.length === 1 ? 0 : partition] as StoreId;
+          const replicas = this.#context.catalog.replicasAt(namespace, partition, this.#servingSide());
+          return healthyIds.includes(id) && replicas.some(({ store }) => store === storeNameOf(id)) ? id : undefined;
+        },
+    );
   }
 
   /** The detour that reads the `avoided` stores only for partitions that have no other healthy replica. */
   avoiding(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
-    return this.#detour(name, scope, `avoiding ${avoided.join()}`, (sourcing, fit) => {
+    return this.#detour(name, scope, `avoiding ${avoided.join()}`, (sourcing, healthyIds) => {
       const others = this.#assign(
         sourcing.namespace,
-        fit.filter((id) => !avoided.includes(id)),
+        healthyIds.filter((id) => !avoided.includes(id)),
         sourcing,
       );
       return (partition) => others[partition] ?? sourcing.assigned[partition];
@@ -161,22 +177,24 @@ export class Views {
   #detour(
     name: string,
     scope: WatchScope,
-    asked: string,
-    chooser: (sourcing: Sourcing, fit: readonly StoreId[]) => (partition: Partition) => StoreId | undefined,
+    detourName: string,
+    chooser: (sourcing: Sourcing, healthyIds: readonly StoreId[]) => (partition: Partition) => StoreId | undefined,
   ): ScopedView | undefined {
     const { view: nearest, focus } = this.of(name, scope);
     const sourcing = this.#sourcingOf(name);
     const { namespace, ids, usable } = sourcing;
     const { found, views } = this.#detoursOf(sourcing);
-    const only = this.#onlyPartitionOf(namespace, scope);
-    const cacheKey = `${asked} ${only}`;
+    const onlyPartition = this.#onlyPartitionOf(namespace, scope);
+    const cacheKey = `${detourName} ${onlyPartition}`;
     if (found.has(cacheKey)) return found.get(cacheKey);
-    const fit = usable.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
-    const assigned = (only === undefined ? ALL_PARTITIONS : [only]).map(chooser(sourcing, fit));
+    const healthyIds = usable.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
+    const assigned = (onlyPartition === undefined ? ALL_PARTITIONS : [onlyPartition]).map(
+      chooser(sourcing, healthyIds),
+    );
     found.set(cacheKey, undefined);
     if (!assigned.every((id) => id !== undefined)) return undefined;
-    const made = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
-    const view = views.get(detourCacheKeyOf(made)) ?? made;
+    const newView = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
+    const view = views.get(detourCacheKeyOf(newView)) ?? newView;
     views.set(detourCacheKeyOf(view), view);
     // An all-partitions cursor holds this partition's offset in its nearest source, not in the detour's source.
     found.set(cacheKey, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
@@ -218,6 +236,7 @@ export class Views {
     }
   }
 
+  /** Returns a namespace's sources, recomputed if any input has changed. Unchanged views keep their identity. */
   #sourcingOf(name: string): Sourcing {
     const { catalog, placement, status, clock } = this.#context;
     ensureMayRead(this.#context);
@@ -238,11 +257,11 @@ export class Views {
     const assigned = this.#assign(namespace, usable, before);
     const present = new Set(usable.map(storeNameOf));
     const absent = stores.map((store) => store.name).filter((store) => !present.has(store));
-    const made = assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined;
-    const isUnchanged = made !== undefined && before?.whole !== undefined && isSame(before.whole, made);
+    const newView = assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined;
+    const isUnchanged = newView !== undefined && before?.whole !== undefined && isSame(before.whole, newView);
     const keepsFocused = isUnchanged && before.absent.join() === absent.join();
     const focused = keepsFocused ? before.focused : new Map<string, NamespaceView>();
-    const whole = isUnchanged ? before.whole : made;
+    const whole = isUnchanged ? before.whole : newView;
     const serversSinceMs = before?.servers === servers ? before.serversSinceMs : clock.monotonicMs();
     const sourcing = { namespace, state, ids, assigned, absent, whole, focused, usable, servers, serversSinceMs };
     this.#byName.set(name, sourcing);
@@ -257,7 +276,7 @@ export class Views {
     const [name, nowMs] = [storeNameOf(id), this.#context.clock.monotonicMs()];
     const sinceMs = this.#failingSinceMs.get(name) ?? nowMs;
     this.#failingSinceMs.set(name, sinceMs);
-    if (nowMs - sinceMs >= FAILING_MS) this.#shunnedUntilMs.set(name, nowMs + SHUNNED_MS);
+    if (nowMs - sinceMs >= FAILING_MS) this.#avoidedUntilMs.set(name, nowMs + AVOIDED_MS);
   }
 
   #idOf(name: StoreName): StoreId | undefined {
@@ -268,14 +287,17 @@ export class Views {
 
   #serversOf(ids: readonly StoreId[]): string {
     const { self, peers } = this.#context;
-    const named = ids.map((id) => {
+    const descriptions = ids.map((id) => {
       const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
       return peer ? `${id} ${peer.node} ${peer.upAtMs}` : id;
     });
-    return named.join();
+    return descriptions.join();
   }
 
-  /** A move is costly, so a missed ping does not cause one. A node also never leaves its own store for being slow. */
+  /**
+   * Rates a store as a source, from `WELL` to `VERY_SLOW`. A move is costly, so one missed ping does not worsen the
+   * grade. The node's own store is always graded `WELL`.
+   */
   #gradeOf(id: StoreId, before: Sourcing | undefined): Grade {
     const { self, peers, clock } = this.#context;
     const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
@@ -287,7 +309,7 @@ export class Views {
 
   #isUsable(name: StoreName): boolean {
     const { self, status, peers, clock } = this.#context;
-    if ((this.#shunnedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
+    if ((this.#avoidedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
     if (name !== self.store) return peers.isStoreServing(name) && peers.ofStore(name)?.isBootstrapped === true;
     return status.mayVote && status.isStoreReachable;
   }
@@ -312,7 +334,7 @@ export class Views {
     });
   }
 
-  /** Watchers stay on the old layout for as long as it takes part in decisions. */
+  /** During a layout change, watchers read the replicas of the old layout for as long as these count in quorums. */
   #servingSide(): 'before' | 'after' {
     return PHASE_RULES[this.#context.catalog.change?.phase ?? 'stable'].deciding === 'after' ? 'after' : 'before';
   }

@@ -16,7 +16,7 @@ import type { LongPollResult, PermissionCheck, ReadWait, Watch, WatchSink } from
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
 /**
  * A new watch emits no event for a change that its replica already had, but the replica being read may receive that change
- * later. So the key is also reread after the watch is ready, with a backoff that starts at 800 ms.
+ * later. So the key is also reread after the watch is ready. That backoff skips this many steps, and starts at 800 ms.
  */
 const PAUSES_SKIPPED = 5;
 /** The polling interval while the key's replica is behind the client, or while the key cannot be watched because a store is down. */
@@ -33,7 +33,10 @@ interface WaitedKey {
   readonly poll: () => Watch;
 }
 
-/** See `WatchService.readWhenChanged`. The key is read once more when its watch is ready, so that no change in between is missed. */
+/**
+ * Reads the key, and rereads it after each event of a watch on it, until the result is new to the client or the wait
+ * ends. The key is also reread when the watch becomes ready, so that no change since the first read is missed.
+ */
 export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<LongPollResult> {
   const deadline = new Deadline(clock, waiting.waitMs);
   const reads = new MonotonicReads(clock, key, waiting.tags ?? []);
@@ -95,18 +98,19 @@ class MonotonicReads {
   }
 
   /**
-   * If a replica has all writes up to that time and still lacks the writes in the ETags, it has removed
-   * them, or they were lost with a disk.
+   * Whether the writes in the ETags no longer exist, so that waiting for them is pointless. If a replica has all writes
+   * up to `#tagsAtMs` and still lacks these, it has garbage-collected them, or they were lost with a disk.
    */
   async #areWritesGone(result: KeyReadResult, askedAtMs: number): Promise<boolean> {
     const { version, receipt } = result.head;
     // A register's versions keep increasing across its removal, and a strong read is never behind.
     if (version !== undefined && version > 0) return receipt.level === 'strong';
-    // A majority may lack a write made at level `eventual`, however old the write is.
-    const isOfMajority = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
-    const ofOne = isOfMajority ? await this.#key.read(undefined, 'eventual') : result;
-    const { stalenessMs } = ofOne.head.receipt;
-    return this.#lacksWrite(ofOne) && stalenessMs !== null && askedAtMs - stalenessMs >= this.#tagsAtMs;
+    // A majority may lack a write made at level `eventual`, however old the write is. So after a quorum read, a single
+    // replica is read, and its staleness decides.
+    const isQuorumRead = version === undefined && (receipt.level === 'quorum' || receipt.level === 'strong');
+    const replicaResult = isQuorumRead ? await this.#key.read(undefined, 'eventual') : result;
+    const { stalenessMs } = replicaResult.head.receipt;
+    return this.#lacksWrite(replicaResult) && stalenessMs !== null && askedAtMs - stalenessMs >= this.#tagsAtMs;
   }
 }
 

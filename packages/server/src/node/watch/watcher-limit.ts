@@ -2,6 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { Watch } from '../service/watch.ts';
 import type { Watcher } from './watcher.ts';
 
+/** One namespace's use of the node's watcher slots. */
 interface Share {
   readonly watchers: Set<Watcher>;
   /** The slots in use: watchers, plus waiting reads that poll because no watcher could be opened. */
@@ -52,17 +53,21 @@ export class WatcherLimit {
     if (--share.taken === 0) this.#shares.delete(namespace);
   }
 
-  #makeRoomFor(own: Share): void {
+  /** Ends the newest watcher of the namespace with the most slots. Throws if no namespace has clearly more. */
+  #makeRoomFor(requester: Share): void {
     const watchersMax = this.#max;
-    const full = new MeridianError(
+    const limitError = new MeridianError(
       'RATE_LIMITED',
       `This node has ${watchersMax} watchers and waiting reads, which is its limit (--watchers-max). Try again later, or at another node.`,
       { watchersMax },
     );
-    const largest = [...this.#shares.values()].reduce((one, other) => (other.taken > one.taken ? other : one), own);
+    const largest = [...this.#shares.values()].reduce(
+      (one, other) => (other.taken > one.taken ? other : one),
+      requester,
+    );
     // If a lead of one sufficed, two namespaces would take the same slot from each other forever.
-    const latest = largest.taken > own.taken + 1 ? [...largest.watchers].at(-1) : undefined;
-    if (!latest) throw full;
-    latest.fail(full);
+    const newestWatcher = largest.taken > requester.taken + 1 ? [...largest.watchers].at(-1) : undefined;
+    if (!newestWatcher) throw limitError;
+    newestWatcher.fail(limitError);
   }
 }

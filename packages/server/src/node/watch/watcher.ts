@@ -1,3 +1,7 @@
+// A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows). A *view* is one choice
+// of sources. The watcher's *checkpoint* holds its *offset* (read position) in each source, and is sent to the client
+// as a signed *cursor*. Watchers that have caught up share the pages of a *feed*.
+
 import { invariant } from '@meridian/core/base/invariant';
 import { type Checkpoint, isWalking, type ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { Clock } from '../../ports/clock.ts';
@@ -22,6 +26,7 @@ export interface WatcherDependencies {
   readonly sleeps: Sleeps;
   readonly cursors: Cursors;
   readonly batchBytesMax: number;
+  /** The fraction of the namespace's replicas that this node can reach. */
   readonly reachIn: (namespace: string) => number;
   readonly onEnd: (watcher: Watcher) => void;
 }
@@ -58,12 +63,17 @@ export class Watcher {
    * the nearest replica, which may receive a write later than another replica.
    */
   takesDetours = true;
-  /** The `servers` of the view whose sources know the partial expiries of this watcher's keys. */
+  /**
+   * Identifies the source processes (`NamespaceView.servers`) that know when parts of this watcher's keys, such as
+   * single siblings, expire. A source learns these times only from the rows that it serves.
+   */
   knownTo: string | undefined;
+  /** The running scan from which other source processes learn these times. */
   review: Review | undefined;
   readonly #sink: WatchSink;
   readonly #options: RequestOptions;
   readonly #dependencies: WatcherDependencies;
+  /** A hash of the watched namespace and keys, which is part of each cursor. */
   readonly #tag: string;
   /** The client's identity at the last permission check. */
   #checked: PermissionCheck | undefined;
@@ -126,8 +136,8 @@ export class Watcher {
   }
 
   /**
-   * Sends the events of a page, followed by the cursor of `end`. With `before`, each event gets its own
-   * cursor. Returns the first entry that the client did not accept.
+   * Sends the events of a page, followed by the cursor of `end`. If `before` is given, each event gets its own
+   * cursor, which is the checkpoint before the next entry. Returns the first entry that the client did not accept.
    */
   deliver(
     entries: readonly PageEntry[],

@@ -1,4 +1,6 @@
-// The entry file of watch/: watchers and long polls. Other directories import only this file.
+// The entry file of watch/: watchers and long polls. Other directories import only this file. A watcher reads *pages*
+// (batches of changed rows) from one replica per key. A *view* is one choice of these replicas for a namespace. A
+// node's *reach* is the fraction of a namespace's replicas that it can contact.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
@@ -145,6 +147,7 @@ export class Watches implements WatchService {
     await this.#collaborators.namespaces.find(namespace, options);
     const checkpoint =
       cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
+    // Throws if the keys cannot be watched from this node at the moment.
     this.#views.of(namespace, asked.scope);
     if (asked.reachAbove !== undefined && this.#reachIn(namespace) <= asked.reachAbove)
       throw new MeridianError(
@@ -152,11 +155,11 @@ export class Watches implements WatchService {
         "This node cannot reach more replicas than the watcher's current node.",
       );
     this.#ensureRunning();
-    const anew = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
+    const startWithoutCheckpoint = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
     const watcher = new Watcher(
       namespace,
       asked,
-      checkpoint ? progressAt(checkpoint) : anew,
+      checkpoint ? progressAt(checkpoint) : startWithoutCheckpoint,
       sink,
       options,
       this.#watcherDependencies,
@@ -167,6 +170,11 @@ export class Watches implements WatchService {
     return watcher;
   }
 
+  /**
+   * A long poll. `turn` names the client's reservation: its place in the key's queue. In an eventual namespace, the
+   * reservation ends here. In a strong namespace, the client first waits in the queue of those who want to create the
+   * key, and falls back to an ordinary long poll if that queue cannot be used.
+   */
   async readWhenChanged(
     namespace: string,
     key: string,
@@ -174,21 +182,21 @@ export class Watches implements WatchService {
     { turn, ...options }: RequestOptions,
   ): Promise<LongPollResult> {
     const { catalog, clock } = this.#context;
-    const known = turn === undefined ? undefined : catalog.get(namespace);
-    if (turn !== undefined && known?.mode === 'eventual')
-      this.#collaborators.decidedReads.endReservation([recordKey(known.id, key)], turn, options);
-    if (known?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
+    const definition = turn === undefined ? undefined : catalog.get(namespace);
+    if (turn !== undefined && definition?.mode === 'eventual')
+      this.#collaborators.decidedReads.endReservation([recordKey(definition.id, key)], turn, options);
+    if (definition?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
-    const inLine = (ms: number) =>
-      this.#collaborators.strong.requests.waitToCreate(recordKey(known.id, key), ms, {
+    const waitInQueue = (ms: number) =>
+      this.#collaborators.strong.requests.waitToCreate(recordKey(definition.id, key), ms, {
         requestId: options.requestId,
         turn,
       });
     this.#ensureRunning();
     const slot = this.#watcherLimit.addPolling(namespace);
-    const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => slot.close());
+    const hasWaited = await Promise.race([waitInQueue(waiting.waitMs), waiting.ended]).finally(() => slot.close());
     // The client has disconnected, and must not block the clients queued behind it.
-    if (hasWaited === undefined) await inLine(0);
+    if (hasWaited === undefined) await waitInQueue(0);
     (await waiting.reidentify()).checkAhead({ verb: 'read', namespace, key }, options);
     return this.#readWhenChanged(
       namespace,

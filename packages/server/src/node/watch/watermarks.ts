@@ -14,7 +14,10 @@ type Dependencies = Pick<
   'bootstrap' | 'catalog' | 'clock' | 'peers' | 'self' | 'sleeps' | 'status' | 'store' | 'unstreamed'
 >;
 
-/** A report can wait for twice `UNFLAGGED_MS` if the store lags. This keeps more reports than are taken in that time. */
+/**
+ * The number of reports to keep. `UNFLAGGED_MS` is the time that a node may take to flag a strong value as chosen.
+ * If the store lags, a report takes up to twice that time to take effect, and must be kept until then.
+ */
 const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
 
 /** The sequence numbers that the other stores had reported by a given time. */
@@ -73,6 +76,8 @@ export class Watermarks {
     const others = peers
       .otherStores()
       .flatMap(([name, [node]]) => (node && replicasPerRegion(namespace, node.region) > 0 ? [name] : []));
+    // In a strong namespace or during a layout change, any store may write any key, so all stores' writes are needed.
+    // Otherwise only the writes of the stores that hold the shared keys are.
     if (!isWrittenByReplicasOnly(this.#context, namespace)) {
       const { sequences } = oldestFor(others);
       return vectorIn(others.map((name) => sequences.get(name)));
@@ -94,12 +99,15 @@ export class Watermarks {
     this.#found.clear();
   }
 
+  /** Adds the `latest` report, and determines for each store which report has taken effect. */
   #advanced({ reports, counted }: Tracked, mode: Namespace['mode'], own: Unstreamed, latest: Report): Tracked {
     const { peers, self } = this.#context;
     const isStrong = mode === 'strong';
-    const isInDoubt = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
-    const isOfDoubt = (peer: Peer): boolean => peer.isUp && isInDoubt(peer.unstreamed);
-    if (isInDoubt(own) || [...peers.all()].some(isOfDoubt)) return { reports: [], counted };
+    // While any store has rows that its replication streams omit, as during an import, merging the streams does not
+    // prove that the local store has everything. The waiting reports are then discarded.
+    const hasUnstreamedRows = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
+    const peerHasUnstreamedRows = (peer: Peer): boolean => peer.isUp && hasUnstreamedRows(peer.unstreamed);
+    if (hasUnstreamedRows(own) || [...peers.all()].some(peerHasUnstreamedRows)) return { reports: [], counted };
     const nowMs = latest.atMs;
     // A stream carries a chosen value only once it is flagged. A node that takes longer than this to flag
     // values reports that in its pings.

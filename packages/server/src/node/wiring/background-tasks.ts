@@ -88,7 +88,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     replication.receiver, // Merges their streams, and re-requests stalled streams.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
     context.emptyStart, // Records that an empty store has reached its cluster.
-    components.earlyWrites.job, // Carries over the writes that a new store acknowledged before that.
+    components.earlyWrites.job, // Carries over the writes that a new store acknowledged before it reached its cluster.
     context.calls, // Discards responses that have been sent.
     context.appliedSequences, // On shutdown, ends waits for a session's writes.
 
@@ -114,10 +114,10 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 
     // Store maintenance.
     repair.tasks.comparisons, // Anti-entropy: compares this store with the others.
-    repair.tasks.retirements, // Starts those comparisons as soon as a store is retired.
+    repair.tasks.retirements, // Starts anti-entropy as soon as a store is retired.
     repair.tasks.corruptRecords, // Repairs corrupt records from other replicas.
     repair.tasks.scannedSizes, // Saves the scanned sizes for the next start.
-    repair.tasks.scan, // Scans changed chunks for their digests and sizes.
+    repair.tasks.scan, // Recomputes the digests and sizes of changed chunks (key ranges).
     gc.tasks.removal, // Removes deleted and expired keys.
     gc.tasks.erasure, // Carries out `meridian erase`.
     { start: () => backups.onStart(), stop: () => backups.stop() }, // On shutdown, backs up the last writes.
@@ -126,8 +126,8 @@ export function backgroundTasks(components: NodeComponents): readonly Background
 }
 
 /**
- * Most components consult `Sleeps` when they evaluate an age. These cache their conclusion or cannot
- * consult it, so they must be notified.
+ * Runs after the machine was suspended. Most components ask `Sleeps` about suspensions whenever they evaluate an age.
+ * The components below cache their conclusion or have no access to `Sleeps`, so they must be notified.
  */
 function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): void {
   context.clusterClock.onWake();
@@ -137,6 +137,7 @@ function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): voi
   closedAccess?.onWake();
 }
 
+/** On shutdown, waits up to `FLUSH_MS` until the peers have this node's last writes, replies and claims. */
 async function flush({ context, replication, strong, heartbeat }: NodeComponents): Promise<void> {
   const { clock, calls, links, peers, store } = context;
   const [{ sender }, { chosenFlags }] = [replication, strong];
@@ -154,8 +155,9 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
     links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
     [...peers.all()].some(({ node }) => links.isUp(node) && hasUndeliveredData(node));
-  // A session may refer to any write of this store, and waits for the claim that covers it, even at followers that hold none of
-  // the last writes. The sequence also rises with merged writes, so it is tracked only while this node may still write.
+  // A session token may refer to any write of this store. A read with that token waits for a claim that covers the
+  // write, even at a store that holds none of the written keys. So every peer must get a claim up to `last`. Merged
+  // writes of other stores also raise the sequence, so `last` advances only while this node may still write.
   for (let last = store.sequence; !deadline.isOver; await sleep(clock, 10)) {
     const isBusy = isAwaited();
     if (isBusy) last = store.sequence;

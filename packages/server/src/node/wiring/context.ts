@@ -43,12 +43,19 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
   readonly backupWarnings: () => readonly string[];
+  /** Problems with the writes that a new store acknowledged before it reached its cluster. */
   readonly earlyWriteProblems: () => readonly string[];
+  /** Whether this node has exchanged hellos with all peers, or has waited for them long enough. */
   readonly hasMetOthers: () => boolean;
+  /** Whether this store may not have the key's record yet, although other replicas do. */
   readonly mayLack: (key: RecordKey) => boolean;
+  /** The stores with which anti-entropy is still due. */
   readonly pendingComparisons: () => readonly StoreName[];
+  /** Whether this store has every surviving write of a retired disk, for keys whose replicas all satisfy `matters`. */
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
+  /** Whether stores may differ in a way that no replication stream will fix, as during an import. */
   readonly unstreamed: NodeContext['unstreamed'];
+  /** The claims that a bootstrapping store may adopt from the stores that it has copied. */
   readonly inheritedClaims: () => VersionVector;
   readonly recordLosses: () => Promise<void>;
   readonly removeAbsent: RemoveAbsent;
@@ -99,8 +106,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     onConflicts: (count) => {
       metrics.conflicts += count;
     },
-    // A shared database may have been restored from a backup, and have lost writes. It merges records only after that is ruled out, because
-    // merging advances its sequence, which would hide the loss.
+    // A shared database may have been restored from a backup, and so have lost writes. The store merges records only
+    // after that is ruled out, because merging advances its sequence, which would hide the loss.
     readyToMerge: () =>
       store.shared && !status.mayReplicate
         ? untilWritable({ askToWrite: gate.wait }, new Deadline(clock, OLD_COPY_HELLOS_MS), notReadyToWrite)

@@ -9,26 +9,27 @@ export interface AlertReport {
 }
 
 /**
- * The alerts that enough nodes see. `reports` has each node's latest report, even if the node is down. `live`
- * has the region of each node that is up: if several nodes must agree, only these count.
+ * Returns the alerts that enough nodes report. An alert's rule (`seenBy`) requires all live nodes, all live nodes of
+ * some region, or by default any one node. `reports` has each node's latest report, even if the node is down. `live`
+ * maps each node that is up to its region.
  */
 export function agreedAlerts(
   reports: ReadonlyMap<NodeName, AlertReport>,
   live: ReadonlyMap<NodeName, RegionName>,
 ): readonly Alert[] {
-  const seen = Map.groupBy(
+  const sightingsByAlert = Map.groupBy(
     [...reports].flatMap(([node, { alerts }]) => alerts.map((alert) => ({ node, alert }))),
     ({ alert }) => idOf(alert),
   );
-  return [...seen.values()].flatMap((views) => {
-    const [{ alert }] = views as [(typeof views)[number]];
+  return [...sightingsByAlert.values()].flatMap((sightings) => {
+    const [{ alert }] = sightings as [(typeof sightings)[number]];
     const rule = ruleOf(alert);
     if (!rule) return [];
-    const nodes = new Set(views.map((view) => view.node));
+    const nodes = new Set(sightings.map((sighting) => sighting.node));
     const regions = rule.seenBy === 'region' ? [...new Set(live.values())] : [undefined];
     const isAgreed = (region: RegionName | undefined): boolean =>
-      [...live].every(([node, its]) => nodes.has(node) || (region !== undefined && its !== region));
+      [...live].every(([node, nodeRegion]) => nodes.has(node) || (region !== undefined && nodeRegion !== region));
     if (rule.seenBy !== undefined && !regions.some(isAgreed)) return [];
-    return [{ ...alert, sinceMs: Math.min(...views.map((view) => view.alert.sinceMs)) }];
+    return [{ ...alert, sinceMs: Math.min(...sightings.map((sighting) => sighting.alert.sinceMs)) }];
   });
 }

@@ -6,7 +6,7 @@ import type { Log } from '../../ports/log.ts';
 /** The bounds of the exponential backoff after failures. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [10_000, 300_000];
 /** How long a failure is still reported after its backoff ends. By then this node has retried, or another node is the sender. */
-const SHOWN_MS = 30_000;
+const FAILURE_REPORTED_MS = 30_000;
 
 /** Calls an alert receiver, one call at a time, and backs off after a failure. Nothing blocks on these calls. */
 export class AlertReceiver {
@@ -16,7 +16,7 @@ export class AlertReceiver {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #stopping = new AbortController();
-  #isCalled = false;
+  #isCallRunning = false;
   #failures = 0;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #reason = '';
@@ -35,7 +35,7 @@ export class AlertReceiver {
 
   /** Problem descriptions for operators. */
   get problems(): readonly string[] {
-    if (this.#clock.monotonicMs() >= this.#pausedUntilMs + SHOWN_MS) return [];
+    if (this.#clock.monotonicMs() >= this.#pausedUntilMs + FAILURE_REPORTED_MS) return [];
     return [`it cannot reach ${this.#name} of the cluster file: ${this.#reason}`];
   }
 
@@ -46,8 +46,8 @@ export class AlertReceiver {
 
   /** Resolves with whether the message was delivered. Never rejects. */
   async send(message?: object): Promise<boolean> {
-    if (this.#isCalled || this.isFailing) return false;
-    this.#isCalled = true;
+    if (this.#isCallRunning || this.isFailing) return false;
+    this.#isCallRunning = true;
     try {
       await this.#call(this.#stopping.signal, message);
       if (this.#failures > 0)
@@ -71,7 +71,7 @@ export class AlertReceiver {
       this.#failures += 1;
       return false;
     } finally {
-      this.#isCalled = false;
+      this.#isCallRunning = false;
     }
   }
 }

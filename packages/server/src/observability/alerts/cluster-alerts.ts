@@ -17,7 +17,7 @@ const EVALUATE_EVERY_MS = 5_000;
 const LISTEN_MS = 10_000;
 /** An alert is resolved once no node has seen it for this long, which leaves time for a node to restart. */
 const QUIET_MS = 60_000;
-/** How long the last report of an unresponsive node counts in full. */
+/** After this long without a new report from a node, `#forgetSilent` drops its last report. */
 const SILENT_MS = 600_000;
 const HEARTBEAT_EVERY_MS = 60_000;
 /** The most nodes that try to send. If a receiver is down, not all nodes of a large cluster should try it. */
@@ -43,14 +43,14 @@ export interface ClusterAlertsOptions {
  */
 export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
-  readonly #memory: MetricSamples;
+  readonly #samples: MetricSamples;
   readonly #own = new OwnAlerts();
   readonly #sent = new SentAlerts();
   readonly #reports = new Map<NodeName, AlertReport & { readonly receivedAtMs: number }>();
   readonly #webhook: AlertReceiver | undefined;
   readonly #heartbeat: AlertReceiver | undefined;
   #startedAtMs = 0;
-  #beatAtMs = Number.NEGATIVE_INFINITY;
+  #lastHeartbeatAtMs = Number.NEGATIVE_INFINITY;
   #wallMs = 0;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
@@ -60,7 +60,7 @@ export class ClusterAlerts implements AlertNews {
   constructor(options: ClusterAlertsOptions) {
     const { webhook, heartbeat } = options;
     this.#options = options;
-    this.#memory = new MetricSamples(options);
+    this.#samples = new MetricSamples(options);
     this.#webhook = webhook && new AlertReceiver('alerts.webhook', webhook, options);
     this.#heartbeat = heartbeat && new AlertReceiver('alerts.heartbeat', heartbeat, options);
   }
@@ -141,7 +141,7 @@ export class ClusterAlerts implements AlertNews {
     const { clock, node, region } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#wallMs = clock.wallMs() - snapshot.node.clockAheadMs;
-    const seen = await this.#memory.observe(snapshot, nowMs, this.#wallMs);
+    const seen = await this.#samples.observe(snapshot, nowMs, this.#wallMs);
     const alerts = this.#own.evaluate(seen, nowMs, (alert) => this.#sent.isKnown(alert));
     this.#reports.set(node, { alerts, isFailing: this.#reportOfSelf().isFailing, receivedAtMs: nowMs });
     const { peers } = snapshot.node;
@@ -153,10 +153,10 @@ export class ClusterAlerts implements AlertNews {
     const changes = this.#changesTo(active);
     if (nowMs - this.#startedAtMs < LISTEN_MS || !this.#isSender([...live.keys()])) return;
     void this.#send(changes);
-    if (nowMs - this.#beatAtMs < HEARTBEAT_EVERY_MS) return;
+    if (nowMs - this.#lastHeartbeatAtMs < HEARTBEAT_EVERY_MS) return;
     if (active.some((alert) => ruleOf(alert)?.severity === 'page')) return;
     void this.#heartbeat?.send().then((hasArrived) => {
-      if (hasArrived) this.#beatAtMs = nowMs;
+      if (hasArrived) this.#lastHeartbeatAtMs = nowMs;
     });
   }
 

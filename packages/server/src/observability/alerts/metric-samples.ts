@@ -40,11 +40,16 @@ interface Sample {
   readonly values: readonly number[];
 }
 
+/** The window over which request rates are computed. */
 const REQUESTS_MS = 5 * 60_000;
+/** Free disk space is kept for `DISK_MS`, sampled every `DISK_SAMPLE_MS`, and extrapolated by `DISK_AHEAD_MS`. */
 const DISK_MS = 6 * 3_600_000;
 const DISK_SAMPLE_MS = 5 * 60_000;
 const DISK_AHEAD_MS = 24 * 3_600_000;
-/** For some minutes after startup, a node writes the data that it missed. That rate does not predict the next day. */
+/**
+ * The shortest span of samples that is extrapolated. For some minutes after startup, a node writes the data that it
+ * missed, and that rate does not predict the next day.
+ */
 const DISK_TREND_MS_MIN = 3_600_000;
 
 /** Keeps earlier metric samples for minutes or hours, as the Prometheus rules do. */
@@ -66,6 +71,7 @@ export class MetricSamples {
     this.#recordRise('secretsRejected', secretsRejected, nowMs);
     this.#recordRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());
+    // All requests, those that failed because of the cluster, and those that did not succeed for any reason.
     const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
     this.#requests = [...since(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
     return {
@@ -89,9 +95,9 @@ export class MetricSamples {
     const { bytesFree, bytesUsed } = store;
     if (nowMs - (this.#disk.at(-1)?.atMs ?? -Infinity) >= DISK_SAMPLE_MS)
       this.#disk = [...since(this.#disk, nowMs - DISK_MS), { atMs: nowMs, values: [bytesFree] }];
-    const share = bytesFree / (bytesFree + bytesUsed);
+    const freeFraction = bytesFree / (bytesFree + bytesUsed);
     const hasTrend = nowMs - (this.#disk[0]?.atMs ?? nowMs) >= DISK_TREND_MS_MIN;
-    return share < 0.05 || (share < 0.25 && hasTrend && predicted(this.#disk, nowMs + DISK_AHEAD_MS) < 0);
+    return freeFraction < 0.05 || (freeFraction < 0.25 && hasTrend && predicted(this.#disk, nowMs + DISK_AHEAD_MS) < 0);
   }
 }
 

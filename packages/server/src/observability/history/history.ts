@@ -135,6 +135,7 @@ interface RunningPeriod {
   readonly beganAtMs: number;
   /** The values of the counters at the start of the period. */
   readonly counts: HistoryCounters;
+  /** The number of polls so far in this period. */
   looks: number;
   /** The highest replication lag so far in this period, by region. */
   readonly lagMs: Map<string, number>;

@@ -1,3 +1,5 @@
+// Redis's "keyspace notifications". They are built on a watch, so they report changes that were made in any region.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { ChannelSink, Subscription, Topic } from '../../node/service/channels.ts';
@@ -6,8 +8,6 @@ import type { Service } from '../../node/service/service.ts';
 import type { KeyEvent, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
 import { unsupported } from '../protocol/replies.ts';
 import { binaryOfKey, keyOf, utf8StartOf } from '../protocol/values.ts';
-
-/** Redis's "keyspace notifications". They are built on a watch, so they report changes that were made in any region. */
 
 /** The event classes that are always enabled, as flags of Redis's `notify-keyspace-events` setting. */
 export const KEY_EVENT_FLAGS = 'g$xKE';
@@ -38,9 +38,9 @@ export function isAboutKeys({ kind, name }: Topic): boolean {
  * @throws RedisError, INVALID_KEY
  */
 export function watchedBy(topic: Topic, selected: number): WatchedKeys {
-  const [, about, , rest = ''] = CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
+  const [, channelKind, , rest = ''] = CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
   const database = Number(DATABASE.exec(topic.name.split(':', 1)[0] as string)?.[1] ?? selected);
-  if (about === 'space') {
+  if (channelKind === 'space') {
     const isPrefix = topic.kind === 'pattern';
     return { database, scope: { text: isPrefix ? utf8StartOf(rest) : keyOf(rest), isPrefix } };
   }
@@ -91,7 +91,7 @@ export class KeyEvents implements WatchSink {
     const ready = new Promise<void>((resolve, reject) => {
       this.#opening = { resolve, reject };
     });
-    const late = setTimeout(
+    const timeout = setTimeout(
       () => this.fail(new MeridianError('REPLICA_UNAVAILABLE', 'The keys cannot be watched at the moment. Try again.')),
       options.timeoutMs,
     );
@@ -104,7 +104,7 @@ export class KeyEvents implements WatchSink {
       this.#watch?.close();
       throw error;
     } finally {
-      clearTimeout(late);
+      clearTimeout(timeout);
       this.#opening = undefined;
     }
   }

@@ -16,13 +16,14 @@ import { confirmation, sharedMessages } from './pushes.ts';
 
 export type Kind = Topic['kind'];
 
-const LETTERS: Readonly<Record<Kind, string>> = { channel: '', pattern: 'p', shard: 's' };
+/** The prefix of each kind's commands, as in `PSUBSCRIBE` and `SSUBSCRIBE`. */
+const COMMAND_PREFIXES: Readonly<Record<Kind, string>> = { channel: '', pattern: 'p', shard: 's' };
 
-const ALL = new WeakMap<Client, Subscriptions>();
+const BY_CLIENT = new WeakMap<Client, Subscriptions>();
 
 export function subscriptionsOf(client: Client): Subscriptions {
-  const subscriptions = ALL.get(client) ?? new Subscriptions(client);
-  ALL.set(client, subscriptions);
+  const subscriptions = BY_CLIENT.get(client) ?? new Subscriptions(client);
+  BY_CLIENT.set(client, subscriptions);
   client.subscriptions = subscriptions;
   return subscriptions;
 }
@@ -130,7 +131,7 @@ class Subscriptions implements ChannelSink {
 
   #confirm(kind: Kind, what: string, name: string | undefined): void {
     const { protocol, outlet } = this.#client;
-    outlet?.push([confirmation(protocol, LETTERS[kind] + what, name, this.#countOf(kind))]);
+    outlet?.push([confirmation(protocol, COMMAND_PREFIXES[kind] + what, name, this.#countOf(kind))]);
   }
 
   deliver(delivery: Delivery): boolean {

@@ -48,6 +48,7 @@ function publishing(kind: Channel['kind']): Command {
       );
     const body = Buffer.from(message, 'latin1');
     const run = (): number | Promise<number> => channels.publish(user, channel, body, options);
+    // In a transaction or script, the reply counts the subscribers now, and the message is sent after the commit.
     const onCopies = (copies: WorkingCopies): number => {
       countPlanned(client, copies, name.length + body.length);
       const receivers = channels.reach(user, channel, options);
@@ -154,8 +155,8 @@ const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
  */
 export function checkWhileSubscribed(name: string, { subcommands }: Command, [, second]: readonly string[]): void {
   if (WHILE_SUBSCRIBED.test(name)) return;
-  const whole = subcommands && second !== undefined ? `${name}|${second.toLowerCase()}` : name;
+  const fullName = subcommands && second !== undefined ? `${name}|${second.toLowerCase()}` : name;
   throw new RedisError(
-    `ERR Can't execute ${quoted(whole)}: only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+    `ERR Can't execute ${quoted(fullName)}: only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
   );
 }

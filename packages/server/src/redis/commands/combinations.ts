@@ -1,3 +1,7 @@
+// The Redis commands that operate on several sets, such as `SUNION`, `SINTERSTORE` and `SMOVE`. They run atomically on
+// *working copies*: in-memory copies of their keys, which are committed together. If that is impossible, the read-only
+// commands read their sets one by one.
+
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
 import { inAtomicBatch } from '../execution/atomic-batch.ts';
@@ -14,7 +18,6 @@ type Kind = 'union' | 'intersection' | 'difference';
 /** The approximate memory overhead per member of the result. */
 const MEMBER_BYTES = 64;
 
-/** The Redis commands that operate on several sets. */
 export const COMBINATIONS: Commands = {
   sunion: combining('union'),
   sinter: combining('intersection'),
@@ -27,6 +30,7 @@ export const COMBINATIONS: Commands = {
       const [source, target] = [copies.of(from), copies.of(to)];
       if (!source.type) return 0;
       const members = source.fields('set');
+      // Throws if the target is not a set.
       if (target.type) target.fields('set');
       if (from === to || !members.has(member)) return Number(members.has(member));
       yield* addFields(target, 'set', [member]);
@@ -54,8 +58,8 @@ function storing(kind: Kind): Command {
       const target = copies.of(keys[0] as string);
       const members = [...(yield* combined(client, kind, keys.slice(1), copies))];
       // A result that is too large must be rejected before the old value is deleted.
-      const made = client.keyspace().copyOf(undefined, undefined, target.nowMs);
-      yield* made.ensureRoomForFields('set', members);
+      const emptyCopy = client.keyspace().copyOf(undefined, undefined, target.nowMs);
+      yield* emptyCopy.ensureRoomForFields('set', members);
       target.delete();
       return yield* addFields(target, 'set', members);
     }),
@@ -80,7 +84,10 @@ function* combined(
   }
 }
 
-/** Each set is merged into the result as soon as it is read, so only a few sets are in memory at a time. */
+/**
+ * The non-atomic fallback. `obstacle` is the error that prevented an atomic read. Each set is merged into the result as
+ * soon as it is read, so only a few sets are in memory at a time.
+ */
 async function combinedKeyByKey(
   client: Client,
   kind: Kind,
@@ -99,6 +106,7 @@ async function combinedKeyByKey(
   }
 }
 
+/** Accumulates a union, intersection or difference. Its memory is charged to the connection until `end`. */
 class Combination {
   readonly members = new Set<string>();
   readonly #client: Client;

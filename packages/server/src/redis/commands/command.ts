@@ -20,7 +20,8 @@ export interface Command {
   /** Whether the command works without authentication. */
   readonly isPublic?: boolean;
   /**
-   * `args` excludes the command name. Returns a coroutine if the command must iterate over an unbounded number of arguments.
+   * Checks the arguments, and returns the command's *work*: its keys, and the functions that run it. `args` excludes
+   * the command name. Returns a coroutine if the command must iterate over an unbounded number of arguments.
    * @throws RedisError, MeridianError
    */
   readonly work: (args: readonly string[], client: Client) => CommandWork | Coroutine<CommandWork>;

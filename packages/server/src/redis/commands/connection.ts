@@ -15,18 +15,23 @@ const PONG = new StatusReply('PONG');
 /** Limited because a client name is kept for the connection's lifetime. */
 const NAME_LENGTH_MAX = 256;
 
-const open = (arity: number, work: Command['work']): Command => ({ ...withoutKey(arity, work), isPublic: true });
+/** A command that needs no authentication. */
+const publicCommand = (arity: number, work: Command['work']): Command => ({
+  ...withoutKey(arity, work),
+  isPublic: true,
+});
+/** Marks a command that may change the client's identity or database. */
 const switching = (command: Command): Command => ({ ...command, changesKeyspace: true });
 
 export const CONNECTION: Commands = {
   auth: switching(
-    open(-2, (args, client) => {
+    publicCommand(-2, (args, client) => {
       if (args.length > 2) throw syntaxError();
       client.logIn(args.at(-2) ?? DEFAULT_NAMESPACE, args.at(-1) as string);
       return alone(() => checkLogin(client).then(() => OK));
     }),
   ),
-  hello: switching(open(-1, hello)),
+  hello: switching(publicCommand(-1, hello)),
   select: switching(
     withoutKey(2, ([index = ''], client) => {
       const database = Number(integerOf(index));
@@ -42,12 +47,12 @@ export const CONNECTION: Commands = {
     return replying(client.isOnlySubscriber ? ['pong', text ?? ''] : (text ?? PONG));
   }),
   echo: withoutKey(2, ([text = '']) => replying(text)),
-  quit: open(-1, (_args, client) => {
+  quit: publicCommand(-1, (_args, client) => {
     client.isLeaving = true;
     return replying(OK);
   }),
   reset: switching(
-    open(1, (_args, client) => {
+    publicCommand(1, (_args, client) => {
       client.reset();
       return alone(async () => {
         client.protocol = 2;
@@ -81,7 +86,10 @@ function nameOf(name: string): string {
   return copyOf(name);
 }
 
-/** The login reveals nothing about the namespace. The first command on a key does, if the client is permitted to know. */
+/**
+ * Verifies the client's token. It does not check whether the user's namespace exists: the first command on a key
+ * reports that, if the client is permitted to know.
+ */
 async function checkLogin(client: Client): Promise<void> {
   await client.identify();
   try {
@@ -141,7 +149,7 @@ async function ensureDatabase(client: Client): Promise<Reply> {
     await space.namespace();
     return OK;
   } catch (thrown) {
-    // A dropped namespace could not be restored once a new one had taken its name.
+    // Do not create a namespace with the name of a dropped one, because that one could then no longer be restored.
     if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
       throw thrown;
     try {

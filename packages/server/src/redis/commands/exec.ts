@@ -1,3 +1,7 @@
+// Runs the commands that a client has queued between `MULTI` and `EXEC`. Where possible they form one *atomic step*:
+// their keys are read into in-memory *working copies*, each command changes the copies (`onCopies`), and the changes
+// are committed together. A step may be retried.
+
 import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import type { Client, Watched } from '../client.ts';
@@ -17,16 +21,16 @@ interface Planned {
 /** Plans the work of `EXEC`: collects the watched keys and the keys of all queued commands. */
 export function* executing(client: Client, planned: Planned): Coroutine<CommandWork> {
   const { works, watched } = planned;
-  const named = [...(watched?.versions.keys() ?? [])];
-  const distinct = new Set(named);
+  const allKeys = [...(watched?.versions.keys() ?? [])];
+  const distinct = new Set(allKeys);
   const pace = new Pace();
   for (const { keys } of works)
     for (const key of keys === ALONE ? [] : keys) {
-      named.push(key);
+      allKeys.push(key);
       if (distinct.size <= STEP_KEYS_MAX) distinct.add(key);
       if (pace.isDue(key.length)) yield;
     }
-  const keys = works.some((work) => work.keys === ALONE) ? ALONE : named;
+  const keys = works.some((work) => work.keys === ALONE) ? ALONE : allKeys;
   const mayPublish = works.some((work) => work.mayPublish);
   const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
   if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
@@ -85,7 +89,10 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
   }
 }
 
-/** Throws if a command is certain to be rejected. Otherwise `DEL live` would run, and the following `RENAME new live` would not. */
+/**
+ * Throws if a command needs all its keys on one store, but they are on several. This is checked before a non-atomic
+ * transaction starts. Otherwise `DEL live` would run, and the following `RENAME new live` would be rejected.
+ */
 async function rejectBetweenStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
   if (!(needsOneStore || hasScript) || keys === ALONE || keys.length < 2) return;
   await inAtomicBatch(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {

@@ -55,13 +55,17 @@ export interface ScanOptions {
   hasValues: boolean;
 }
 
-/** `more` is the option that this command accepts besides `MATCH` and `COUNT`. */
-export function scanOptionsOf(cursor: string, words: readonly string[], more?: 'type' | 'novalues'): ScanOptions {
+/** `extraOption` is the option that this command accepts besides `MATCH` and `COUNT`. */
+export function scanOptionsOf(
+  cursor: string,
+  words: readonly string[],
+  extraOption?: 'type' | 'novalues',
+): ScanOptions {
   if (!/^\d{1,20}$/.test(cursor)) throw new RedisError('ERR invalid cursor');
   const options: ScanOptions = { pattern: '*', count: COUNT_DEFAULT, hasValues: true };
   for (let at = 0; at < words.length; at++) {
     const word = (words[at] as string).toLowerCase();
-    if (word === 'novalues' && more === word) {
+    if (word === 'novalues' && extraOption === word) {
       options.hasValues = false;
       continue;
     }
@@ -69,7 +73,7 @@ export function scanOptionsOf(cursor: string, words: readonly string[], more?: '
     if (value === undefined) throw syntaxError();
     if (word === 'match') options.pattern = checkPattern(value);
     else if (word === 'count' && integerOf(value) > 0n) options.count = Number(value);
-    else if (word === more) options.type = typeNamed(value);
+    else if (word === extraOption) options.type = typeNamed(value);
     else throw syntaxError();
   }
   return options;
@@ -89,7 +93,7 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
   if (start === undefined)
     throw rejection(
       'INVALID_CURSOR',
-      'This node has not issued the cursor, or has forgotten it. Begin again with 0, and ask one node.',
+      'This node has not issued the cursor, or has forgotten it. Restart the scan at cursor 0, and send all its calls to the same node.',
     );
   const range = {
     prefix: glob.prefix,
@@ -99,7 +103,7 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
     withConflicts: false,
   };
   let page = await service.listing.list(name, range, options);
-  // The listing ran out of time while skipping deleted keys.
+  // An empty page with a cursor means that the listing ran out of time while skipping deleted keys, so continue it.
   while (page.items.length === 0 && page.cursor !== undefined)
     page = await service.listing.list(name, { ...range, cursor: page.cursor }, options);
   const ofType = page.items.filter(({ values: [winner] }) => type === undefined || (winner && typeOf(winner) === type));

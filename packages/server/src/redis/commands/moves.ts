@@ -32,6 +32,10 @@ export const MOVES: Commands = {
   }),
 };
 
+/**
+ * `RENAME`. It changes in-memory working copies of both keys, and commits them as one atomic step. If the step is
+ * impossible, it falls back to `copyAndDelete`, unless the reason is that the keys are on different stores.
+ */
 function renaming(client: Client, from: string, to: string): CommandWork {
   const space = client.keyspace();
   const onCopies = (copies: WorkingCopies): Reply => {

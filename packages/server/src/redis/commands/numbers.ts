@@ -1,8 +1,8 @@
+// Parses numbers and expiry times in the arguments and values of Redis commands, as strictly as Redis does.
+
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Amount, amountOfDigits } from '@meridian/core/record/values/amount';
 import { RedisError } from '../protocol/replies.ts';
-
-/** Parses numbers in arguments and values, as strictly as Redis does. */
 
 const INTEGER = /^(?:0|-?[1-9]\d{0,18})$/;
 

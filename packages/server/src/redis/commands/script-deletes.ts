@@ -1,3 +1,7 @@
+// A Lua script runs as one *atomic step*: its keys are read into in-memory working copies, the script changes the
+// copies, and the changes are committed together. Each run of the script is an *attempt*. If an attempt needs keys that
+// the step has not read (`missing`), the step reads them too, and runs the script again.
+
 import { eachWithPauses } from '@meridian/core/base/coroutine';
 import { LARGE_STEP_KEYS_MAX, NotAtomic } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
@@ -11,13 +15,14 @@ import { type CommandReply, OK, RedisError, type Reply, rejection } from '../pro
 const KEY_BYTES = 128;
 
 /**
- * Handles the keys that a script deletes, but neither names in `KEYS` nor uses otherwise. Caches
- * invalidate in this way, often with more keys than one atomic step can hold.
- * A single attempt finds all these keys, because it assumes that they are empty. The step is then retried with them, and is
- * atomic as usual. If that step is too large, the keys are looked up one by one, and the script runs again with accurate replies.
- * Its step is committed without these keys, and they are deleted afterwards, key by key, as in a non-atomic `DEL`.
- * The keys must not be deleted before the commit. The script might decide differently in its next
- * attempt, and a value that is cached again in between would outlive its tag.
+ * Handles the keys that a script deletes, but neither names in `KEYS` nor uses otherwise. Cache libraries do this to
+ * invalidate a *tag* (a set that lists cached keys), often with more keys than one atomic step can hold.
+ * 1. One attempt finds all these keys, because `DEL` replies as if they were empty instead of aborting the attempt.
+ * 2. The step is retried with these keys, and is atomic as usual.
+ * 3. If that step is too large, the keys are looked up one by one, and the script runs again with accurate replies. Its
+ *    step is committed without these keys. They are deleted afterwards, key by key, as in a non-atomic `DEL`.
+ * The keys must not be deleted before the commit. The script might decide differently in its next attempt. And a value
+ * that was cached again in between would remain after the commit had deleted its tag.
  */
 export class ScriptDeletes {
   /** The keys that the current attempt deletes and its step has not read. */
@@ -26,7 +31,7 @@ export class ScriptDeletes {
   /** The deleted keys that were added to the step's read set. */
   #included: string[] = [];
   /** The number of deleted keys at which a step becomes too large. */
-  #tooMany = Number.POSITIVE_INFINITY;
+  #keysLimit = Number.POSITIVE_INFINITY;
   /** Whether each deleted key had a value. Until this is set, replies assume that the keys are empty. */
   #existed: Map<string, boolean> | undefined;
   /** The pub/sub messages of the current attempt, if they must wait for its deletes. */
@@ -50,7 +55,7 @@ export class ScriptDeletes {
       try {
         return await script(copies);
       } finally {
-        if (this.unread.size > 0) await this.#place(copies);
+        if (this.unread.size > 0) await this.#includeOrDefer(copies);
       }
     };
     const names = new ReplyGathering(this.#client);
@@ -82,17 +87,17 @@ export class ScriptDeletes {
         else if (this.#existed?.has(key) === false) unknown.push(key);
       }
     }
-    return unknown.length === 0 ? count : this.#countNow(unknown).then((more) => count + more);
+    return unknown.length === 0 ? count : this.#countNow(unknown).then((existingCount) => count + existingCount);
   }
 
   /**
    * Decides at the end of an attempt whether its step is retried with the unread keys, or committed without them.
    * @throws FORBIDDEN, NotAtomic
    */
-  #place({ missing, effects }: WorkingCopies): void | Promise<void> {
+  #includeOrDefer({ missing, effects }: WorkingCopies): void | Promise<void> {
     if (this.#existed && missing.length > 0) return;
     for (const key of missing) this.unread.delete(key);
-    if (this.#included.length + this.unread.size < this.#tooMany) {
+    if (this.#included.length + this.unread.size < this.#keysLimit) {
       const keys = [...this.unread];
       this.#included = this.#included.concat(keys);
       // One key over the limit is enough for the node to reject the step, so the rest need not be added.
@@ -115,7 +120,7 @@ export class ScriptDeletes {
   async #exclude(names: ReplyGathering): Promise<void> {
     const [space, keys] = [this.#client.keyspace(), this.#included];
     this.#included = [];
-    this.#tooMany = this.#existed ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
+    this.#keysLimit = this.#existed ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
     const existed = this.#existed ?? new Map<string, boolean>();
     this.#existed = existed;
     names.count(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
@@ -154,7 +159,7 @@ export class ScriptDeletes {
     );
   }
 
-  /** Returns the first failure. */
+  /** Calls `run` for each key, and returns the first failure. */
   async #forEach(keys: Iterable<string>, run: (key: string) => CommandReply): Promise<RedisError | undefined> {
     function* works(): Iterable<CommandWork> {
       for (const key of keys) yield { keys: [], run: () => run(key) };

@@ -6,9 +6,10 @@ import { checkPattern, globOf } from './glob.ts';
 import { allKeys, scanOptionsOf } from './listings.ts';
 
 /**
- * `KEYS` and `SCAN` in a script. They list the namespace's keys, with the atomic step's own changes applied. The
- * listing is not part of the step, so it may miss keys that other clients create meanwhile. `SCAN` returns
- * everything in one reply, because a cursor would differ between the step's attempts.
+ * `KEYS` and `SCAN` in a Lua script. A script changes in-memory copies of its keys (`byKey`), which are committed
+ * atomically, and it may be run several times until that succeeds. These commands list the namespace's keys, with the
+ * script's uncommitted changes applied. The listing itself is not atomic, so it may miss keys that other clients create
+ * meanwhile. `SCAN` returns everything in one reply, because a cursor would differ between the script's attempts.
  */
 export async function listInScript(
   client: Client,
@@ -23,10 +24,10 @@ export async function listInScript(
   const isWanted = (found: string | undefined): boolean => found !== undefined && (type ?? found) === found;
   const list = (): Promise<readonly string[]> => allKeys(client, glob, isWanted);
   const listed = await (listings ? listings.of(`${type} ${pattern}`, list) : list());
-  const known = new Set([...byKey.keys(), ...deleted].map(binaryOfKey));
-  const stored = listed.filter((key) => !known.has(key));
-  const own = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? binaryOfKey(key) : []));
+  const keysOfScript = new Set([...byKey.keys(), ...deleted].map(binaryOfKey));
+  const stored = listed.filter((key) => !keysOfScript.has(key));
+  const keysWithCopies = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? binaryOfKey(key) : []));
   // Each attempt must iterate over the keys in the same order, regardless of which it has already read.
-  const keys = [...stored, ...(await client.budget.queue.run(glob.matching(own)))].sort();
+  const keys = [...stored, ...(await client.budget.queue.run(glob.matching(keysWithCopies)))].sort();
   return name === 'scan' ? ['0', keys] : keys;
 }

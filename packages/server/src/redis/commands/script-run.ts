@@ -1,4 +1,6 @@
-// Compiles and runs a Lua script, and executes the commands that it sends within an atomic step.
+// Compiles and runs a Lua script, and executes the commands that it sends. The script runs within an *atomic step*: its
+// commands change in-memory working copies of the keys, which are committed together. `EndOfAttempt` aborts one run of
+// the script, for example so that the step can read a further key and run the script again.
 
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import { OptimisticReadDeclined } from '../../node/service/several-keys.ts';
@@ -68,7 +70,7 @@ export async function compile(client: Client, program: Program): Promise<Reply> 
 
 /**
  * Runs a script against the in-memory keys in `copies`. If the script raises an error, that error becomes its reply, and the
- * writes that it made before the error are kept. Without `deletes`, it reads each key that it deletes.
+ * writes that it made before the error are kept. `deletes` lets it delete keys without reading them first.
  * @throws EndOfAttempt, or a rejection. In both cases, the caller must discard the script's writes.
  */
 export function runScript(
@@ -84,7 +86,7 @@ export function runScript(
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
-  const madeBy = (work: CommandWork): ReturnType<OnCopies> => {
+  const execute = (work: CommandWork): ReturnType<OnCopies> => {
     const keys = work.keys as readonly string[];
     const deletesUnread = deletes && work.deletes && !keys.every((key) => copies.byKey.has(key));
     return deletesUnread ? deletes.delete(keys, copies) : runOn(work, copies);
@@ -99,20 +101,22 @@ export function runScript(
       const [name, command] = permittedCommand(client, find, words, script.isReadOnly);
       const args = words.slice(1);
       if (name === 'select') return yield* respOf(OK, protocol, replyBytesMax);
-      const made =
+      const outcome =
         name === 'keys' || name === 'scan'
           ? listInScript(client, name, args, copies, deletes?.unread)
-          : madeBy(yield* stepsOf(command.work(args, client)));
-      if (made instanceof Promise)
-        return made.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, replyBytesMax)));
-      reply = yield* stepsOf(made);
+          : execute(yield* stepsOf(command.work(args, client)));
+      if (outcome instanceof Promise)
+        return outcome.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, replyBytesMax)));
+      reply = yield* stepsOf(outcome);
     } catch (thrown) {
       reply = failed(thrown);
     }
     return yield* respOf(reply, protocol, replyBytesMax);
   }
-  const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOptimistic: copies.mayBeOutdated };
-  return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(handleCommand(words, protocol)));
+  const runOptions = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOptimistic: copies.mayBeOutdated };
+  return replyOf(client, script, runOptions, (words, protocol) =>
+    client.budget.queue.run(handleCommand(words, protocol)),
+  );
 }
 
 /**
@@ -190,7 +194,8 @@ async function replyOf(
       call,
     },
   );
-  // On an optimistic read, the wait for a thread is also shorter.
+  // On an optimistic read, both the time limit and the wait for a thread are shorter. Exceeding either ends only this
+  // attempt, and does not fail the script.
   if (isOptimistic && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
     throw new EndOfAttempt(undefined, { cause: new OptimisticReadDeclined() });
   if (end.kind === 'stopped') throw stopped(end.limit, client);

@@ -1,4 +1,5 @@
-// The Redis scripting commands: `EVAL`, `EVALSHA`, `SCRIPT` and `FUNCTION`.
+// The Redis scripting commands: `EVAL`, `EVALSHA`, `SCRIPT` and `FUNCTION`. A script runs on in-memory working copies
+// of its keys (`onCopies`), which are committed atomically. Each node caches scripts under `<namespace> <sha>`.
 
 import { createHash } from 'node:crypto';
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
@@ -25,14 +26,14 @@ const FLAGS: ReadonlySet<string> = new Set([
   'allow-cross-slot-keys',
 ]);
 
-/** A loaded script belongs to a namespace. `find` looks up the commands that scripts send. */
+/** Builds the scripting commands. `find` looks up the commands that scripts send. */
 export function scripts(find: FindCommand): Commands {
   const evaluating = (shaOf: (client: Client, sent: string) => string, effect: Command['effect']): Command =>
     withoutKey(
       -3,
       function* ([sent = '', count = '', ...words], client) {
         const keys = words.splice(0, countOfKeys(count, words.length));
-        const program = loaded(client, shaOf(client, sent));
+        const program = cachedProgram(client, shaOf(client, sent));
         if (!program) return replying(new RedisError('NOSCRIPT No matching script.'));
         if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
           throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
@@ -73,7 +74,7 @@ export function scripts(find: FindCommand): Commands {
 const IMMEDIATE_SUBCOMMANDS = withSubcommands('script', {
   exists: (shas, client): Coroutine<Reply> => {
     if (shas.length === 0) throw wrongArity('script|exists');
-    const { frontEnd, name } = allowed(client);
+    const { frontEnd, name } = permittedKeyspace(client);
     return mapWithPauses(shas, (sha) => Number(frontEnd.scripts.get(`${name} ${sha.toLowerCase()}`) !== undefined));
   },
   flush: (args, client) => {
@@ -95,7 +96,7 @@ const SCRIPT: Command = {
 
 function loading(args: readonly string[], client: Client): CommandWork {
   if (args.length !== 2) throw wrongArity('script|load');
-  const program = loaded(client, load(client, args[1] as string, true)) as Program;
+  const program = cachedProgram(client, load(client, args[1] as string, true)) as Program;
   const run = (): Promise<Reply> => compile(client, program);
   return { keys: [], run, onCopies: run };
 }
@@ -116,29 +117,30 @@ function validKey(word: string): readonly string[] {
  * Any client can name any namespace when it logs in, so access is checked here.
  * @throws FORBIDDEN unless the client has some permission in the namespace
  */
-function allowed(client: Client): Keyspace {
+function permittedKeyspace(client: Client): Keyspace {
   const space = client.keyspace();
   space.service.checkAhead({ somewhereIn: space.name }, space.options);
   return space;
 }
 
-function loaded(client: Client, sha: string): Program | undefined {
-  const name = `${allowed(client).name} ${sha}`;
+function cachedProgram(client: Client, sha: string): Program | undefined {
+  const name = `${permittedKeyspace(client).name} ${sha}`;
   const text = client.frontEnd.scripts.get(name);
   return text === undefined ? undefined : { sha, name, ...parsed(text) };
 }
 
 /** Caches a script, and returns the hash by which the client can refer to it. The script is evicted again if it does not compile. */
-function load(client: Client, text: string, isLoaded = false): string {
-  const { frontEnd, name, service } = allowed(client);
+function load(client: Client, text: string, isScriptLoad = false): string {
+  const { frontEnd, name, service } = permittedKeyspace(client);
   if (text.length > frontEnd.limits.scriptBytesMax) throw tooLarge('A script', frontEnd.limits.scriptBytesMax);
   const sha = createHash('sha1').update(text, 'latin1').digest('hex');
-  if (frontEnd.scripts.get(`${name} ${sha}`) !== undefined && !isLoaded) return sha;
+  if (frontEnd.scripts.get(`${name} ${sha}`) !== undefined && !isScriptLoad) return sha;
   parsed(text);
-  // The cache owner is the client. With a separate owner per namespace, one client could evict the scripts of others.
+  // The cache divides its space among *owners*, and the owner is the client. With a separate owner per namespace,
+  // one client could evict the scripts of others.
   const owner = service.client?.name ?? name;
   // `EVAL` scripts have their own owner, so that a flood of them evicts no script loaded with `SCRIPT LOAD`.
-  frontEnd.scripts.set(isLoaded ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));
+  frontEnd.scripts.set(isScriptLoad ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));
   return sha;
 }
 

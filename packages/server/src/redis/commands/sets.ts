@@ -50,7 +50,10 @@ export const SETS: Commands = {
   ...COMBINATIONS,
 };
 
-/** The work of a command that picks members at random. In a script or a transaction, it uses that atomic step's random numbers. */
+/**
+ * Builds a command that picks members at random. A script or a transaction may be retried, so there the command uses
+ * `copies.random`, which yields the same numbers in each attempt.
+ */
 function drawing(
   workOf: typeof reading,
   space: Keyspace,
@@ -68,13 +71,14 @@ function countOf([count, ...more]: readonly string[], ifInvalid?: string): numbe
   return count === undefined ? undefined : Number(integerOf(count, ifInvalid));
 }
 
+/** Picks up to `count` distinct members at random. */
 function someOf(members: readonly string[], count: number, random: Draws): Coroutine<readonly string[]> {
-  const left = [...members];
+  const remaining = [...members];
   return mapWithPauses(members.slice(0, count), () => {
-    const at = random.uint32() % left.length;
-    const chosen = left[at] as string;
-    left[at] = left.at(-1) as string;
-    left.pop();
+    const at = random.uint32() % remaining.length;
+    const chosen = remaining[at] as string;
+    remaining[at] = remaining.at(-1) as string;
+    remaining.pop();
     return chosen;
   });
 }

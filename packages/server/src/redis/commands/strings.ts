@@ -1,4 +1,5 @@
-// The Redis string commands, such as `GET`, `SET` and `MSET`.
+// The Redis string commands, such as `GET`, `SET` and `MSET`. A command's *work* can run in two ways: `run` calls the
+// node, and `onCopies` uses the in-memory working copies of a transaction's or script's keys.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, PutValue, UpdateMutation } from '../../node/service/key-values.ts';
@@ -108,6 +109,7 @@ async function setAll(space: Keyspace, keys: readonly string[], texts: readonly 
 class GetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly reads: Keyspace;
+  /** A *plain* command maps to a single node operation (`action`), and so needs no working copy. */
   readonly plain: PlainCommand = this;
   readonly #isStrict: boolean;
 
@@ -208,7 +210,8 @@ class SetWork implements CommandWork, PlainCommand {
   run(): CommandReply {
     const space = this.#space;
     const { expiry } = this.#options;
-    // The node rejects a value that has already expired, and the expiry may pass while the write waits.
+    // The node rejects a put whose value has already expired, and the expiry may pass while the put waits. So a value
+    // that expires soon is written as a read-modify-write.
     const endsSoon = expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs;
     if (this.#needsRead || endsSoon) return space.update(this.keys[0], (copy) => this.#onCopy(copy));
     if (this.#text.length < LARGE_BYTES) return this.#write();

@@ -36,7 +36,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
 
 /** The commands by their lower-case and upper-case names, the two spellings that clients use. */
 const USUAL_NAMES = new KeyMap<readonly [name: string, command: Command]>();
-for (const named of COMMANDS) for (const sent of [named[0], named[0].toUpperCase()]) USUAL_NAMES.set(sent, named);
+for (const entry of COMMANDS) for (const sent of [entry[0], entry[0].toUpperCase()]) USUAL_NAMES.set(sent, entry);
 
 /** Longer than the name of any command. */
 const NAME_LENGTH_MAX = 64;
@@ -53,8 +53,8 @@ export function commandOf(client: Client, words: readonly string[]): readonly [n
   if (!command?.isPublic) client.keyspace();
   if (!command) {
     const reason = whyUnsupported(name);
-    const counted = reason === NO_MODULES ? 'module' : name;
-    throw reject(client, reason ? counted : 'other', reason ?? 'Meridian does not know it', sent);
+    const metricLabel = reason === NO_MODULES ? 'module' : name;
+    throw reject(client, reason ? metricLabel : 'other', reason ?? 'Meridian does not know it', sent);
   }
   if (command.arity < 0 ? words.length < -command.arity : words.length !== command.arity) throw wrongArity(name);
   // Checked here, so that a transaction is rejected while its commands are being queued.

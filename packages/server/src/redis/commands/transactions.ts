@@ -30,6 +30,7 @@ const FIRST_VERBS: ReadonlyMap<string, Verb> = new Map([
   ...['getex', 'rename', 'renamenx', 'copy'].map((name) => [name, 'read'] as const),
 ]);
 
+/** From this length on, V8 represents a substring as a slice that keeps the entire original string in memory. */
 const SLICED_LENGTH_MIN = 13;
 /** The approximate memory used by one command's work. */
 const WORK_BYTES = 512;
@@ -73,7 +74,8 @@ export function transactions(
       ...WATCH,
       work: (args, client) => {
         if (client.transaction) return replying(new RedisError('ERR WATCH inside MULTI is not allowed'));
-        // The `WATCH` is counted before it can be rejected, whether for a key or by a rate limit.
+        // Count the `WATCH` as unconfirmed before an invalid key or a rate limit can reject it. `EXEC` then fails,
+        // instead of running as if the keys were not watched.
         client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmed: 0 };
         client.watched.unconfirmed += 1;
         return WATCH.work(args, client);
@@ -93,7 +95,7 @@ export function transactions(
 export function queued(
   client: Client,
   transaction: MultiTransaction,
-  [name, known]: readonly [string, Command],
+  [name, definition]: readonly [string, Command],
   command: readonly string[],
 ): CommandWork | undefined {
   const { frontEnd } = client;
@@ -101,18 +103,20 @@ export function queued(
   if (NEVER_QUEUED.has(name))
     throw unsupported('not queued', `${quoted(name)} cannot be part of a transaction. Send it before MULTI.`);
   if (transaction.isAborted) return REPLY_QUEUED;
-  checkFirstKey(client, [name, known], command);
+  checkFirstKey(client, [name, definition], command);
   const bytes = transaction.bytes + bytesOfCommand(command);
   const { argumentsMax } = frontEnd.limits;
   if (transaction.commands.length >= argumentsMax)
     throw rejection('VALUE_TOO_LARGE', `A transaction may have at most ${argumentsMax} commands. Nothing was written.`);
   if (bytes > frontEnd.limits.commandBytesMax) throw tooLarge('A transaction', frontEnd.limits.commandBytesMax);
-  checkKeys(known, command);
+  checkKeys(definition, command);
   transaction.bytes = bytes;
-  const words = command.map(kept);
+  const words = command.map(retainable);
   transaction.commands.push(words);
-  transaction.mayWrite ||= known.effect === 'write';
-  return passesKeyLimit(transaction, known, words) ? alone(() => rejectIfStrong(client, transaction)) : REPLY_QUEUED;
+  transaction.mayWrite ||= definition.effect === 'write';
+  return exceedsKeyLimit(transaction, definition, words)
+    ? alone(() => rejectIfStrong(client, transaction))
+    : REPLY_QUEUED;
 }
 
 /**
@@ -130,23 +134,26 @@ function checkKeys({ keys: [first, last, step] }: Command, words: readonly strin
  * always needs on its first key. `EXEC` checks all permissions.
  * @throws FORBIDDEN
  */
-function checkFirstKey(client: Client, [name, known]: readonly [string, Command], words: readonly string[]): void {
-  if (known.keys[0] === 0 || known.effect === 'none') return;
-  const key = utf8TextOf(words[known.keys[0]] as string);
-  const verb = FIRST_VERBS.get(name) ?? (known.effect === 'write' ? 'write' : 'read');
+function checkFirstKey(client: Client, [name, definition]: readonly [string, Command], words: readonly string[]): void {
+  if (definition.keys[0] === 0 || definition.effect === 'none') return;
+  const key = utf8TextOf(words[definition.keys[0]] as string);
+  const verb = FIRST_VERBS.get(name) ?? (definition.effect === 'write' ? 'write' : 'read');
   if (key !== undefined) client.keyspace().checkAhead(verb, key);
 }
 
 /** Records a command's keys, and returns whether the transaction has just exceeded the key limit of a strong namespace. */
-function passesKeyLimit({ keys }: MultiTransaction, known: Command, words: readonly string[]): boolean {
-  const [first, last, step] = known.keys;
+function exceedsKeyLimit({ keys }: MultiTransaction, definition: Command, words: readonly string[]): boolean {
+  const [first, last, step] = definition.keys;
   if (first === 0 || keys.size > TRANSACTION_KEYS_MAX) return false;
   const end = last < 0 ? words.length : last + 1;
   for (let at = first; at < end && keys.size <= TRANSACTION_KEYS_MAX; at += step) keys.add(words[at] as string);
   return keys.size > TRANSACTION_KEYS_MAX;
 }
 
-/** Clients expect a rejection while they queue commands. phpredis hangs if it comes only as the reply to `EXEC`. */
+/**
+ * Aborts a transaction that has too many keys, if its namespace is strong. This happens while commands are queued,
+ * where clients expect it: phpredis hangs if the rejection comes only as the reply to `EXEC`.
+ */
 async function rejectIfStrong(client: Client, transaction: MultiTransaction): Promise<Reply> {
   // If the namespace cannot be found, `EXEC` reports that.
   const namespace = await client
@@ -165,7 +172,7 @@ async function rejectIfStrong(client: Client, transaction: MultiTransaction): Pr
  * Copies an argument, because a short slice of the input would retain far more memory than is counted.
  * V8 copies the shortest slices itself.
  */
-function kept(word: string): string {
+function retainable(word: string): string {
   return word.length < SLICED_LENGTH_MIN || word.length >= LARGE_BYTES ? word : copyOf(word);
 }
 

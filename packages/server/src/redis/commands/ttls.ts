@@ -34,11 +34,11 @@ function ttlIn({ type, expiresAtMs, nowMs }: WorkingCopy, unitMs: number, isAbso
 }
 
 /** The conditions under which a key may get a new expiry. A key that never expires has `Infinity`. */
-const CONDITIONS: ReadonlyMap<string, (nowAtMs: number, newAtMs: number) => boolean> = new Map([
-  ['nx', (nowAtMs: number) => nowAtMs === Infinity],
-  ['xx', (nowAtMs: number) => nowAtMs !== Infinity],
-  ['gt', (nowAtMs: number, newAtMs: number) => newAtMs > nowAtMs],
-  ['lt', (nowAtMs: number, newAtMs: number) => newAtMs < nowAtMs],
+const CONDITIONS: ReadonlyMap<string, (currentExpiryMs: number, newExpiryMs: number) => boolean> = new Map([
+  ['nx', (currentExpiryMs: number) => currentExpiryMs === Infinity],
+  ['xx', (currentExpiryMs: number) => currentExpiryMs !== Infinity],
+  ['gt', (currentExpiryMs: number, newExpiryMs: number) => newExpiryMs > currentExpiryMs],
+  ['lt', (currentExpiryMs: number, newExpiryMs: number) => newExpiryMs < currentExpiryMs],
 ]);
 
 function expiring(name: string, unit: ExpiryUnit): Command {
@@ -52,6 +52,7 @@ function expiring(name: string, unit: ExpiryUnit): Command {
       return 1;
     };
     if (conditions.length > 0) return changing(space, key, onCopy);
+    // Without a condition, the key need not be read first.
     return changing(space, key, onCopy, () => {
       const nowMs = space.nowMs();
       if (endOf(expiry, nowMs) <= nowMs) return space.delete(key).then(Number);
@@ -63,15 +64,15 @@ function expiring(name: string, unit: ExpiryUnit): Command {
 }
 
 function conditionsOf(options: readonly string[]): readonly string[] {
-  const named = new Set<string>();
+  const conditions = new Set<string>();
   for (const option of options) {
     const word = option.toLowerCase();
     if (!CONDITIONS.has(word)) throw new RedisError(`ERR Unsupported option ${option.slice(0, 64)}`);
-    named.add(word);
+    conditions.add(word);
   }
-  if (named.has('nx') && named.size > 1)
+  if (conditions.has('nx') && conditions.size > 1)
     throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible');
-  if (named.has('gt') && named.has('lt'))
+  if (conditions.has('gt') && conditions.has('lt'))
     throw new RedisError('ERR GT and LT options at the same time are not compatible');
-  return [...named];
+  return [...conditions];
 }

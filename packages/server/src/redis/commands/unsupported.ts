@@ -38,8 +38,8 @@ export function whyUnsupported(name: string): string | undefined {
 }
 
 /**
- * Clients probe with these commands to detect the kind of server, and expect Redis's error. `other`
- * stands for commands that Redis also lacks.
+ * These commands are rejected with Redis's own `ERR` code, because clients send them to detect the kind of server, and
+ * expect that code. `other` stands for all commands that Redis also lacks.
  */
 const PROBES: ReadonlySet<string> = new Set(['asking', 'cluster', 'sentinel', 'other']);
 
