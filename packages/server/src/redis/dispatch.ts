@@ -9,8 +9,8 @@ import { ALONE, type CommandWork, replying } from './execution/work.ts';
 import { RedisError } from './protocol/replies.ts';
 
 /**
- * Plans an incoming command. Returns its work, or work that replies with the error that an HTTP
- * request would also get. It never throws or rejects.
+ * Validates an incoming Redis command, and returns the work that will execute it. For an invalid or rejected command,
+ * the work only replies with the error that an HTTP request would also get. This function never throws or rejects.
  * It returns a promise if there are too many arguments to check synchronously, or if the command must
  * wait for the `earlier` commands. No further command may be dispatched meanwhile.
  * `isOverloaded`: the node has no capacity for commands on keys.
@@ -23,15 +23,15 @@ export function dispatch(
 ): CommandWork | Promise<CommandWork> {
   try {
     if (command instanceof RedisError) throw command;
-    const named = commandOf(client, command);
-    const { 0: name, 1: known } = named;
-    if (client.isOnlySubscriber) checkWhileSubscribed(name, known, command);
-    const queueing = client.transaction && queued(client, client.transaction, named, command);
-    if (queueing) return queueing;
+    const nameAndDefinition = commandOf(client, command);
+    const { 0: name, 1: definition } = nameAndDefinition;
+    if (client.isOnlySubscriber) checkWhileSubscribed(name, definition, command);
+    const queuedReply = client.transaction && queued(client, client.transaction, nameAndDefinition, command);
+    if (queuedReply) return queuedReply;
     // Unfinished commands may still read the client's namespace and permissions.
-    if (known.changesKeyspace && earlier?.isIdle === false)
+    if (definition.changesKeyspace && earlier?.isIdle === false)
       return earlier.untilIdle().then(() => dispatch(client, command, isOverloaded, earlier));
-    const planning = known.work(command.slice(1), client);
+    const planning = definition.work(command.slice(1), client);
     const work = isCoroutine(planning) ? client.budget.queue.run(planning) : planning;
     if (work instanceof Promise)
       return work.then(
@@ -50,6 +50,7 @@ function rejected(client: Client, command: readonly string[] | RedisError, throw
   return admitted(client, replying(client.failed(thrown)), false);
 }
 
+/** Returns `work`, or an error reply in its place if the node is overloaded or the client is over its rate limit. */
 function admitted(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
   const keys = work.keys === ALONE ? 0 : work.keys.length;
   if (isOverloaded && keys > 0) {
@@ -60,7 +61,7 @@ function admitted(client: Client, work: CommandWork, isOverloaded: boolean): Com
   return rejection ? replying(client.failed(rejection)) : work;
 }
 
-/** Each key counts as a request. */
+/** Counts a command against the rate limits, as one request per key. Returns the error if a limit is exceeded. */
 function overLimit(client: Client, count: number): Error | undefined {
   const { requestLimits } = client.frontEnd;
   if (!requestLimits) return undefined;

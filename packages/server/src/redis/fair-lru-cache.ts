@@ -30,21 +30,21 @@ export class FairLruCache {
   /** The new entry is never the one evicted. */
   set(owner: string, name: string, value: string): void {
     this.delete(name);
-    const own = this.#byOwner.get(owner) ?? { names: new Set<string>(), bytes: 0 };
-    own.names.add(name);
-    own.bytes += value.length;
+    const ownerHoldings = this.#byOwner.get(owner) ?? { names: new Set<string>(), bytes: 0 };
+    ownerHoldings.names.add(name);
+    ownerHoldings.bytes += value.length;
     this.#bytes += value.length;
-    this.#byOwner.set(owner, own);
+    this.#byOwner.set(owner, ownerHoldings);
     this.#entries.set(name, { owner, value });
-    if (this.#entries.size > this.#countMax) this.#evict(own, ({ names }) => names.size);
-    while (this.#bytes > this.#bytesMax && this.#entries.size > 1) this.#evict(own, ({ bytes }) => bytes);
+    if (this.#entries.size > this.#countMax) this.#evict(ownerHoldings, ({ names }) => names.size);
+    while (this.#bytes > this.#bytesMax && this.#entries.size > 1) this.#evict(ownerHoldings, ({ bytes }) => bytes);
   }
 
   #evict(newest: Holdings, amountOf: (holdings: Holdings) => number): void {
-    let most = newest.names.size > 1 ? newest : undefined;
+    let largest = newest.names.size > 1 ? newest : undefined;
     for (const other of this.#byOwner.values())
-      if (other !== newest && (!most || amountOf(other) > amountOf(most))) most = other;
-    this.delete((most ?? newest).names.keys().next().value as string);
+      if (other !== newest && (!largest || amountOf(other) > amountOf(largest))) largest = other;
+    this.delete((largest ?? newest).names.keys().next().value as string);
   }
 
   deleteAll(prefix: string): void {

@@ -28,7 +28,7 @@ export type OnCopy<Result> = (copy: WorkingCopy, head: ResultHead) => Result | C
 /** The fields of a hash take about this many times the memory of its stored form. */
 const FIELDS_GROWTH = 8;
 /** A string that a command builds is in memory four times: as text, as bytes, in the compression thread, and in its record. */
-const MADE_COPIES = 4;
+const COPIES_PER_BUILT_STRING = 4;
 const GONE = new RedisError('ERR The connection has ended.');
 
 /** One client's access to the keys of one namespace. Commands reach the node only through this class. */
@@ -57,7 +57,7 @@ export class Keyspace {
     return this.service.namespaces.find(this.name, this.options);
   }
 
-  /** May be stale, so use it only to choose the faster of two correct strategies. */
+  /** Whether the namespace is strong. May be stale, so use it only to choose the faster of two correct strategies. */
   get seemsStrong(): boolean {
     this.#seemsStrong ??= this.service.namespaces
       .all()
@@ -92,8 +92,8 @@ export class Keyspace {
     obstacle: unknown,
     run: () => Result | Promise<Result>,
   ): Result | Promise<Result> {
-    const asking = this.service.namespaces.permitNonAtomic(this.name, command, obstacle, this.options);
-    return asking ? asking.then(run) : run();
+    const permission = this.service.namespaces.permitNonAtomic(this.name, command, obstacle, this.options);
+    return permission ? permission.then(run) : run();
   }
 
   /** Reads the winning value of a key. `use` must not retain more of the value than it returns. */
@@ -153,7 +153,7 @@ export class Keyspace {
     return Math.max(bytes, Math.min(FIELDS_GROWTH * bytes, this.frontEnd.limits.connectionBytesMax));
   }
 
-  /** A read-only working copy needs no `namespace`, which only supplies the default TTL. */
+  /** Creates a working copy of a key. A read-only copy needs no `namespace`, which only supplies the default TTL. */
   copyOf(found: KeyReadResult | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
     const seconds = namespace?.defaultTtlSeconds;
     return new WorkingCopy(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.frontEnd.limits);
@@ -179,7 +179,7 @@ export class Keyspace {
     return outcomes.map((outcome) => resultOf(outcome).existed);
   }
 
-  /** Reads a consistent snapshot of a run's keys. `use` must not retain more of their values than it returns. */
+  /** Reads a consistent snapshot of several keys. `use` must not retain more of their values than it returns. */
   getAll<Result>(
     keys: readonly string[],
     use: (readResults: readonly KeyReadResult[]) => Result,
@@ -261,7 +261,7 @@ export class Keyspace {
     const { queue } = this.budget;
     function* decided(copy: WorkingCopy, head: ResultHead, reserve: Reserve): Coroutine<Updated<Result>> {
       const result = yield* stepsOf(onCopy(copy, head));
-      reserve(MADE_COPIES * copy.madeBytes);
+      reserve(COPIES_PER_BUILT_STRING * copy.madeBytes);
       const { mutation, edits } = yield* copy.writes();
       reserve(writtenBytesOf({ mutation, edits }));
       return { result, mutation, edits };

@@ -21,10 +21,10 @@ export const RESP_LIMITS = {
   commandBytesMax: 32 * MIB,
   /**
    * Up to this size, arguments that are too long for the node are skipped, so that their connection can
-   * continue. Redis accepts no longer arguments either.
+   * continue. Redis has the same limit on an argument's size.
    */
   skippedBytesMax: 512 * MIB,
-  /** The size of an inline command, as typed by hand. Also limits any command before login, so a JWT must fit. */
+  /** The size of an inline (plain text) command. Also limits any command before login, so a JWT must fit. */
   lineBytesMax: 64 * 1024,
   /** The size of the reply to one command or transaction. */
   answerBytesMax: 64 * MIB,

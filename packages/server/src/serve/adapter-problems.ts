@@ -2,8 +2,12 @@ import type { CertificateFiles } from '../adapters/tls/certificate-files.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { JwtVerifier } from '../ports/jwt-verifier.ts';
 
-/** Long enough to replace a certificate without haste. Certificate authorities that renew automatically do so earlier. */
+/**
+ * How long before an expiry operators are warned. It leaves time to act, and automatic certificate renewals come
+ * earlier.
+ */
 export const EXPIRES_SOON_MS = 14 * 24 * 3_600_000;
+/** How long overload is still reported after the last rejected request. */
 const REJECTIONS_SHOWN_MS = 60_000;
 
 interface Watched {
@@ -15,7 +19,10 @@ interface Watched {
   readonly clock: Clock;
 }
 
-/** Lists the problems of these adapters for operators. The returned function is called with each ping. */
+/**
+ * Returns a function that lists the current problems of these adapters, for operators. The node calls it for each ping
+ * to a peer. In the texts, "it" is the node.
+ */
 export function adapterProblems({
   certificates,
   jwtVerifier,

@@ -62,13 +62,20 @@ export interface StartOptions extends ServeOptions {
   readonly onSpansLeft?: () => void;
 }
 
-/** Starts a node, and restarts it whenever its store has to be salvaged. If the restart fails, the process exits. */
+/**
+ * Starts a node, and restarts it whenever its store is corrupt and must be rebuilt. If the restart fails, the process
+ * exits.
+ */
 export async function startNode(options: StartOptions): Promise<RunningNode> {
   const { nodeName, clusterFile, settings, version } = options;
   const found = findNode(clusterFile, nodeName);
   if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
   replaceLookup(systemClock);
-  const own = { place: found.node, inFile: found.region, settings: await inOwnFamily(settings, found.node.http) };
+  const nodeConfig = {
+    place: found.node,
+    inFile: found.region,
+    settings: await inOwnFamily(settings, found.node.http),
+  };
   const log = openLog({
     level: settings.logLevel,
     format: settings.logFormat,
@@ -90,7 +97,8 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     process.exit(1);
   };
   const running = await restartingNode({
-    start: (onStoreCorrupt) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreCorrupt, onReplaced }),
+    start: (onStoreCorrupt) =>
+      startOnce({ ...options, ...nodeConfig, log, spans: spans?.sink, onStoreCorrupt, onReplaced }),
     waitFor: (starting) => closesInTime(starting, log, options),
     onFailed: (error) => {
       log.error(
@@ -110,7 +118,9 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
 }
 
 interface NodeStart extends StartOptions {
+  /** The node's entry in the cluster file. */
   readonly place: ClusterNode;
+  /** The entry of the node's region in the cluster file. */
   readonly inFile: ClusterFile['regions'][number];
   readonly log: ReturnType<typeof openLog>;
   readonly spans: SpanSink | undefined;
@@ -157,7 +167,7 @@ export async function assembleNode(options: NodeStart) {
       'other nodes of this store use a different Redis cache or none; cached reads are not shared with them',
     );
   const system = { clock: systemClock, random: systemRandom, log };
-  const forStore = {
+  const storeDependencies = {
     ...system,
     onReplaced: options.onReplaced,
     databaseUser: databaseUser(clusterFile, place, secrets),
@@ -170,7 +180,7 @@ export async function assembleNode(options: NodeStart) {
     place,
     placement.allStores().length > 1,
     settings,
-    forStore,
+    storeDependencies,
   );
   await leaveFormerCluster(store, node, placement.layout);
   const metrics = new Metrics({ node, region });

@@ -12,7 +12,7 @@ type Lookup = (host: string) => Promise<readonly { readonly address: string; rea
 
 /**
  * Makes a node that is configured to listen on all interfaces also listen on IPv6, if the host name in its `address`
- * resolves only to IPv6 addresses. Whoever wrote its settings on another machine could not know that.
+ * resolves only to IPv6 addresses. Settings that were generated on another machine cannot take that into account.
  */
 export async function inOwnFamily<Settings extends Listening>(
   settings: Settings,
@@ -20,12 +20,12 @@ export async function inOwnFamily<Settings extends Listening>(
   addressesOf: Lookup = (host) => lookup(host, { all: true }),
 ): Promise<Settings> {
   const { host } = splitAddress(address);
-  const everywhere = LISTENING.filter((name) => settings[name]?.startsWith(EVERY_IPV4));
-  if (everywhere.length === 0 || isIP(host)) return settings;
+  const wildcardSettings = LISTENING.filter((name) => settings[name]?.startsWith(EVERY_IPV4));
+  if (wildcardSettings.length === 0 || isIP(host)) return settings;
   const found = await addressesOf(host).catch(() => []);
   // Debian gives a machine's own name the address 127.0.1.1, which says nothing about how others reach it.
-  const outer = found.filter(({ address: one }) => !isLoopback(one));
-  if (outer.length === 0 || outer.some(({ family }) => family === 4)) return settings;
-  const changed = everywhere.map((name) => [name, settings[name]?.replace(EVERY_IPV4, '[::]:')]);
+  const nonLoopback = found.filter(({ address: one }) => !isLoopback(one));
+  if (nonLoopback.length === 0 || nonLoopback.some(({ family }) => family === 4)) return settings;
+  const changed = wildcardSettings.map((name) => [name, settings[name]?.replace(EVERY_IPV4, '[::]:')]);
   return { ...settings, ...Object.fromEntries(changed) };
 }

@@ -18,6 +18,15 @@ import {
   type OpenBackupTarget,
 } from '../ports/backup-target.ts';
 
+/*
+ * Opens a backup location (a directory or bucket) for writing or reading. Two clusters must not write to the same
+ * backup, so a *marker* file records which cluster owns it. A cluster that replaces another of the same name, as after
+ * a full restore, may take over the location. It then gets the next *cluster number*, and its own subdirectory with a
+ * marker.
+ * `target` is the name or URL that the operator gave, and `writer` describes the node that wants to back up.
+ */
+
+/** The contents of the marker file. */
 interface Marker {
   readonly format: number;
   readonly cluster: string;
@@ -26,7 +35,7 @@ interface Marker {
    * clusters with the same name. Old markers lack it.
    */
   readonly store?: StoreId;
-  /** Whether the first copy was encrypted. If so, all copies must be. */
+  /** Whether the first backup was encrypted. If so, all later ones must be. */
   readonly isEncrypted?: boolean;
 }
 
@@ -43,16 +52,16 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     const { ensureAllowed, openBackupTarget } = await import('../adapters/backup/open-target.ts');
     const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
-    const place = await openBackupTarget(url, options);
+    const location = await openBackupTarget(url, options);
     // The marker is the same in all formats. With a higher format number, nodes of the previous release could not add to the backup.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
-    const number = await numberIn(place, target, marker, writer, numbers.get(url));
-    const own = targetOfCluster(place, number);
-    const { store } = await claim(own, target, marker, writer);
+    const number = await numberIn(location, target, marker, writer, numbers.get(url));
+    const clusterDirectory = targetOfCluster(location, number);
+    const { store } = await claim(clusterDirectory, target, marker, writer);
     // Another cluster may have marked the location concurrently.
-    if (!(await isOwn(own, store, writer))) throw usedByAnother(target, cluster);
+    if (!(await isOwn(clusterDirectory, store, writer))) throw usedByAnother(target, cluster);
     numbers.set(url, number);
-    return new CodedBackup(own, { publicKey });
+    return new CodedBackup(clusterDirectory, { publicKey });
   };
 }
 
@@ -61,26 +70,27 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
  * the location, the writer's cluster may get the next number.
  */
 async function numberIn(
-  place: BackupTarget,
+  location: BackupTarget,
   target: string,
   wanted: Marker,
   writer: BackupWriter,
   known: number | undefined,
 ): Promise<number> {
-  const numbers = known === undefined ? await clusterNumbersIn(place) : [known];
+  const numbers = known === undefined ? await clusterNumbersIn(location) : [known];
   let latest: Marker | undefined;
   for (const number of numbers) {
-    const its = targetOfCluster(place, number);
-    const marker = await markerOf(its, target);
-    const hasOtherName = marker && !(await hasName(its, marker, wanted.cluster));
-    if (await isOwn(its, marker?.store, writer, numbers.length === 1 && !hasOtherName)) {
-      if (hasOtherName) await addName(its, target, marker, wanted, writer);
+    const clusterDirectory = targetOfCluster(location, number);
+    const marker = await markerOf(clusterDirectory, target);
+    const hasOtherName = marker && !(await hasName(clusterDirectory, marker, wanted.cluster));
+    if (await isOwn(clusterDirectory, marker?.store, writer, numbers.length === 1 && !hasOtherName)) {
+      if (hasOtherName) await addName(clusterDirectory, target, marker, wanted, writer);
       return number;
     }
     if (hasOtherName && !latest) throw otherName(target, marker, wanted);
     latest ??= marker;
   }
-  if (known !== undefined) return numberIn(place, target, wanted, writer, undefined);
+  if (known !== undefined) return numberIn(location, target, wanted, writer, undefined);
+  // The location belongs to another cluster. `maySucceed` means that this cluster may take over from that one.
   if (!writer.maySucceed) throw usedByAnother(target, wanted.cluster);
   ensureEncrypted(target, latest, wanted);
   return Math.max(...numbers) + 1;
@@ -92,8 +102,8 @@ async function numberIn(
  */
 const renameObjectName = (cluster: string): string => `stores/_renamed/${cluster}`;
 
-async function hasName(place: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
-  return marker.cluster === cluster || place.has(renameObjectName(cluster));
+async function hasName(location: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
+  return marker.cluster === cluster || location.has(renameObjectName(cluster));
 }
 
 /**
@@ -101,7 +111,7 @@ async function hasName(place: BackupTarget, marker: Marker, cluster: string): Pr
  * operator must request this explicitly.
  */
 async function addName(
-  place: BackupTarget,
+  location: BackupTarget,
   target: string,
   found: Marker,
   wanted: Marker,
@@ -112,13 +122,13 @@ async function addName(
       'INVALID',
       `This backup belongs to the cluster "${found.cluster}". If you have renamed that cluster, run "meridian backup create ${target} --take-over". A clone needs another location.`,
     );
-  if (await writer.isBehind?.(place))
+  if (await writer.isBehind?.(location))
     throw new BackupTargetError(
       'INVALID',
       `Another disk has since backed up this node's store to ${target}, so this may be a clone of "${found.cluster}". Use another location. If this node's disk was replaced or rolled back, send the command to another node.`,
     );
   ensureEncrypted(target, found, wanted);
-  await place.write(renameObjectName(wanted.cluster), Buffer.from('\n'));
+  await location.write(renameObjectName(wanted.cluster), Buffer.from('\n'));
 }
 
 function unknownName(target: string, known: readonly { readonly name: string }[]): BackupTargetError {
@@ -137,28 +147,32 @@ export async function openBackup(
 ): Promise<Backup> {
   const { openBackupTarget } = await import('../adapters/backup/open-target.ts');
   const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
-  const place = await openBackupTarget(url, { ...options, isRead: true });
+  const location = await openBackupTarget(url, { ...options, isRead: true });
   // The marker is the oldest object, so a lifecycle rule of the bucket removes it first.
-  if (!(await markerOf(place, url)) && !(await hasSegments(place)) && (await clusterNumbersIn(place)).length === 1)
+  if (
+    !(await markerOf(location, url)) &&
+    !(await hasSegments(location)) &&
+    (await clusterNumbersIn(location)).length === 1
+  )
     throw new BackupTargetError('NOT_FOUND', `There is no backup in ${url}.`);
-  return new CodedBackup(place, { identities });
+  return new CodedBackup(location, { identities });
 }
 
-async function hasSegments(place: BackupTarget): Promise<boolean> {
-  for await (const { name } of place.list('stores/')) if (parseSegmentName(name)) return true;
+async function hasSegments(location: BackupTarget): Promise<boolean> {
+  for await (const { name } of location.list('stores/')) if (parseSegmentName(name)) return true;
   return false;
 }
 
 /** Marks the target for this cluster. Two clusters must not write to the same target: a restore would mix their data. */
-async function claim(place: BackupTarget, target: string, wanted: Marker, writer: BackupWriter): Promise<Marker> {
-  const found = await markerOf(place, target);
+async function claim(location: BackupTarget, target: string, wanted: Marker, writer: BackupWriter): Promise<Marker> {
+  const found = await markerOf(location, target);
   if (!found && !writer.mayBegin)
     throw new BackupTargetError(
       'INVALID',
       `This node cannot find the backup that another node has just started in ${target}. All nodes must share this location.`,
     );
-  const marker = found ?? (await mark(place, target, wanted));
-  if (!(await hasName(place, marker, wanted.cluster))) throw otherName(target, marker, wanted);
+  const marker = found ?? (await mark(location, target, wanted));
+  if (!(await hasName(location, marker, wanted.cluster))) throw otherName(target, marker, wanted);
   ensureEncrypted(target, marker, wanted);
   return marker;
 }
@@ -184,44 +198,45 @@ function usedByAnother(target: string, cluster: string): BackupTargetError {
 }
 
 /**
- * Whether the location belongs to the writer's cluster. One store that the cluster knows is enough. `marked` is the store in the marker.
+ * Whether the location belongs to the writer's cluster: the store in the marker (`marked`), or any store that has
+ * backed up there, is known to that cluster. With `acceptsUnused`, a location that no store has used counts too.
  */
 async function isOwn(
-  place: BackupTarget,
+  location: BackupTarget,
   marked: StoreId | undefined,
   { knows }: BackupWriter,
-  takesUnused = true,
+  acceptsUnused = true,
 ): Promise<boolean> {
   if (marked && knows(marked)) return true;
   let isUsed = marked !== undefined;
-  for await (const { name } of place.list('stores/')) {
+  for await (const { name } of location.list('stores/')) {
     const store = parseSegmentName(name)?.store;
     if (store && knows(store)) return true;
     isUsed ||= store !== undefined;
   }
-  return takesUnused && !isUsed;
+  return acceptsUnused && !isUsed;
 }
 
 /**
  * Marks an empty location, or a location of this cluster that has lost its marker. Returns the marker
  * that is there afterwards, which may be another node's.
  */
-async function mark(place: BackupTarget, target: string, marker: Marker): Promise<Marker> {
-  for await (const { name } of place.list('')) {
+async function mark(location: BackupTarget, target: string, marker: Marker): Promise<Marker> {
+  for await (const { name } of location.list('')) {
     if (clusterNumberOf(name) !== undefined || isWriterEntry(name)) continue;
     // Another node has marked the target since, or the marker was lost.
-    if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(place)))) break;
+    if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(location)))) break;
     // The client may name any directory on this machine, so the error must not reveal its contents.
     throw new BackupTargetError('INVALID', `${target} has other files. Use an empty location.`);
   }
-  await place.write(BACKUP_MARKER, Buffer.from(`${JSON.stringify(marker)}\n`));
-  return (await markerOf(place, target)) ?? marker;
+  await location.write(BACKUP_MARKER, Buffer.from(`${JSON.stringify(marker)}\n`));
+  return (await markerOf(location, target)) ?? marker;
 }
 
-async function markerOf(place: BackupTarget, target: string): Promise<Marker | undefined> {
+async function markerOf(location: BackupTarget, target: string): Promise<Marker | undefined> {
   let marker: Marker;
   try {
-    marker = JSON.parse(Buffer.from(await place.read(BACKUP_MARKER)).toString('utf8')) as Marker;
+    marker = JSON.parse(Buffer.from(await location.read(BACKUP_MARKER)).toString('utf8')) as Marker;
   } catch (error) {
     if (error instanceof BackupTargetError && error.problem === 'NOT_FOUND') return undefined;
     if (error instanceof BackupTargetError) throw error;

@@ -1,4 +1,5 @@
-// Implements the `Machine` port: host stats and precautions for `meridian doctor` and `/health/`, and the test alert.
+// Implements the `Machine` port, for `meridian doctor` and `/health/`: host stats, the test alert, and *precautions*
+// (warnings about unencrypted links between nodes, and about access tokens that expire soon).
 
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { receiverAt } from '../adapters/alerts/call-receiver.ts';
@@ -22,6 +23,7 @@ const SYNC_EVERY_MS = 5_000;
 interface Dependencies {
   readonly clusterFile: ClusterFile;
   readonly secrets: readonly Uint8Array[];
+  /** This node's entry in the cluster file. */
   readonly place: ClusterNode;
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
@@ -87,7 +89,7 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
   };
 }
 
-/** A new layout needs no restart, so the file's current contents count. */
+/** The digest of the layout in the cluster file. The file is read again, because a layout change needs no restart. */
 function layoutNow({ path }: ClusterFile): string {
   return orUndefined(() => readClusterFile(path).digests.layout) ?? '';
 }

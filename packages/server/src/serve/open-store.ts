@@ -41,7 +41,7 @@ type CacheSettings = RedisSettings & { readonly tls: ConnectionOptions };
  * which may have a Redis cache in front. Each engine is loaded only if it is used.
  */
 export async function openStore(
-  place: ClusterNode,
+  node: ClusterNode,
   hasOtherStores: boolean,
   settings: NodeSettings,
   system: System,
@@ -51,25 +51,25 @@ export async function openStore(
       { event: 'store.failed', reason: (error as Error).message },
       "the storage engine reported an error; check the store's disk or database",
     );
-  if (storeLocation(place.store)?.kind !== 'postgres')
-    return openEmbedded(place, hasOtherStores, settings, system, onError);
+  if (storeLocation(node.store)?.kind !== 'postgres')
+    return openEmbedded(node, hasOtherStores, settings, system, onError);
   // Read the cache's settings first, so that nothing is open yet if they are invalid.
-  const cache = place.cache === undefined ? undefined : await readCacheSettings(place.cache);
-  const opened = await openPostgres(place, system, onError);
+  const cache = node.cache === undefined ? undefined : await readCacheSettings(node.cache);
+  const opened = await openPostgres(node, system, onError);
   return cache ? addCache(opened, cache, system) : opened;
 }
 
 async function openEmbedded(
-  place: ClusterNode,
+  node: ClusterNode,
   hasOtherStores: boolean,
   { diskReserveBytes: reserveBytes }: NodeSettings,
   { random, log, onReplaced }: System,
   onError: (error: unknown) => void,
 ): Promise<OpenedStore> {
   const { openEmbeddedStore } = await import('../adapters/leveldb/open-store.ts');
-  const storeName = place.storeName as StoreName;
+  const storeName = node.storeName as StoreName;
   const store = await openEmbeddedStore({
-    path: place.store,
+    path: node.store,
     storeName,
     random,
     reserveBytes,
@@ -131,7 +131,7 @@ function progressReporter(
 }
 
 async function openPostgres(
-  place: ClusterNode,
+  node: ClusterNode,
   system: System,
   onError: (error: unknown) => void,
 ): Promise<OpenedStore> {
@@ -141,8 +141,8 @@ async function openPostgres(
     import('../adapters/shared-store/shared-store.ts'),
     import('../config/postgres-url.ts'),
   ]);
-  const storeName = place.storeName as StoreName;
-  const settings = parsePostgresUrl(place.store, process.env);
+  const storeName = node.storeName as StoreName;
+  const settings = parsePostgresUrl(node.store, process.env);
   const database = await openPostgresDatabase({ settings, storeName, ...system });
   const store = new SharedStore({ database, storeName, ...system, onError });
   return { store, engine: 'postgres', storeMetrics: postgresMetrics(database.counters) };

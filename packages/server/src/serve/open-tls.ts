@@ -23,6 +23,7 @@ export interface OpenedTls {
   /** `undefined` if nodes connect to each other without TLS. */
   readonly peers: PeerTls | undefined;
   readonly metrics: readonly AdapterMetric[];
+  /** The metrics that have one series per certificate. */
   readonly metricsOfEach: readonly LabeledMetric[];
   /** The certificate files. `watch` and `stop` start and stop monitoring them for changes. */
   readonly files: CertificateFiles;

@@ -19,7 +19,8 @@ export function exitIfStoppedWhileLoading(): () => Promise<void> {
   const removeListeners = onStop(() => process.exit(0));
   process.on('SIGHUP', () => undefined);
   return async () => {
-    // Loading blocks the event loop, which handles a signal only in a full turn. The first call may end only a partial turn.
+    // Loading blocks the event loop, so a signal may be pending. Handling it takes one full iteration of the loop, and
+    // the first `setImmediate` may only finish the current iteration.
     await setImmediate();
     await setImmediate();
     removeListeners();

@@ -98,7 +98,7 @@ class Cluster implements TestCluster {
 
   async untilReady(): Promise<void> {
     await this.#until('start', ({ status, upgrade }) => status === 'ok' && upgrade?.isFinished === true);
-    // The nodes learn only a moment later that the others count in quorums.
+    // Even when all nodes are ready, each needs a moment to learn that the others can vote. A strong read shows that.
     const canRead = (region: string) =>
       this.client(region)
         .get('any', { consistency: 'strong' })
@@ -117,13 +117,14 @@ class Cluster implements TestCluster {
     return node;
   }
 
-  async #until(what: string, isSo: (health: Health) => boolean | Promise<boolean>): Promise<void> {
+  async #until(what: string, condition: (health: Health) => boolean | Promise<boolean>): Promise<void> {
     const clients = this.regions.map((region) => this.client(region));
     for (let polls = 0; polls < POLLS_MAX; polls++) {
       if (this.#stopping) throw new Error('The cluster was stopped.');
       const { failure } = this.#processes;
       if (failure !== undefined) throw new Error(`A node of the cluster has ended. ${failure}`);
-      if ((await Promise.all(clients.map((client) => client.health().then(isSo, () => false)))).every(Boolean)) return;
+      if ((await Promise.all(clients.map((client) => client.health().then(condition, () => false)))).every(Boolean))
+        return;
       await sleep(POLL_MS);
     }
     throw new Error(`The nodes did not ${what} within a minute.`);

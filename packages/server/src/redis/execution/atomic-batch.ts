@@ -1,5 +1,6 @@
 // Runs a Redis transaction, script or multi-key command as one atomic step: read the keys, compute on
-// working copies, commit, and retry on conflict.
+// in-memory working copies, commit, and retry on conflict. A script may also use keys that it did not name in advance.
+// The step is then repeated, each time reading the keys that the last attempt was missing. This is called a search.
 
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -32,9 +33,9 @@ export interface StepOptions {
   readonly isReadOnly?: boolean | undefined;
   /** Further keys, which are replaced without being read, and so need no read permission. Their working copies start empty. */
   readonly replaced?: readonly string[] | undefined;
-  /** See `UpdatedKeys.unlocked`. */
+  /** Keys that are read without being locked. See `UpdatedKeys.unlocked`. */
   readonly unlocked?: readonly string[] | undefined;
-  /** See `RequestOptions.isTentative`. */
+  /** Set if the caller retries a rejected step in smaller parts. The metrics then omit the rejection. */
   readonly isTentative?: boolean | undefined;
 }
 
@@ -64,7 +65,7 @@ export async function inAtomicBatch(
     options,
   };
   try {
-    return await committed(step);
+    return await runAndCommit(step);
   } catch (thrown) {
     addMissing(step, thrown);
   }
@@ -72,8 +73,8 @@ export async function inAtomicBatch(
 }
 
 /**
- * Serializes the searches on the same keys. The node's locks are released between attempts, so scripts that name a key
- * after a counter would otherwise keep taking the number that another script has just found.
+ * Runs searches on the same keys one at a time. The node's locks are released between attempts. Concurrent scripts that
+ * derive a key name from a counter would otherwise keep advancing it, so each retry would need yet another key.
  */
 async function searchSerialized(step: AtomicBatch): Promise<Reply> {
   const { frontEnd, budget, name, options, service } = step.space;
@@ -96,7 +97,7 @@ async function search(step: AtomicBatch): Promise<Reply> {
   const repeated = { ...step, listings: new KeptListings() };
   for (let count = 0; count < SEARCHES_MAX; count++) {
     try {
-      return await committed(count === 0 ? step : repeated);
+      return await runAndCommit(count === 0 ? step : repeated);
     } catch (thrown) {
       addMissing(step, thrown);
     }
@@ -117,8 +118,11 @@ function addMissing({ read }: AtomicBatch, thrown: unknown): void {
   read.push(...thrown.keys);
 }
 
-/** @throws MissingKey */
-async function committed(step: AtomicBatch): Promise<Reply> {
+/**
+ * Runs and commits the step with the keys known so far, and then runs its `afterCommit` effects.
+ * @throws MissingKey
+ */
+async function runAndCommit(step: AtomicBatch): Promise<Reply> {
   const { budget } = step.space;
   const { reply, copies } = await budget.withMemory((reserve) => budget.queue.call(() => attempt(step, reserve)));
   for (const effect of copies.effects) effect();
@@ -177,6 +181,7 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
 }
 
+/** Runs the commands on working copies of the values that were `found`. Writes nothing. */
 async function run(
   { space, read, named, seededRandom, listings, onCopies, options }: AtomicBatch,
   found: readonly KeyReadResult[],
@@ -196,7 +201,7 @@ async function run(
   const assumeEmpty = (missing: number): WorkingCopy | undefined =>
     missing < missingMax ? space.copyOf(undefined, namespace, nowMs) : undefined;
   const copies: WorkingCopies = new WorkingCopies(assumeEmpty, seededRandom.fromStart(), (madeBytes) => {
-    if (madeBytes > STEP_BYTES_MAX && copies.byKey.size > 1) throw writesTooMuch();
+    if (madeBytes > STEP_BYTES_MAX && copies.byKey.size > 1) throw writeSizeError();
     reserve(Math.max(readBytes, madeBytes));
   });
   copies.listings = listings;
@@ -223,13 +228,13 @@ function* writesOf({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): C
     if (!mutation && edits.length === 0) continue;
     writes.push({ key, mutation, edits });
     bytes += writtenBytesOf({ mutation, edits });
-    if (byKey.size > 1 && bytes > STEP_BYTES_MAX) throw writesTooMuch();
+    if (byKey.size > 1 && bytes > STEP_BYTES_MAX) throw writeSizeError();
     reserve(bytes);
     yield;
   }
   return writes;
 }
 
-function writesTooMuch(): NotAtomic {
+function writeSizeError(): NotAtomic {
   return new NotAtomic('size', `One atomic operation may write at most ${STEP_BYTES_MAX} bytes. Nothing was done.`);
 }

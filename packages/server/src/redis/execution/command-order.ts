@@ -11,7 +11,7 @@ export interface WaitingCommand {
   readonly work: CommandWork;
   /** Set once a run that combined this command with the preceding ones has been rejected. */
   beginsRun: boolean;
-  /** Advanced by `CommandOrder.watch`. */
+  /** How long the command has waited. Advanced by `CommandOrder.watch`. */
   waitedMs: number;
 }
 
@@ -40,8 +40,12 @@ export class CommandOrder<Command extends WaitingCommand> {
   #running = 0;
   /** The number of commands at the front of `#waiting` that are in progress. */
   #runLength = 0;
+  /** Set while commands are ordered only per key or hash tag, because they could not run as one atomic step. */
   #byKey: KeyOrder | undefined;
-  /** Whether the last reads at the front did not complete synchronously. The reads behind them then share a step with whatever follows. */
+  /**
+   * Whether the previous run consisted of local reads, and did not complete synchronously. The next reads are then
+   * batched with the writes that follow them.
+   */
   #hasWaitedForRead = false;
 
   constructor(client: Client, receiver: ReplyReceiver<Command>) {
@@ -50,7 +54,8 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /**
-   * Whether a command must go to `enqueue` instead of `start`. If more commands may follow immediately, it waits for them until `begin`.
+   * Whether a command must go to `enqueue` instead of `start`. If more commands `mayFollow` immediately, a command that
+   * could share a run with them is queued until `begin` is called.
    */
   mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
@@ -63,7 +68,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     this.#waiting.push(command);
   }
 
-  /** Never throws or rejects. */
+  /** Starts a command that need not be queued, and returns its reply. Never throws or rejects. */
   start(work: CommandWork): EncodedReply {
     const keys = work.keys as readonly string[];
     if (keys.length === 0) return this.#attempt(work);
@@ -106,7 +111,7 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   rejectOverdue(): void {
-    const rejected = this.#waiting.splice(this.#firstRefusable, this.#overdueCount);
+    const rejected = this.#waiting.splice(this.#firstRejectableIndex, this.#overdueCount);
     const reply = this.#client.failed(overloaded());
     this.#client.frontEnd.rejectedForLoad += rejected.length;
     for (const command of rejected) this.#receiver.answer(command, reply);
@@ -114,12 +119,12 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /** The first command is never rejected, because a run may be about to start with it. */
-  get #firstRefusable(): number {
+  get #firstRejectableIndex(): number {
     return Math.max(1, this.#runLength);
   }
 
   get #overdueCount(): number {
-    return this.#waiting.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRefusable;
+    return this.#waiting.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRejectableIndex;
   }
 
   readonly #runNext = (): CommandRunOutcome | Promise<CommandRunOutcome> => {
@@ -143,11 +148,15 @@ export class CommandOrder<Command extends WaitingCommand> {
     }
     const first = works[0] as CommandWork;
     if (!isLocalRead(first) || this.#hasWaitedForRead) return works.slice(0, runLengthOf(works));
-    const others = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
-    const fitting = Math.max(1, Math.floor(READ_RUN.bytesMax / (this.#client.expectedBytes + 1)));
-    return works.slice(0, Math.min(others < 0 ? works.length : others, fitting, READ_RUN.keysMax));
+    const readCount = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
+    const readsThatFit = Math.max(1, Math.floor(READ_RUN.bytesMax / (this.#client.expectedBytes + 1)));
+    return works.slice(0, Math.min(readCount < 0 ? works.length : readCount, readsThatFit, READ_RUN.keysMax));
   }
 
+  /**
+   * Acts on the outcome of a run: delivers its replies, or splits it into shorter runs (`cut`), or falls back to
+   * ordering per key if no atomic step is possible.
+   */
   #settle(outcome: CommandRunOutcome): void {
     const waiting = this.#waiting;
     this.#runLength = 0;

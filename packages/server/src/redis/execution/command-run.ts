@@ -1,6 +1,7 @@
-// The outcome of a run: consecutive commands of one connection, executed as one atomic step. Unlike a
+// Executes a run: consecutive commands of one connection, batched into one atomic step. Unlike a
 // transaction, a run must behave as if each command had run separately. So if the step is rejected, the run
-// is split until each command has the outcome that it would have had alone.
+// is split (`cut`) until each command has the outcome that it would have had alone.
+// A `plain` command is a `GET`, an unconditional `SET` or a single-key `DEL`: one node operation on one key.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
@@ -16,22 +17,23 @@ import type { WorkingCopies } from './working-copies.ts';
 
 export type CommandRunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly SingleReply[] }
-  /** Nothing was done. The run must be split before each of these commands. */
+  /** Nothing was done. The run must be split before the command at each of these indexes. */
   | { readonly kind: 'cut'; readonly before: readonly number[] }
-  /** Nothing was done, and a shorter run would not succeed either. */
+  /** Nothing was done, and a shorter run could not be one atomic step either. */
   | { readonly kind: 'no-steps' };
 
 /**
- * The most attempts of a run while other writes keep intervening between its read and its commit. It then falls back to a safer strategy.
+ * The most attempts of a run while other writes keep intervening between its read and its commit. After that, the run
+ * is retried with all keys locked, or is split into single commands.
  */
 const ATTEMPTS_MAX = 3;
 const CONTENDED = new RedisError('ERR There is too much contention on these keys.');
-const UNREAD = rejection(
+const READ_NOT_EXECUTED = rejection(
   'REPLICA_UNAVAILABLE',
   'The writes that were sent with this read got no reply. Nothing was read.',
 );
 
-class MustCut extends RedisError {
+class MustSplit extends RedisError {
   readonly before: readonly number[];
 
   constructor(before: readonly number[]) {
@@ -55,7 +57,7 @@ export function runLengthOf(works: readonly CommandWork[]): number {
   return works.length;
 }
 
-/** Never throws or rejects. */
+/** Executes the commands as one run. Never throws or rejects. */
 export function runTogether(
   client: Client,
   works: readonly CommandWork[],
@@ -91,7 +93,10 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
   return space.commit(plain.operations, (outcomes) => addReplies(outcomes, plain.places));
 }
 
-/** `failedAt` is the number of commands that had a reply when the run ended. */
+/**
+ * Decides whether a failed run is split and retried, or its commands get the error.
+ * `failedAt` is the number of commands that had a reply when the run ended.
+ */
 function afterFailure(
   client: Client,
   works: readonly CommandWork[],
@@ -99,22 +104,22 @@ function afterFailure(
   failedAt: number,
   beganAtMs: number,
 ): CommandRunOutcome {
-  if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
+  if (thrown instanceof MustSplit) return { kind: 'cut', before: thrown.before };
   if (thrown instanceof NotAtomic && thrown.obstacle !== 'size') return { kind: 'no-steps' };
   if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
   if (thrown instanceof Rejection && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
-  const isUntouched =
+  const wroteNothing =
     thrown instanceof RedisError ||
     (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
   // After a split, each shorter run would wait just as long for the missing replicas.
   const hasWaited =
     hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
     client.frontEnd.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
-  if (isUntouched && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
+  if (wroteNothing && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
   const failure = client.failed(thrown);
   return {
     kind: 'answered',
-    replies: works.map(({ reads }) => (reads && hasCode(thrown, 'OUTCOME_UNKNOWN') ? UNREAD : failure)),
+    replies: works.map(({ reads }) => (reads && hasCode(thrown, 'OUTCOME_UNKNOWN') ? READ_NOT_EXECUTED : failure)),
   };
 }
 
@@ -148,6 +153,7 @@ function kindOf(action: StepOperation['action']): string {
   return action === 'get' ? action : action.kind;
 }
 
+/** The general case: reads the keys, runs the commands on in-memory copies, and commits the net changes. */
 async function readAndWrite(client: Client, works: readonly CommandWork[], replies: SingleReply[]): Promise<void> {
   const space = client.keyspace();
   const written = new Set<string>();
@@ -197,9 +203,9 @@ function onlySetIn(works: readonly CommandWork[]): ReadonlySet<string> {
 }
 
 /**
- * A step writes only the net result. If it created a key and deleted it again, or the reverse, `WATCH`
- * and other regions would miss the delete.
- * @throws MustCut if the commands do that
+ * Runs commands of which some write. A step writes only the net result, so if the commands created a key and deleted
+ * it again, or the reverse, `WATCH` and other regions would miss the delete.
+ * @throws MustSplit if the commands do that
  */
 async function runChanging(
   client: Client,
@@ -210,6 +216,7 @@ async function runChanging(
 ): Promise<Reply> {
   const hasValue = (key: string): boolean => copies.of(key).type !== undefined;
   const present = new Set(works.flatMap(keysOf).filter(hasValue));
+  // A key flips when it is created or deleted. The run must be split before a command that flips a key a second time.
   const [flipped, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
   await runEach(client, works, copies, gathering, replies, (work) => {
     if (work.reads) hits.push(...keysOf(work).map(hasValue));
@@ -223,7 +230,7 @@ async function runChanging(
       if (!present.delete(key)) present.add(key);
     }
   });
-  if (cuts.length > 0) throw new MustCut(cuts);
+  if (cuts.length > 0) throw new MustSplit(cuts);
   copies.afterCommit(() => hits.map((isHit) => client.frontEnd.statistics.countRead(isHit)));
   return replies;
 }

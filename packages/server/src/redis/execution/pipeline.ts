@@ -25,9 +25,11 @@ export class Pipeline {
   #slots: ReplySlot[] = [];
   /** The memory held by running commands, and by replies that wait for earlier replies. */
   #bytes = 0;
+  /** Whether a command that must not overlap with any other is running or waiting. */
   #isAlone = false;
   /** Starts work that has been waiting to run alone. */
   #onIdle: (() => void) | undefined;
+  /** Resolves the promise of `untilIdle`. */
   #onEmpty: (() => void) | undefined;
   readonly #onFailure: (thrown: unknown) => void;
 
@@ -50,7 +52,9 @@ export class Pipeline {
     return this.#slots.length === 0;
   }
 
-  /** Call this only if the pipeline is not idle, and add no further commands meanwhile. */
+  /**
+   * Resolves once all commands have replies. Call it only if the pipeline is not idle, and add no commands meanwhile.
+   */
   untilIdle(): Promise<void> {
     return new Promise((resolve) => {
       this.#onEmpty = resolve;
@@ -70,7 +74,8 @@ export class Pipeline {
   }
 
   /**
-   * `argumentBytes` is the memory used by the command's arguments. If more commands `mayFollow` immediately, call `begin` after the last.
+   * Starts or queues a command. `argumentBytes` is the memory used by its arguments. If more commands `mayFollow`
+   * immediately, it may be queued to be batched with them, so call `begin` after the last one.
    */
   add(work: CommandWork, argumentBytes: number, mayFollow = false): void {
     const client = this.#client;

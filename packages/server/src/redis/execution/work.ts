@@ -1,4 +1,5 @@
 // The planned work of a Redis command (`CommandWork`), and helpers that build it and run it, atomically or key by key.
+// An atomic step reads some keys, runs commands on in-memory working copies of them, and commits all changes together.
 
 import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, KeyWriteResult } from '../../node/service/key-values.ts';
@@ -57,7 +58,10 @@ export interface CommandWork {
   readonly bytes?: number;
 }
 
-/** A command that maps to a single node operation on its only key. A run of such commands needs no working copies, and is never retried. */
+/**
+ * A command that maps to a single node operation on its only key. A batch of such commands needs no working copies,
+ * and is never retried.
+ */
 export interface PlainCommand {
   action(): StepOperation['action'];
   /** @throws RedisError */
@@ -113,6 +117,7 @@ export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCo
   throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
 }
 
+/** The command name under which a fallback to non-atomic execution is reported. */
 const COUNTED_AS = { read: 'read', write: 'mset', delete: 'del' } as const;
 const TOO_MANY_KEYS = new NotAtomic(
   'size',
@@ -173,7 +178,10 @@ export function atomicallyOr(
   return atOnce().catch((thrown: unknown) => (mayGoKeyByKey(thrown) ? otherwise(thrown) : Promise.reject(thrown)));
 }
 
-/** Does nothing unless the client has permission on all keys. If a key fails later, that failure is the reply. */
+/**
+ * Runs a multi-key command non-atomically. `obstacle` is the error that prevented one atomic step, if any.
+ * Does nothing unless the client has permission on all keys. If a key fails later, that failure is the reply.
+ */
 export async function keyByKey(
   client: Client,
   { verb, keys, workOf, combine }: ForEachKey,
@@ -193,7 +201,7 @@ export async function keyByKey(
   return verb === 'read' || replies.every(isUntouched) ? failure : partlyDone(failure);
 }
 
-/** Tracking more keys for one command would delay other clients. */
+/** A command with more keys runs alone, because tracking the order per key would delay other clients. */
 const ORDERED_KEYS_MAX = 1_000;
 
 /** Whether the work must not run concurrently with any other work of its client. */
@@ -208,14 +216,14 @@ export type EncodedReply = SingleReply | Promise<SingleReply>;
 export function attempt(client: Client, work: CommandWork): EncodedReply {
   try {
     const result = work.run();
-    if (!(result instanceof Promise)) return finished(client, result);
-    return result.then((reply) => finished(client, reply), client.failed);
+    if (!(result instanceof Promise)) return encodeIfList(client, result);
+    return result.then((reply) => encodeIfList(client, reply), client.failed);
   } catch (thrown) {
     return client.failed(thrown);
   }
 }
 
-function finished(client: Client, reply: Reply): EncodedReply {
+function encodeIfList(client: Client, reply: Reply): EncodedReply {
   if (!isList(reply)) return reply;
   try {
     const output = client.budget.queue.run(encoded(client, reply));
@@ -258,10 +266,10 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
   };
   try {
     for (const work of works) {
-      const isApart = isAlone(work) || work.hasScript;
-      if (isApart || running.length === CONCURRENCY_MAX || budget.isSpent) await finish();
+      const runsAlone = isAlone(work) || work.hasScript;
+      if (runsAlone || running.length === CONCURRENCY_MAX || budget.isSpent) await finish();
       const begin = (): EncodedReply => budget.queue.call(() => start(work));
-      running.push(isApart ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
+      running.push(runsAlone ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
     }
     await finish();
     return replies;
@@ -272,8 +280,8 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
 
 /**
  * Runs commands serially on in-memory working copies, and adds their replies to `replies`.
- * An error that Redis also has becomes one of the replies, and the other commands take effect. No application
- * expects that behavior for Meridian's own rejections, so they abort the whole step.
+ * An error that Redis itself can return, such as `WRONGTYPE`, becomes one of the replies, and the other commands take
+ * effect. No application expects that behavior for Meridian's own errors (`Rejection`), so they abort the whole step.
  * @throws EndOfAttempt, `Rejection`. Nothing is written then.
  */
 export async function runEach(
@@ -288,10 +296,10 @@ export async function runEach(
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
-  function* add(made: Reply | Coroutine<Reply>): Coroutine<void> {
+  function* add(result: Reply | Coroutine<Reply>): Coroutine<void> {
     let reply: SingleReply;
     try {
-      reply = yield* encoded(client, yield* stepsOf(made));
+      reply = yield* encoded(client, yield* stepsOf(result));
     } catch (thrown) {
       reply = failed(thrown);
     }
@@ -304,15 +312,15 @@ export async function runEach(
   /** Runs commands until one of them, such as a script, returns a promise. */
   function* untilWaiting(): Coroutine<void | Promise<void>> {
     while (replies.length < works.length) {
-      let made: ReturnType<typeof runOn>;
+      let result: ReturnType<typeof runOn>;
       try {
-        made = runOn(works[replies.length] as CommandWork, copies);
+        result = runOn(works[replies.length] as CommandWork, copies);
       } catch (thrown) {
-        made = failed(thrown);
+        result = failed(thrown);
       }
       // A script's promise rejects if the script was stopped half-way. The rejection aborts the step, so that nothing is written.
-      if (made instanceof Promise) return made.then((reply) => client.budget.queue.run(add(reply)));
-      yield* add(made);
+      if (result instanceof Promise) return result.then((reply) => client.budget.queue.run(add(reply)));
+      yield* add(result);
     }
   }
   while (replies.length < works.length) await client.budget.queue.run(untilWaiting());

@@ -20,7 +20,10 @@ export class MissingKey extends EndOfAttempt {
   }
 }
 
-/** The in-memory working copies of a step's keys, for one attempt. */
+/**
+ * The in-memory working copies of the keys of one atomic step (a transaction, script or multi-key command). They last
+ * for one attempt: the step is retried with new copies after a conflict, or if it needs keys that were not read.
+ */
 export class WorkingCopies {
   readonly byKey = new Map<string, WorkingCopy>();
   readonly effects: (() => unknown)[] = [];
@@ -29,12 +32,13 @@ export class WorkingCopies {
   readonly missing: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
   readonly random: Draws;
-  /** Set if the step has been retried several times. */
+  /** The cached key listings of earlier attempts. Set if the step has been retried several times. */
   listings: KeptListings | undefined;
   /** Set if the values come from an optimistic read, and not from a linearizable read. */
   mayBeOutdated = false;
   readonly #assumeEmpty: (missing: number) => WorkingCopy | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
+  /** The total size of the strings that commands have built. */
   #madeBytes = 0;
   /** The working copy that a command requested last, and its `madeBytes` at that time. */
   #last: { readonly copy: WorkingCopy; readonly madeBytes: number } | undefined;

@@ -12,8 +12,9 @@ import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongTyp
 import { canCount, WorkingFields } from './working-fields.ts';
 
 /**
- * A TTL shorter than this, when set by a command, counts from the time of the write. The node rejects an expiry time that has
- * passed, and reruns the commands, so a step that takes longer than its TTL would otherwise never be written.
+ * A TTL shorter than this, when set by a command, is sent to the node as a duration, which counts from the write. The
+ * node rejects an expiry time that has passed, and reruns the commands. Commands that take longer than the TTL that
+ * they set would otherwise never be written.
  */
 const SHORT_TTL_MS = 1000;
 
@@ -45,9 +46,9 @@ export class WorkingCopy {
   #isNew = false;
   #expiresAtMs: number | null;
   /** When the key would expire if no command had set a TTL. */
-  #ownExpiresAtMs: number | null;
-  /** An absolute expiry never moves. If it passes during the step, the next attempt deletes the key. */
-  #isEndAbsolute = false;
+  #defaultExpiresAtMs: number | null;
+  /** An absolute expiry never moves. If it passes while the commands run, the next attempt deletes the key. */
+  #isExpiryAbsolute = false;
   #changed: ChangedText | undefined;
   #fields: WorkingFields | undefined;
 
@@ -65,7 +66,7 @@ export class WorkingCopy {
     this.#limits = limits;
     this.#type = read && typeOf(read);
     this.#expiresAtMs = read?.expiresAtMs ?? null;
-    this.#ownExpiresAtMs = this.#expiresAtMs;
+    this.#defaultExpiresAtMs = this.#expiresAtMs;
     if (typeof read?.fields === 'object') this.#fields = new WorkingFields(read.fields.type, read.fields);
   }
 
@@ -112,7 +113,7 @@ export class WorkingCopy {
   /** Replaces a value of any type, and keeps the TTL. */
   setText(text: string): void {
     this.ensureRoomFor(text.length);
-    if (!this.type) this.#begin('string');
+    if (!this.type) this.#beginNewValue('string');
     this.#type = 'string';
     this.#changed = { text, written: text };
     this.#fields = undefined;
@@ -125,7 +126,7 @@ export class WorkingCopy {
       this.setText(sum);
       return;
     }
-    if (!this.type) this.#begin('string');
+    if (!this.type) this.#beginNewValue('string');
     this.#changed = {
       text: sum,
       written: this.#changed?.written,
@@ -145,7 +146,7 @@ export class WorkingCopy {
   fields(type: Collection): WorkingFields {
     if (this.type && this.type !== type) throw wrongType();
     if (!this.type) {
-      this.#begin(type);
+      this.#beginNewValue(type);
       this.#fields = new WorkingFields(type, undefined);
     }
     if (this.#fields) return this.#fields;
@@ -157,11 +158,11 @@ export class WorkingCopy {
     );
   }
 
-  #begin(type: ValueType): void {
+  #beginNewValue(type: ValueType): void {
     this.delete();
     this.#type = type;
     this.#expiresAtMs = this.#defaultTtlMs === null ? null : this.nowMs + this.#defaultTtlMs;
-    this.#ownExpiresAtMs = this.#expiresAtMs;
+    this.#defaultExpiresAtMs = this.#expiresAtMs;
   }
 
   /**
@@ -169,7 +170,7 @@ export class WorkingCopy {
    * client specified the time itself, and not a TTL.
    */
   expire(atMs: number | null, isAbsolute = false): void {
-    this.#isEndAbsolute = isAbsolute;
+    this.#isExpiryAbsolute = isAbsolute;
     if (atMs !== null && atMs <= this.nowMs) this.delete();
     else this.#expiresAtMs = atMs;
   }
@@ -186,13 +187,13 @@ export class WorkingCopy {
   /** Replaces the value and its TTL with those of another key, which must have a value. */
   copy(source: WorkingCopy): void {
     if (source.#type !== 'string') source.fields(source.#type as Collection);
-    this.#begin(source.#type as ValueType);
+    this.#beginNewValue(source.#type as ValueType);
     this.#read = source.#read;
     this.#isCopied = source.#read !== undefined;
     this.#changed = source.#changed;
     this.#fields = source.#fields?.copy();
     this.#expiresAtMs = source.#expiresAtMs;
-    this.#isEndAbsolute = source.#isEndAbsolute;
+    this.#isExpiryAbsolute = source.#isExpiryAbsolute;
   }
 
   /**
@@ -210,9 +211,9 @@ export class WorkingCopy {
       return { mutation: { kind: 'put', value: this.#withTtl(storedForm(written), writtenAtMs) }, edits };
     if (this.#fields) edits.push(...(yield* this.#fields.edits(this.#limits.valueBytesMax)));
     if (this.#isCopied) return { mutation: { kind: 'put', value: this.value() }, edits };
-    if (this.#expiresAtMs !== this.#ownExpiresAtMs) {
-      const isOver = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
-      edits.push(isOver ? { kind: 'touch', ttlMs: 1 } : touchUntil(this.#expiresAtMs, this.nowMs));
+    if (this.#expiresAtMs !== this.#defaultExpiresAtMs) {
+      const hasExpired = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
+      edits.push(hasExpired ? { kind: 'touch', ttlMs: 1 } : touchUntil(this.#expiresAtMs, this.nowMs));
     }
     return { mutation: this.#isNew ? deletion : undefined, edits };
   }
@@ -227,15 +228,15 @@ export class WorkingCopy {
   #withTtl({ body, contentType }: Pick<PutValue, 'body' | 'contentType'>, writtenAtMs = this.nowMs): PutValue {
     if (this.#expiresAtMs === null) return { body, contentType, ttlSeconds: null };
     const ttlMs = Math.max(1, this.#expiresAtMs - writtenAtMs);
-    const isNamed = this.#expiresAtMs !== this.#ownExpiresAtMs && !this.#isCopied;
-    return isNamed && !this.#isEndAbsolute && ttlMs < SHORT_TTL_MS
+    const isSetByCommand = this.#expiresAtMs !== this.#defaultExpiresAtMs && !this.#isCopied;
+    return isSetByCommand && !this.#isExpiryAbsolute && ttlMs < SHORT_TTL_MS
       ? { body, contentType, ttlSeconds: ttlMs / 1000 }
       : { body, contentType, expiresAtMs: this.#expiresAtMs };
   }
 
   /**
-   * Must be called before fields are added. Concurrent additions in several regions can exceed the
-   * limit, and the existing fields can then still be changed.
+   * Throws if adding `names` would exceed the limit on fields. Must be called before fields are added. Concurrent
+   * additions in several regions can exceed the limit, and the existing fields can then still be changed.
    */
   *ensureRoomForFields(type: Collection, names: readonly string[]): Coroutine<void> {
     const fields = this.fields(type);
@@ -250,6 +251,7 @@ export class WorkingCopy {
   }
 }
 
+/** The edit that changes only a key's expiry. `null` removes the expiry. */
 export function touchUntil(expiresAtMs: number | null, nowMs: number): Edit {
   return expiresAtMs === null
     ? { kind: 'touch', ttlMs: null }

@@ -13,6 +13,7 @@ interface Entry {
   readonly value: string | undefined;
   /** The value that commands set, before `step` was added. */
   readonly set?: string | undefined;
+  /** The sum of the increments since the value was read or set. */
   readonly step?: Amount | undefined;
 }
 

@@ -10,7 +10,7 @@ export function binaryOfBytes(bytes: Uint8Array): string {
   return scratch.toString('latin1', 0, bytes.length);
 }
 
-/** A binary string, or bytes. */
+/** A binary string (one character per byte), or bytes. */
 export type OutputPart = string | Uint8Array;
 
 /**

@@ -37,7 +37,9 @@ export function bytesOfCommand(words: readonly string[]): number {
   return bytes;
 }
 
-/** Parses commands from input that arrives in pieces. Input and arguments are binary strings. */
+/**
+ * Parses commands from input that arrives in pieces. Input and arguments are binary strings (one character per byte).
+ */
 export class CommandParser {
   readonly #limits: ParserLimits;
   #text = '';
@@ -186,9 +188,9 @@ export class CommandParser {
     const line = this.#text.slice(this.#at, end);
     this.#at = end + 1;
     if (HTTP_LINE.test(line)) throw new HttpInput('this port speaks the Redis protocol, not HTTP');
-    const typed = lineArguments(line);
-    if (!typed) throw new ProtocolError('unbalanced quotes in request');
-    return typed;
+    const words = lineArguments(line);
+    if (!words) throw new ProtocolError('unbalanced quotes in request');
+    return words;
   }
 
   /** Whether this many bytes are unread. If so, they are in `#text`. */

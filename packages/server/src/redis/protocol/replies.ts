@@ -44,7 +44,7 @@ export type Reply =
   | ReadonlyMap<string, Reply>
   | ReadonlySet<string>;
 
-/** Most reads need not wait, and are noticeably faster without a promise. */
+/** A reply, or a promise of one. Most reads complete synchronously, and are noticeably faster without a promise. */
 export type CommandReply = Reply | Promise<Reply>;
 
 export type Protocol = 2 | 3;
@@ -116,7 +116,7 @@ function* flattened(map: ReadonlyMap<string, Reply>): Iterable<Reply> {
  * into `false`, which also means that there is no such key.
  */
 export class Rejection extends RedisError {
-  /** A name from the code, never from a client. The node logs the first rejection of each kind. */
+  /** A fixed name for the cause, never client input. The node logs the first rejection of each kind. */
   readonly kind: string;
 
   constructor(kind: string, message: string) {
@@ -126,7 +126,11 @@ export class Rejection extends RedisError {
 }
 
 /** Redis's error prefixes for the same causes. */
-const WORDS: Partial<Record<ErrorCode, string>> = { FORBIDDEN: 'NOPERM', QUOTA_EXCEEDED: 'OOM', STORE_FULL: 'OOM' };
+const REDIS_PREFIXES: Partial<Record<ErrorCode, string>> = {
+  FORBIDDEN: 'NOPERM',
+  QUOTA_EXCEEDED: 'OOM',
+  STORE_FULL: 'OOM',
+};
 
 /**
  * Builds an error that starts with Redis's prefix for this cause, or else with the code. go-redis automatically retries a
@@ -134,7 +138,7 @@ const WORDS: Partial<Record<ErrorCode, string>> = { FORBIDDEN: 'NOPERM', QUOTA_E
  */
 export function rejection(code: ErrorCode, detail: string): Rejection {
   const { retry } = ERRORS[code];
-  const word = WORDS[code] ?? (retry === 'retry' || retry === 'later' ? 'TRYAGAIN' : undefined);
+  const word = REDIS_PREFIXES[code] ?? (retry === 'retry' || retry === 'later' ? 'TRYAGAIN' : undefined);
   return new Rejection(code, word ? `${word} ${code}: ${detail}` : `${code} ${detail}`);
 }
 

@@ -6,13 +6,13 @@ import { LARGE_BYTES } from '../limits.ts';
 import { binaryOfBytes } from './output.ts';
 import { RedisError, rejection } from './replies.ts';
 
-/** Maps Redis keys and values to Meridian's. */
+// Maps Redis keys and values to Meridian's. Redis arguments and replies are binary strings: one character per byte.
 
 export type ValueType = 'string' | Collection;
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 
-/** A value of any other content type is a string. */
+/** The Redis type of a value: a hash or a set if its content type says so, and otherwise a string. */
 export function typeOf({ contentType }: Pick<SeenValue, 'contentType'>): ValueType {
   return collectionOf(contentType) ?? 'string';
 }

@@ -9,6 +9,7 @@ import type { RunningCluster } from './running-cluster.ts';
 export const EXPIRING_MS = 60_000;
 /** Pending differences are classified as soon as they take about this much memory. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+/** The approximate memory overhead of one pending difference. */
 const DIFFERENCE_BYTES = 500;
 const EXAMPLES_MAX = 3;
 
@@ -105,18 +106,24 @@ async function compareNamespace(
   return { namespace, counts, examples };
 }
 
+/** One key, as it is in the backup (`backed`) and in the running cluster (`live`). */
 interface Pair {
   readonly key: string;
   readonly backed?: BackupKey | undefined;
   readonly live?: LiveKey;
 }
 
-function differenceOf({ key, backed, live }: Pair, copiedMs: number, nowMs: number): Difference | 'equal' | 'changed' {
+function differenceOf(
+  { key, backed, live }: Pair,
+  backedUpAtMs: number,
+  nowMs: number,
+): Difference | 'equal' | 'changed' {
   const { values = [], writtenMs = 0 } = live ?? {};
   if (areSame(values, backed?.values ?? [])) return 'equal';
-  const lasts = ({ expiresAtMs }: { readonly expiresAtMs: number | null }): boolean =>
-    expiresAtMs === null || expiresAtMs > Math.max(nowMs, copiedMs) + EXPIRING_MS;
-  if (writtenMs > copiedMs || areSame(values.filter(lasts), backed?.values.filter(lasts) ?? [])) return 'changed';
+  const isNotExpiring = ({ expiresAtMs }: { readonly expiresAtMs: number | null }): boolean =>
+    expiresAtMs === null || expiresAtMs > Math.max(nowMs, backedUpAtMs) + EXPIRING_MS;
+  if (writtenMs > backedUpAtMs || areSame(values.filter(isNotExpiring), backed?.values.filter(isNotExpiring) ?? []))
+    return 'changed';
   const kind = backed && live ? 'different' : backed ? 'extra' : 'missing';
   return { key, kind, values, writtenMs, bytes: DIFFERENCE_BYTES + key.length + JSON.stringify(values).length };
 }

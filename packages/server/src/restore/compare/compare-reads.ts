@@ -84,6 +84,7 @@ export async function* batchesOf<Key>(
   if (batch.length > 0) yield batch;
 }
 
+/** Whether the cluster returned the same winner, and the same set of concurrent values, as the backup has. */
 export function areSame(returned: readonly ReturnedValue[], stored: readonly Sibling[]): boolean {
   if (!returned[0] || !stored[0]) return returned.length === stored.length;
   const hasAll = stored.every((value) => returned.some((one) => isSame(one, value)));

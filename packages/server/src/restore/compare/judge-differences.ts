@@ -12,7 +12,7 @@ import type { RunningCluster, RunningStore } from './running-cluster.ts';
  */
 
 /** The change feed shows a new strong key only some seconds after its write, once the store has recorded that the value was chosen. */
-const UNLISTED_MS = 5_000;
+const CHANGE_FEED_DELAY_MS = 5_000;
 
 /** A key that differs in the backup, with the values that the cluster shows. */
 export interface Difference extends LiveKey {
@@ -29,21 +29,25 @@ export type DifferenceFinding =
   /** No change explains the difference, but a replica does not respond, or the replicas are not those that were backed up. */
   | 'undecided';
 
-interface Copied {
+/** Describes the backup of the namespace that is compared. `point` has each store's backup. */
+interface BackedUpNamespace {
   readonly namespace: string;
   readonly mayBeStrong: boolean;
   readonly point: readonly StorePoint[];
   readonly layoutVersion: number | undefined;
 }
 
-/** What a store reports about a key since its backup. */
+/**
+ * What a store reports about a key since its backup. `forgotten`: the store no longer knows which keys it has removed.
+ * `not-copied`: the backup does not include the store's current disk.
+ */
 type Report = 'written' | 'removed' | 'unchanged' | 'forgotten' | 'not-copied' | 'no-answer';
 type Reporter = (difference: Difference) => Report;
 
 /** Yields each key with its finding. The values must have been read before this call, or a change in between could be missed. */
 export async function* judgeDifferences(
   differences: readonly Difference[],
-  copied: Copied,
+  copied: BackedUpNamespace,
   cluster: RunningCluster,
 ): AsyncGenerator<readonly [string, DifferenceFinding]> {
   if (differences.length === 0) return;
@@ -93,7 +97,7 @@ async function unsettledAmong(
 async function reporterOf(
   store: RunningStore | undefined,
   keys: ReadonlySet<string>,
-  { namespace, mayBeStrong, point }: Copied,
+  { namespace, mayBeStrong, point }: BackedUpNamespace,
 ): Promise<Reporter> {
   if (!store) return () => 'no-answer';
   const copy = point.find(({ id }) => id === store.id);
@@ -114,7 +118,7 @@ async function reporterOf(
   if (!knowsRemovals && !(await readFrom(0))) return ({ key }) => changed.get(key) ?? 'no-answer';
   const newestMs = Math.max(...point.map(({ atMs }) => atMs));
   return ({ key, kind, writtenMs }) => {
-    if (mayBeStrong && kind === 'missing' && writtenMs > newestMs - UNLISTED_MS) return 'written';
+    if (mayBeStrong && kind === 'missing' && writtenMs > newestMs - CHANGE_FEED_DELAY_MS) return 'written';
     return changed.get(key) ?? (kind === 'extra' && !knowsRemovals ? 'forgotten' : 'unchanged');
   };
 }

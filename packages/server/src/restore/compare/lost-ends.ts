@@ -9,8 +9,9 @@ interface ReportedCopy {
 }
 
 /**
- * The stores that have backed up records beyond the end of what was read. A backup that has lost its newest segments has no
- * gap, so only its store can reveal the loss. The reports must predate the listing of the backup.
+ * Names the stores whose newest backup objects are missing: they report a finished backup that is later than anything
+ * that was `read` from the target. Such a loss leaves no gap in the backup, so only the store can reveal it.
+ * The reports must have been fetched before the backup was listed.
  */
 export function storesWithLostEnd(
   reports: readonly ReportedCopy[],

@@ -17,7 +17,10 @@ import type { RestoreRisk } from './restore-risk.ts';
  * A "copy" is the backup of one store, and a "cut" is a transaction-consistent snapshot across stores.
  */
 
-/** A namespace's settings, the last generation of its name in the backed-up cluster, and the base of its version numbers. */
+/**
+ * A namespace's settings, and its identity in the backed-up cluster: its generation (which rises each time that the
+ * name is reused), the lower bound on new versions of its keys, and the ids that it has had.
+ */
 export type RestoredSettings = NamespaceSettings & {
   readonly formerGeneration: number;
   readonly formerVersionBase?: number;
@@ -28,10 +31,11 @@ export type RestoredSettings = NamespaceSettings & {
 export interface ClusterCondition {
   /** The unreachable regions, and the unreachable nodes of the other regions. */
   readonly away: readonly string[];
-  /** The nodes whose release restores only values. */
+  /** The nodes that run an older release, which restores values but not their metadata, such as idempotency keys. */
   readonly earlierNodes: readonly string[];
 }
 
+/** Options for a key listing that gives up instead of retrying. */
 export interface QuickListing {
   readonly prefix: string;
   readonly signal: AbortSignal;
@@ -75,7 +79,10 @@ export interface RestoreCluster {
   roleNames(): Promise<readonly string[] | undefined>;
   /** Adds roles and tokens, and returns how many were new. */
   addAccess(access: RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }>;
-  /** Makes each store check its backups for a second writer, and record any that it finds in the backup. It never fails. */
+  /**
+   * Makes each store check whether a second writer (another machine, such as a clone) backs up under its name, and
+   * record that in the backup. It never fails.
+   */
   checkWriters?(): Promise<void>;
   /** Asks the cluster to resume each backup in its cluster file. Returns the problems that prevented that. */
   continueBackups(): Promise<readonly string[]>;
@@ -130,8 +137,10 @@ export type Warning =
   | { readonly kind: 'writers-denied' }
   /** An operator has excluded these second writers, so their copies are omitted. */
   | { readonly kind: 'writers-excluded'; readonly writers: readonly string[] }
-  /** Only some keys are restored from a namespace that has had transactions. */
-  /** With `isOnlyLater`, the namespace had had no transaction at the restore point. */
+  /**
+   * Only some keys of a namespace are restored, so a transaction may be restored in part. With `isOnlyLater`, this can
+   * affect only transactions after the restore point, because there had been none before.
+   */
   | { readonly kind: 'may-split'; readonly namespace: string; readonly isOnlyLater?: boolean }
   /** The restore is rejected, and the backup is being read again to find a restore that works. */
   | { readonly kind: 'searching' }

@@ -15,7 +15,7 @@ export type RestoreRejection =
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
   /** The last changes of roles and tokens may be missing. */
   | { readonly kind: 'access-in-doubt' }
-  /** The target has received only namespaces with replicas in this region. */
+  /** The backup target receives only namespaces with replicas in this region, and this namespace has none there. */
   | { readonly kind: 'never-held'; readonly namespace: string; readonly region: string }
   | { readonly kind: 'no-such-store'; readonly store: string; readonly found: readonly string[] }
   /** The requested placement needs more replicas in this region than the cluster has stores there. */
@@ -31,9 +31,11 @@ export type RestoreRejection =
   | { readonly kind: 'definition-missing'; readonly namespace: string; readonly stores: readonly StoreName[] }
   /** The two clusters with these numbers were writing to the backup location concurrently. */
   | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
-  /** Each pair of writers has written as the same store concurrently. The writer that started first is listed first. */
+  /**
+   * Each pair of machines (writers) has backed up as the same store concurrently. The earlier writer is listed first.
+   */
   | { readonly kind: 'two-writers'; readonly pairs: readonly (readonly RivalWriter[])[] }
-  /** This writer is not in a conflict. `found` lists the writers that are. */
+  /** The writer to be excluded is not in such a conflict. `found` lists the writers that are. */
   | { readonly kind: 'no-such-writer'; readonly writer: string; readonly found: readonly string[] }
   /** Both writers of one conflict were to be excluded. */
   | { readonly kind: 'both-writers'; readonly writers: readonly string[] }
@@ -50,7 +52,10 @@ export type RestoreRejection =
   | { readonly kind: 'cluster-not-empty'; readonly namespaces: readonly string[]; readonly written: readonly string[] }
   /** A resumed restore finds keys in these namespaces, but not the backup's keys. The `empty` namespaces also remain to be restored. */
   | { readonly kind: 'not-restored'; readonly namespaces: readonly string[]; readonly empty: readonly string[] }
-  /** A resumed restore has no fixed time, and the restore point that was read is a backup of this live namespace. */
+  /**
+   * Resuming a restore needs an explicit time here. This live namespace has been backed up since the first attempt, so
+   * the restore point that was read may not be the one that the first attempt used.
+   */
   | { readonly kind: 'moment-needed'; readonly namespace: string }
   | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
 
@@ -84,6 +89,7 @@ export type RestoreAlternative =
 export class RestoreRejected extends Error {
   override readonly name = 'RestoreRejected';
   readonly rejection: RestoreRejection;
+  /** Untested candidates for a restore that works. */
   readonly leads: CandidateRestorePoints | undefined;
   /** Filled in by `plan/alternatives.ts`. */
   alternatives: readonly RestoreAlternative[] = [];
@@ -107,8 +113,8 @@ export class NamespaceUnreadable extends Error {
 }
 
 /**
- * A prepared namespace could not be populated, for the reason in `cause`. Clients see no change to
- * this namespace, but the namespaces that were restored before it stay restored.
+ * The hidden namespace that a restore builds could not be populated, for the reason in `cause`. Clients see no change
+ * to this namespace, but the namespaces that were restored before it stay restored.
  */
 export class RestoreInterrupted extends Error {
   override readonly name = 'RestoreInterrupted';

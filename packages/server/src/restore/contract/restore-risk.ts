@@ -1,5 +1,6 @@
 // The risks of a restore: the reasons why a restored namespace may be wrong. A "copy" is the backup of
-// one store, and a "cut" is a transaction-consistent snapshot across stores.
+// one store, and a "cut" is a transaction-consistent snapshot across stores. A "loss" means that a majority
+// of some keys' replicas lost their disks, and the cluster continued without their writes.
 
 import type { StoreId } from '@meridian/core/base/ids';
 
@@ -8,6 +9,7 @@ export type RiskReason =
   | 'older-copy'
   /** Only the copy of a lost disk has the keys. They may have been deleted since. */
   | 'lost-disk'
+  /** The copy of a lost disk is corrupt, so some of its writes cannot be recovered. */
   | 'lost-disk-damaged'
   /** Only the last copies of replaced disks have certain writes to these eventual keys. Those writes were never replicated. */
   | 'replaced-disk'

@@ -6,14 +6,16 @@ import { lossesKnownTo } from './lost-disks.ts';
 import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 
 /*
- * A loss of disks may leave partial transactions, and the last backups of the lost disks do not repair them. So until
- * clients write on top of the surviving state, a restore uses the last consistent state from before the loss instead.
- * If the backup has none, the restore uses what the cluster has, and reports that.
+ * Chooses the state to restore for a strong namespace in which a majority of some keys' replicas lost their disks. Such
+ * a loss (a *break* in history) may leave partial transactions, which the last backups (*copies*) of the lost disks do
+ * not repair. So unless clients have written since the loss, a restore uses the last consistent state from before it.
+ * If the backup has none, the restore uses the state that survived in the cluster, and reports that.
  */
 
 /** The stores finish their parts of a cut (a transaction-consistent snapshot across stores) within this time. */
 const CUT_MS_MAX = 60_000;
 
+/** A restore point: one backup per store. */
 type Point = readonly StorePoint[];
 
 /** Reads other states of one namespace. Each method returns `undefined` if the state would lack keys. The caller closes the rows. */
@@ -27,8 +29,9 @@ export interface OtherStates {
 }
 
 /**
- * If necessary, makes `rows`, which hold a state from after a loss, take the namespace from another state. With `maySplit`, only
- * the risks are recorded. Returns whether the namespace is restored with the state that survived a loss.
+ * `rows` hold a state from after a loss. If that state may have partial transactions, this switches the namespace to a
+ * consistent state. With `maySplit`, the caller accepts partial transactions, and only the risks are recorded.
+ * Returns whether the namespace is restored with the state that survived a loss.
  */
 export async function judgeBreak(
   rows: MergedRows,
@@ -43,18 +46,18 @@ export async function judgeBreak(
   if (found.isWrittenSinceLoss) return true;
   const before = await consistentStateBefore(rows, id, found.disks, states);
   if (!before) {
-    const left = maySplit ? undefined : await states.withoutLost(rows.point);
-    if (left) await useSurvivingState(rows, left, id, found.disks);
+    const surviving = maySplit ? undefined : await states.withoutLost(rows.point);
+    if (surviving) await useSurvivingState(rows, surviving, id, found.disks);
     else rows.risks.add(id, 'no-cut-before-loss', found.disks);
-    return left !== undefined;
+    return surviving !== undefined;
   }
   try {
     await flagWritesSinceCut(id, rows, before, found.disks);
-    const hasGoneOn = before.hasTransactions(id) && (await judgeBreak(before, namespace, states, maySplit));
+    const usesSurvivingState = before.hasTransactions(id) && (await judgeBreak(before, namespace, states, maySplit));
     const differs = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
     if (maySplit || (!differs && before.sourceOf(id) === before)) rows.risks.takeOver(before.risks, id);
     else useStateBeforeLoss(rows, before, id, found.disks);
-    return hasGoneOn;
+    return usesSurvivingState;
   } finally {
     if (rows.sourceOf(id) === rows) await before.close();
   }
@@ -94,15 +97,15 @@ function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceI
   if (rows.recovered.has(id)) recovered.add(id);
 }
 
-/** Takes the namespace from the state that survived the loss (`left`), and records that the lost disks' writes are omitted. */
+/** Takes the namespace from the state that survived the loss, and records that the lost disks' writes are omitted. */
 async function useSurvivingState(
   rows: MergedRows,
-  left: MergedRows,
+  surviving: MergedRows,
   id: NamespaceId,
   disks: HistoryBreak['disks'],
 ): Promise<void> {
-  rows.takeFrom(left, id);
-  left.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
-  await flagLostWrites(id, left, rows, disks);
-  left.risks.markLeftOut(id, 'no-cut-before-loss');
+  rows.takeFrom(surviving, id);
+  surviving.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
+  await flagLostWrites(id, surviving, rows, disks);
+  surviving.risks.markLeftOut(id, 'no-cut-before-loss');
 }

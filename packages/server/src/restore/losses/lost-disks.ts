@@ -18,18 +18,24 @@ import { lastPoints, type StorePoint } from '../points/restore-point.ts';
 import { flagMixedHistories } from './mixed-histories.ts';
 
 /*
- * If a key's only replica loses its disk, or a majority does, the next backups lack writes that were never deleted. They
- * must not hide the last backups of the lost disks. But the cluster has continued without those writes, and its history
- * wins: a lost write is added only if nothing that clients have done since can contradict it.
+ * If a key's only replica loses its disk, or a majority does, the next backups lack writes that were never deleted.
+ * This file recovers those writes from the last backups of the lost disks. But the cluster has continued without them,
+ * and its history wins: a lost write is added only if nothing that clients have done since can contradict it.
+ * A *copy* is one store's backup. Its *summary* records the losses that the store knew of, and its tombstone removals.
+ * `rows` are the merged copies at the restore point, and `lost` the merged copies of the lost disks.
  */
 
+/** A loss of disks. Its `mark` is a clock-based version number, above all versions that were issued before the loss. */
 export type KnownLoss = StoreSummary['losses'][number];
 
 export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[] {
   return copies.flatMap(({ summary }) => summary?.losses ?? []);
 }
 
-/** The store that detects a loss names only its own namespaces, and no namespace that was lost together with its definition. */
+/**
+ * Whether a loss may have affected a namespace. If several stores were lost, the loss's list may be incomplete: the
+ * store that detected it lists only its own namespaces, and none that was lost together with its definition.
+ */
 export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
 
@@ -46,7 +52,7 @@ export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Seg
 }
 
 /**
- * A copy without a summary names no losses. A loss is suspected if its store has a new id, and has no
+ * Infers losses for copies from old releases, which have no summary. One is suspected if a store has a new id, but no
  * old data of a namespace with a single replica.
  */
 export async function suspectedLosses(
@@ -62,14 +68,14 @@ export async function suspectedLosses(
       atMs,
     );
     if (!former) continue;
-    const alone: NamespaceId[] = [];
+    const singleReplica: NamespaceId[] = [];
     for (const namespace of await rows.namespaces())
-      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) alone.push(namespace.id);
-    if (alone.length === 0) continue;
+      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) singleReplica.push(namespace.id);
+    if (singleReplica.length === 0) continue;
     const kept = await namespacesKeptSince(backup, copy, former.atMs);
     losses.push({
       stores: [store],
-      namespaces: alone.filter((one) => !kept.has(one)),
+      namespaces: singleReplica.filter((one) => !kept.has(one)),
       mark: versionByClock(former.atMs + 1),
     });
   }
@@ -106,7 +112,7 @@ export async function recoverLost(
       await flagMixedHistories(id, rows, lost, loss.mark, isLost);
     const corrupt = lost.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
     if (corrupt.length > 0) rows.risks.add(id, 'lost-disk-damaged', corrupt);
-    const mayLeaveOut = !mayMix && (await showsCluster(rows, id));
+    const mayLeaveOut = !mayMix && (await hasAllSurvivingData(rows, id));
     if (mayLeaveOut && rows.risks.has(id, 'written-since-loss')) {
       rows.risks.markLeftOut(id, 'written-since-loss');
       continue;
@@ -128,10 +134,14 @@ export async function recoverLost(
  * Whether `rows` has everything that the cluster had, apart from the lost disks. A copy without a
  * summary may come from a partly bootstrapped disk.
  */
-async function showsCluster(rows: MergedRows, id: NamespaceId): Promise<boolean> {
+async function hasAllSurvivingData(rows: MergedRows, id: NamespaceId): Promise<boolean> {
   return rows.copies.every(({ summary }) => summary) && (await rows.hasEveryKey(id, rows.copies));
 }
 
+/**
+ * Merges one namespace's lost rows into `rows`, and returns the number of recovered keys. `addsAbsent` decides whether
+ * to add a key that `rows` lacks entirely.
+ */
 async function recoverIn(
   id: NamespaceId,
   rows: MergedRows,
@@ -160,8 +170,8 @@ async function recoverIn(
 }
 
 /**
- * Applies a row's intent. An intent has not yet raised the version, so it would lose to a surviving
- * row, while the other keys of its transaction are restored.
+ * Applies a row's intent (a transaction's pending write), if the transaction committed. An intent has not yet raised
+ * the version, so it would otherwise lose to a surviving row, while the other keys of its transaction are restored.
  */
 export async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Array): Promise<Uint8Array> {
   if (!isRegisterBytes(row)) return row;

@@ -4,9 +4,10 @@ import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 
 /*
- * After a loss, a strong namespace has two histories: that of the lost disks, and the one with which the
- * cluster continued. A restore uses one of them. Mixing writes from both would produce a state that never
- * existed, such as an order that the stock count does not reflect.
+ * After a majority of replicas lose their disks, a strong namespace has two histories: that of the lost disks (`lost`),
+ * and the one with which the cluster continued (`rows`). A restore uses one of them. Mixing writes from both would
+ * produce a state that never existed, such as an order that the stock count does not reflect. This file records the
+ * keys in which they differ as risks. A loss's `mark` is a version number: all writes after the loss have higher ones.
  */
 
 /**
@@ -33,7 +34,8 @@ export async function flagMixedHistories(
 
 /**
  * The lost disks and the others were last backed up at different times, so the history before a loss is consistent only
- * up to its last cut. Records a risk for each key whose state in `rows` differs from that cut.
+ * up to its last cut (a transaction-consistent snapshot across stores). Records a risk for each key whose state in
+ * `rows` differs from that cut.
  */
 export async function flagWritesSinceCut(
   id: NamespaceId,
@@ -46,17 +48,18 @@ export async function flagWritesSinceCut(
   rows.risks.recordCut(id, 'lost-since-cut', atCut.atMs);
 }
 
-/** Records a risk in `left` for each key to which the lost `disks` have added a write in `mixed`. */
+/** Records a risk in `surviving` for each key to which the lost `disks` have added a write in `mixed`. */
 export async function flagLostWrites(
   id: NamespaceId,
-  left: MergedRows,
+  surviving: MergedRows,
   mixed: MergedRows,
   disks: readonly StoreCopy[],
 ): Promise<void> {
-  for await (const { key } of newerWrites(id, mixed, left, left.atMs)) left.flagRisk('no-cut-before-loss', key, disks);
+  for await (const { key } of newerWrites(id, mixed, surviving, surviving.atMs))
+    surviving.flagRisk('no-cut-before-loss', key, disks);
 }
 
-/** Accepting a loss raises all further versions above its mark. */
+/** Whether clients have written to a key that is being restored since the loss: its version is above `mark`. */
 async function isWrittenSince(id: NamespaceId, rows: MergedRows, lost: MergedRows, mark: number): Promise<boolean> {
   for await (const { key, version } of newerWrites(id, rows, lost, rows.atMs))
     if (version > mark && rows.isWanted(key)) return true;

@@ -11,7 +11,10 @@ import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied }
 /*
  * Keeps a lost disk's backup from resurrecting deleted keys. A write was not lost if a surviving or new disk once
  * had it, or a newer write. If a later copy of that disk lacks the key, the key was deleted. The latest copy cannot
- * show that once the tombstone is gone, so the disk's earlier copies are checked.
+ * show that once the tombstone is gone, so the disk's earlier copies (`between`) are checked.
+ * A *copy* is one store's backup. `rows` are the merged copies at the restore point, and `lost` those of the lost
+ * disks.
+ * A loss's `mark` is a clock-based version number that separates the writes before the loss from those after it.
  */
 
 /**
@@ -24,10 +27,10 @@ export function copiesBetween(
   copy: StoreCopy,
   segments: readonly Segment[],
 ): readonly StorePoint[] {
-  const own = segments.filter(({ store, atMs }) => store === copy.point.id && atMs <= copy.point.atMs);
+  const diskSegments = segments.filter(({ store, atMs }) => store === copy.point.id && atMs <= copy.point.atMs);
   const hasSurvived = !loss.stores.includes(copy.point.store);
   const between: StorePoint[] = [];
-  for (let one = pointBefore(copy.point, own); one; one = pointBefore(one, own)) {
+  for (let one = pointBefore(copy.point, diskSegments); one; one = pointBefore(one, diskSegments)) {
     if (hasSurvived || versionByClock(one.atMs) >= loss.mark) between.unshift(one);
     if (hasSurvived ? one.atMs < lost.earliestAtMs : versionByClock(one.atMs) < loss.mark) break;
   }
@@ -83,7 +86,10 @@ export async function keepDeleted(
   await lost.table.replace(dropped);
 }
 
-/** If the backup missed the delete itself, the delete counts as a write since the loss. */
+/**
+ * Builds the tombstone that follows a register's value. If the backup missed the delete itself, the delete counts as a
+ * write since the loss, and gets a version above `mark`.
+ */
 function tombstoneAfter(row: Uint8Array, mark: number): Uint8Array {
   const state = decodeRegister(row);
   if (!state.accepted?.value) return row;

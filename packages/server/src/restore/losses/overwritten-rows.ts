@@ -12,9 +12,11 @@ import { readSegments } from '../points/read-segments.ts';
 import { areLostIn, type KnownLoss, mayHaveLost, withIntentApplied } from './lost-disks.ts';
 
 /*
- * A key that was written after a loss does not show whether that write built on the lost disks' last write, or
- * was made without it. Only the segments that the other disks wrote around the loss can show that. If none of
- * them has the lost write, the restore reports that it omits the write.
+ * Finds writes that were lost with some disks, and whose keys clients have written again since. The key's current row
+ * does not show whether the new write built on the lost one. Only the backup objects (*segments*) that the other disks
+ * wrote around the time of the loss can show that. If none of them has the lost write, the restore reports omitting it.
+ * `rows` are the merged backups at the restore point, and `lost` those of the lost disks. A loss's `mark` is a
+ * clock-based version number that separates the writes before the loss from those after it.
  */
 
 interface Source {
@@ -73,15 +75,17 @@ async function* overwritten(
   }
 }
 
-/** Accepting a loss raises all further versions above its mark. */
+/**
+ * Whether `present` may have replaced the lost `row`. A strong key that was written since has a version above `mark`.
+ */
 function isWrittenOver(present: Uint8Array, row: Uint8Array, loss: KnownLoss): boolean {
   if (isRegisterBytes(present) !== isRegisterBytes(row)) return false;
   return isRegisterBytes(row) ? versionsOf(present).last > loss.mark : !includes(present, row, loss);
 }
 
 /**
- * An expired value does not matter. A strong delete matters if the key currently has a value, because
- * that value may have built on the deleted one.
+ * Whether the lost write in `row` is worth reporting. An expired value is not. A strong delete is if the key currently
+ * has a value, because that value may have built on the deleted one.
  */
 function matters(row: Uint8Array, present: Uint8Array, rows: MergedRows): boolean {
   const value = isRegisterBytes(row) ? decodeRegister(row).accepted?.value : undefined;
@@ -102,16 +106,16 @@ function versionsOf(register: Uint8Array): { readonly last: number; readonly int
 }
 
 /**
- * Per store, the segments from the copy that was current when the lost disks were last backed up, to
+ * Per store, the segments from the full backup that was current when the lost disks were last backed up, to
  * the store's first restore point after the loss.
  */
 function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Segment[]): readonly Segment[][] {
   const isSince = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;
   const kept = segments.filter((one) => isSince(one) || !loss.stores.includes(storeNameOf(one.store)));
-  return [...Map.groupBy(kept, ({ store }) => storeNameOf(store)).values()].map((own) => {
-    const ends = own.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
+  return [...Map.groupBy(kept, ({ store }) => storeNameOf(store)).values()].map((storeSegments) => {
+    const ends = storeSegments.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
     const [from, until] = [ends.findLast(({ atMs }) => atMs <= lost.earliestAtMs), ends.find(isSince)];
-    return own.filter(({ copy, atMs }) => until && copy >= (from?.copy ?? 0) && atMs <= until.atMs);
+    return storeSegments.filter(({ copy, atMs }) => until && copy >= (from?.copy ?? 0) && atMs <= until.atMs);
   });
 }
 

@@ -12,12 +12,13 @@ export interface LaterWriter {
 }
 
 /**
- * Records in the backup that restores must omit these second writers. It deletes nothing, and
- * excluding the other writer of a conflict reverses it.
+ * Two machines (*writers*), such as a store and its clone, are in conflict if they have backed up as the same store.
+ * This records in the backup that restores must omit the named writers. It deletes nothing, and excluding the other
+ * writer of a conflict reverses it.
  * @throws RestoreRejected, before any change, if a writer is not in a conflict or both writers of a conflict are named; BackupTargetError
  */
-export async function excludeWriters(place: Backup, writers: readonly string[]): Promise<readonly LaterWriter[]> {
-  const targets = (await clusterNumbersIn(place.target)).map((number) => targetOfCluster(place.target, number));
+export async function excludeWriters(location: Backup, writers: readonly string[]): Promise<readonly LaterWriter[]> {
+  const targets = (await clusterNumbersIn(location.target)).map((number) => targetOfCluster(location.target, number));
   const logs = await Promise.all(targets.map((target) => WriterLog.read(target)));
   const pairs = logs.flatMap((log) => log.conflicts().map((conflict) => conflict.map(writerName)));
   const found = new Set(pairs.flat());

@@ -13,12 +13,12 @@ export interface ListedStore extends ReturnType<typeof momentsIn> {
  * Lists the restorable times for each disk that a store has had.
  * @throws BackupTargetError
  */
-export async function listStores(place: Backup): Promise<readonly ListedStore[]> {
-  return (await listClusters(place)).toReversed().flatMap(({ number, listing }) =>
-    [...Map.groupBy(listing.segments, ({ store }) => store)].map(([store, its]) => ({
+export async function listStores(location: Backup): Promise<readonly ListedStore[]> {
+  return (await listClusters(location)).toReversed().flatMap(({ number, listing }) =>
+    [...Map.groupBy(listing.segments, ({ store }) => store)].map(([store, segments]) => ({
       store,
-      ...momentsIn(its),
-      bytes: its.reduce((sum, { object }) => sum + object.bytes, 0),
+      ...momentsIn(segments),
+      bytes: segments.reduce((sum, { object }) => sum + object.bytes, 0),
       clusterNumber: number,
     })),
   );

@@ -10,7 +10,9 @@ import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
 import { momentsIn } from '../points/restore-point.ts';
 
-/** A store's backup copy that is corrupt or incomplete. */
+/**
+ * A corrupt or incomplete *copy*: a full backup of one store, and the incremental objects (*segments*) that follow it.
+ */
 export interface CorruptCopy {
   readonly store: StoreName;
   /** The first unreadable object. `undefined` if an object is missing from the listing. */
@@ -36,8 +38,8 @@ export interface Verified {
  * Reads a whole backup, and reports each corrupt copy to the node that writes it.
  * @throws RestoreRejected, and any error of `readSegments`
  */
-export async function verifyBackup(place: Backup, observer: Observer): Promise<Verified> {
-  const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
+export async function verifyBackup(location: Backup, observer: Observer): Promise<Verified> {
+  const clusters = (await listClusters(location)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
   if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
   const sum = { objects: 0, records: 0, bytes: 0, damage: [] as CorruptCopy[] };
   for (const [at, cluster] of clusters.entries()) {
@@ -67,9 +69,10 @@ async function verifyCluster(
   const progress = observer.progress('read', bytes);
   let [done, records, corrupt] = [0, 0, 0];
   try {
-    // A corrupt pack is reported even if its original segments could replace it, because a bucket rule may remove them first.
-    const alone = segments.map((segment) => ({ ...segment, originals: [] }));
-    for await (const { segment, rows, bytes: share } of readSegments(backup, alone)) {
+    // A pack is an archive of segments. A corrupt pack is reported even if its original segments still exist and could
+    // replace it, because a lifecycle rule of the bucket may remove them first.
+    const withoutOriginals = segments.map((segment) => ({ ...segment, originals: [] }));
+    for await (const { segment, rows, bytes: share } of readSegments(backup, withoutOriginals)) {
       const fromMs = firstMsOf(segment);
       if (!rows && fromMs < (broken.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
         broken.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });

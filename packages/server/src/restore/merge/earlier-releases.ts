@@ -10,7 +10,11 @@ import { readSegments } from '../points/read-segments.ts';
 import { pointBefore } from '../points/restore-point.ts';
 import type { StoreCopy } from './store-copy.ts';
 
-/* Releases up to 0.6.0 wrote no store summary. Where a restore needs one, it rereads such a copy and infers the summary from its rows. */
+/*
+ * A store's backup (its *copy*) ends with a summary, from which a restore can tell whether a key that the copy lacks
+ * was deleted, was lost, or had not arrived. Releases up to 0.6.0 wrote no summary. Where a restore needs one, it
+ * rereads such a copy and infers the summary from its rows.
+ */
 
 /**
  * Copies that are closer together than this count as simultaneous, so a key that one of them lacks is treated as a write in

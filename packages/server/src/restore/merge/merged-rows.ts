@@ -50,6 +50,7 @@ import { StoreCopy } from './store-copy.ts';
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 
+/** Selects the keys to restore, which this file calls *wanted*. */
 export type Wants = (namespace: string, key: string) => boolean;
 
 /** A key as stored in a backup. */
@@ -57,7 +58,7 @@ export interface BackupKey {
   readonly key: string;
   /** The key's concurrent values, with the winner first. */
   readonly values: readonly Sibling[];
-  /** Set for a strong key. */
+  /** For a strong key: what its register remembers of earlier requests, so that a retry is not applied twice. */
   readonly past?: RegisterPast | undefined;
   /** For an eventual key with partial (CRDT) updates: the writes that its values include. */
   readonly includes?: VersionVector | undefined;
@@ -174,7 +175,7 @@ export class MergedRows {
       const kept = rows?.filter((row) => this.keeps(row)) ?? [];
       const holding = { atMs: segment.atMs };
       for (const row of kept) {
-        const copied = this.#copied(row, holding);
+        const copied = this.#toCopiedRow(row, holding);
         if (copied.key === LAYOUT_KEY && copied.record) layout = mergedBytes(layout, copied.record);
         if (isNamespaceKey(copied.key)) this.#recordNamespaces(copy, copied);
         waiting.push(copied);
@@ -199,7 +200,7 @@ export class MergedRows {
       copy.namespaces.add(namespaceIdFor(plainKeyOf(key), generation));
   }
 
-  #copied({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
+  #toCopiedRow({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
     if (!isReadable(record)) {
       this.corrupt += 1;
       this.#corruptKeys.add(key);
@@ -223,7 +224,7 @@ export class MergedRows {
     return this.#wants(namespaceNameOf(namespaceIdOf(key)), plainKeyOf(key));
   }
 
-  /** Call this once all copies have been read. */
+  /** Records a risk for each corrupt key of which no copy has an intact row. Call it once all copies have been read. */
   async flagCorruptKeys(): Promise<void> {
     const keys = [...this.#corruptKeys];
     if (keys.length === 0) return;
@@ -243,7 +244,10 @@ export class MergedRows {
     return (await this.replicaMap(id, copies)).hasEveryKey;
   }
 
-  /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of a wanted key. */
+  /**
+   * Whether to merge this row. A key that has been in a transaction is kept even if it is not wanted, because it may
+   * show whether the transaction's pending write (*intent*) to a wanted key was committed.
+   */
   keeps({ key, record }: BackupRow): boolean {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return true;
@@ -392,7 +396,9 @@ export class MergedRows {
     };
   }
 
-  /** Applies a register's intent, if it has one and all keys of that transaction attempt have the attempt's marker. */
+  /**
+   * Applies a register's intent if its transaction committed, that is, if all its keys have recorded the same attempt.
+   */
   async decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.markers?.intent?.attempt;
     if (!accepted?.value || !attempt) return accepted;

@@ -13,13 +13,15 @@ import type { CopyHolding } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
- * Merging alone would resurrect deleted keys: an older copy still has the value, and a full copy made after the tombstone was
- * removed has nothing. So absence counts as a deletion, as it does between stores (`replication/gc.ts`). That requires a
+ * A restore merges the stores' backups (*copies*). That alone would resurrect deleted keys: an older copy still has the
+ * value, and a full copy made after the tombstone was removed has nothing. Each copy's *summary* describes its store's
+ * tombstone removals. So absence can count as a deletion, as between stores (`replication/gc.ts`). That requires a
  * *witness*: a complete copy of a replica that lacks the key, and that has removed tombstones which may have included this key's.
  * A store that has silently lost rows looks like a witness. It does not count as one if the cluster
  * has reported the loss, or if the backup rules out a delete.
  */
 
+/** What the copies show about one key. `holdings` says what each copy has for the key, if anything. */
 interface Evidence {
   readonly id: NamespaceId;
   readonly key: RecordKey;
@@ -89,7 +91,11 @@ function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number 
   return heldAtMs;
 }
 
-/** A read can leave a Paxos promise where a register was removed. A promise of `round` or below may be the promise for the value itself. */
+/**
+ * The complete copies that lack the key, although they are newer than `heldAtMs`. A copy that has only a Paxos promise
+ * above `round` also lacks it, because a read can leave such a promise where a register was removed. A promise of
+ * `round` or below may be the promise for the value itself.
+ */
 function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
   return [...replicas.keys()].filter((copy) => {
     const holding = holdings.get(copy);
@@ -98,11 +104,17 @@ function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): r
   });
 }
 
-/** Without a summary, a disk that is newer than the row may have been backed up before it was bootstrapped. */
+/**
+ * Whether a key's absence from this copy counts as evidence. Without a summary, a disk that is newer than the row may
+ * have been backed up before it was bootstrapped.
+ */
 const isTrusted = ({ summary, inferred, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
   !mayLackRows && (summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs));
 
-/** A write that no witness had merged never left its store, and is kept. */
+/**
+ * Removes from an eventual key the writes that a witness had merged, and so must have deleted. A write that no witness
+ * had merged never left its store, and is kept.
+ */
 function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   const lacking = lackingCopies(evidence);
   if (lacking.length === 0) return { left: row, isInDoubt: false };
@@ -112,13 +124,13 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   const record = decodeRecord(row);
   const left = withoutRemoved(record, trusted.map(seenBy).reduce(join, EMPTY_VECTOR));
   // Two witnesses outweigh a replica that has the row, because a rolled-back store can claim deletes that it never saw.
-  const [only] = trusted.length === 1 && left !== record ? trusted : [];
+  const [soleWitness] = trusted.length === 1 && left !== record ? trusted : [];
   if (
-    only?.summary?.removed[evidence.id]?.coversDeletes &&
-    hasCurrentHolder(seenBy(only), evidence) &&
+    soleWitness?.summary?.removed[evidence.id]?.coversDeletes &&
+    hasCurrentHolder(seenBy(soleWitness), evidence) &&
     evidence.isLive()
   )
-    return { left: row, isInDoubt: false, lostBy: left ? undefined : only };
+    return { left: row, isInDoubt: false, lostBy: left ? undefined : soleWitness };
   const mayHaveDeleted = (copy: StoreCopy): boolean =>
     left !== undefined &&
     sizeOf(withoutRemoved(left, seenBy(copy))) < sizeOf(left) &&
@@ -142,7 +154,10 @@ function hasCurrentHolder(deletes: VersionVector, { replicas, holdings }: Eviden
   );
 }
 
-/** A chosen value is on a majority. So witnesses that do not intersect every majority may simply have missed it. */
+/**
+ * Decides whether a strong key was deleted. A chosen value is on a majority of replicas, so witnesses that do not
+ * intersect every majority may simply have missed it.
+ */
 function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const { id, key, replicas, heldAtMs } = evidence;
   const round = decodeBallots(row).accepted?.round ?? 0;
@@ -152,7 +167,8 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
     !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
-  // With two replicas, one witness would be enough. A store that gains keys in a layout change never receives their earlier tombstones.
+  // With two replicas, a single witness would delete the key. Ignore that witness if its copy should still have had the
+  // tombstone. That test fails across a layout change: a store that gains keys never receives their earlier tombstones.
   const isRefuted = (copy: StoreCopy): boolean =>
     replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
   if (meetEveryMajority(trusted, replicas) && !(trusted.length === 1 && trusted.every(isRefuted))) {

@@ -34,15 +34,17 @@ export class Rings {
   }
 }
 
+/** One layout, with the namespace's placement in it. During a layout change, there is an old side and a new side. */
 type Side = readonly [PlacementTable, Placement];
 
 /**
- * Determines which copies are replicas of a namespace's keys. Each copy uses the layout that its store knew, which may be an earlier one.
+ * Determines which stores' backups (*copies*) are replicas of each key of a namespace. For each copy, it uses the
+ * layout that the store knew at the time, which may be an earlier one.
  */
 export class ReplicaMap {
   readonly #definition: Definition;
   readonly #sides: readonly (readonly [StoreCopy, readonly Side[]])[];
-  /** One partition represents all if no region has several stores. */
+  /** The partitions to check. If no region has several stores, all have the same replicas, so one is enough. */
   readonly #partitions: readonly Partition[];
   readonly #byPartition: Replicas[] = [];
 
@@ -83,6 +85,7 @@ export class ReplicaMap {
     return this.#partitions.some((partition) => isChosen(this.#at(partition)));
   }
 
+  /** Whether this copy's store was the only replica of some key. */
   isAnyOnlyIn(copy: StoreCopy): boolean {
     return this.hasKeyWith((replicas) => replicas.get(copy) === 1);
   }

@@ -8,7 +8,9 @@ const EXAMPLES_MAX = 3;
  */
 const REMEMBERED_MAX = 10_000;
 
-/** The restore risks for each namespace of a backup. */
+/**
+ * Collects, per namespace, the reasons why its restored data may be wrong, with the stores and keys that they affect.
+ */
 export class RestoreRisks {
   readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
   readonly #counted = new Map<RestoreRisk, Set<string>>();
@@ -37,6 +39,7 @@ export class RestoreRisks {
     if (++risk.keys <= EXAMPLES_MAX) risk.examples.push(key);
   }
 
+  /** Records the time of an earlier transaction-consistent snapshot (*cut*) that does not have this risk. */
   recordCut(id: NamespaceId, reason: RiskReason, atMs: number): void {
     for (const risk of this.about(id)) if (risk.reason === reason) risk.cutAtMs = atMs;
   }
@@ -49,6 +52,7 @@ export class RestoreRisks {
     return this.about(id).some((risk) => risk.reason === reason && risk.isLeftOut);
   }
 
+  /** Records that the restore omits the writes that this risk concerns. It then only warns, and need not fail. */
   markLeftOut(id: NamespaceId, reason: RiskReason): void {
     for (const risk of this.about(id)) if (risk.reason === reason) risk.isLeftOut = true;
   }

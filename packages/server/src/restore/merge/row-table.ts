@@ -18,7 +18,10 @@ const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 102
 
 export type KeyedRow = readonly [RecordKey, Uint8Array];
 
-/** What one copy holds for a key: a row in the segment of this time, only a Paxos promise of this round, or an unreadable row. */
+/**
+ * What one store's backup (its *copy*) holds for a key: a row that was backed up at `atMs`, only a Paxos promise of
+ * this round, or an unreadable row.
+ */
 export type CopyHolding = { readonly atMs: number } | { readonly promised: number } | { readonly isCorrupt: true };
 
 export interface CopiedRow {
@@ -27,10 +30,13 @@ export interface CopiedRow {
   readonly holding: CopyHolding;
 }
 
-/** No namespace id starts with this character. */
+/** The LevelDB key of a `CopyHolding`. It cannot collide with a row, because no namespace id starts with U+0001. */
 const holdingKey = (copy: number, key: RecordKey): string => `\u0001${copy} ${key}`;
 
-/** Rows in a temporary LevelDB, so that a large backup takes no more memory than a small one. `close` removes it. */
+/**
+ * Keeps a restore's merged rows in a temporary LevelDB, so that a large backup takes no more memory than a small one.
+ * `close` removes it.
+ */
 export class RowTable {
   readonly #directory: string;
   readonly #level: LevelHandle;
@@ -88,7 +94,7 @@ export class RowTable {
     return found.map((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as CopyHolding));
   }
 
-  /** No cursor stays open between two pages, so the caller may replace rows. */
+  /** Yields a namespace's rows in key order. No cursor stays open between two pages, so the caller may replace rows. */
   async *pages(id: NamespaceId): AsyncGenerator<readonly KeyedRow[]> {
     for (let from: string = recordKey(id, ''); ; ) {
       const [cursor] = this.#level.cursors({ gte: from, lt: endOfNamespace(id) });
@@ -124,8 +130,8 @@ function isNewer(register: Uint8Array, other: Uint8Array): boolean {
 }
 
 /**
- * A request for a key whose tombstone was removed can get "no value" accepted. Here that row keeps the
- * older tombstone, which distinguishes a deleted key from a lost key.
+ * After a key's tombstone was removed, a request can make Paxos accept "no value" for it. If `newer` is such a row, it
+ * gets the tombstone of `older`, which distinguishes a deleted key from a lost key.
  */
 function withTombstoneOf(older: Uint8Array, newer: Uint8Array): Uint8Array {
   const state = decodeRegister(newer);

@@ -20,7 +20,7 @@ export class StoreCopy {
   layout: LayoutDefinition | undefined;
   /** The namespaces that the store knew, including dropped ones, but excluding any that a restore was still populating. */
   readonly namespaces = new Set([namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation)]);
-  /** Releases up to 0.6.0 wrote no summary. */
+  /** The store's record of its claims, tombstone removals and known disk losses. Releases up to 0.6.0 wrote none. */
   summary: StoreSummary | undefined;
   /** The first summary of the bootstrapped store. The copy has all tombstones that were removed after it. */
   first: (StoreSummary & { readonly atMs: number }) | undefined;

@@ -16,11 +16,13 @@ import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts'
 /*
  * Finds alternatives to a rejected or incomplete restore. A rejection or warning suggests only what was
  * tried: the backup is read again with the flags that the operator would add.
+ * `leads` are untested candidates, `ways` are the alternatives that worked, and `doubts` are a restore's risks.
+ * A *copy* is one store's backup, and a *cut* is a transaction-consistent snapshot across stores.
  */
 
-/** Each attempt reads the backup once more. */
+/** The most attempts at earlier times, at later times, and without lost disks. Each attempt reads the backup again. */
 const [TIMES_MAX, LATER_TIMES_MAX, LOSSES_MAX] = [6, 4, 3];
-/** These warnings describe the restored data, so they are held back until it is clear that there is any. */
+/** These warnings describe the restored data, so they are shown only if the attempt succeeds. */
 const ABOUT_RESULT = new Set<Warning['kind']>([
   'cut-behind',
   'no-cut',
@@ -62,9 +64,9 @@ export async function readOrAdvise<Result extends Read>(
   observer: Observer,
   attempt: Attempt<Result>,
 ): Promise<Result> {
-  const held: Warning[] = [];
+  const deferredWarnings: Warning[] = [];
   const warn = async (warning: Warning): Promise<void> => {
-    if (ABOUT_RESULT.has(warning.kind)) held.push(warning);
+    if (ABOUT_RESULT.has(warning.kind)) deferredWarnings.push(warning);
     else await observer.warn(warning);
   };
   const result = await attempt(source, { ...observer, warn }).catch(async (error: unknown) => {
@@ -73,11 +75,11 @@ export async function readOrAdvise<Result extends Read>(
       if (!error.leads) throw error;
       await observer.warn({ kind: 'searching' });
     }
-    error.alternatives = await alternatives(source, error.leads, trying(attempt, observer));
+    error.alternatives = await alternatives(source, error.leads, trialOf(attempt, observer));
     throw error;
   });
   try {
-    for (const warning of held) {
+    for (const warning of deferredWarnings) {
       if (warning.kind === 'left-out') warning.ways = await waysToLeftOut(source, warning, attempt, observer);
       await observer.warn(warning);
     }
@@ -88,7 +90,10 @@ export async function readOrAdvise<Result extends Read>(
   return result;
 }
 
-/** Lost writes are in the state from before the loss. Writes after the last cut are in the state that survived in the cluster. */
+/**
+ * Finds restores that include the writes that this restore omits. Writes lost with a disk are in a state from before
+ * the loss. Writes after the last cut are in the state that survived in the cluster.
+ */
 async function waysToLeftOut(
   source: BackupSource,
   { namespace, doubts, leads }: Extract<Caveat, { kind: 'left-out' }>,
@@ -99,14 +104,20 @@ async function waysToLeftOut(
   const toReplaced = replaced ? await waysToReplaced(source, replaced, leads, attempt, observer) : [];
   if (replaced && doubts.length === 1) return toReplaced;
   const isAfterCut = doubts.some(({ reason }) => reason === 'lost-since-cut');
-  const tried = trying(attempt, observer, (warning) =>
+  const trySource = trialOf(attempt, observer, (warning) =>
     warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
   );
-  const way = await (isAfterCut ? withoutLostDisks(source, leads, tried) : earlierTime(source, leads, tried, true));
+  const way = await (isAfterCut
+    ? withoutLostDisks(source, leads, trySource)
+    : earlierTime(source, leads, trySource, true));
   return way ? [way, ...toReplaced] : toReplaced;
 }
 
-/** An alternative counts only if it reads the last copy of the most recently replaced disk. Its own plan names any earlier disk. */
+/**
+ * Finds restores that include the unreplicated writes of a replaced disk. An alternative counts only if it reads the
+ * last copy of the most recently replaced disk. If disks were replaced before that, the alternative's own plan names
+ * them.
+ */
 async function waysToReplaced(
   source: BackupSource,
   { stores: disks, copiedAtMs }: RestoreRisk,
@@ -121,7 +132,7 @@ async function waysToReplaced(
       isRead = rows.point.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
       return { rows };
     };
-    return !(await trying(watched, observer)({ ...source, ...flags })) && isRead;
+    return !(await trialOf(watched, observer)({ ...source, ...flags })) && isRead;
   };
   const stores = [...new Set([...(source.withoutStores ?? []), ...newDisks])];
   const ways: RestoreAlternative[] = (await works({ withoutStores: stores }))
@@ -132,8 +143,8 @@ async function waysToReplaced(
   return ways;
 }
 
-/** A warning for which `candidatesOf` returns candidates counts as a rejection. */
-function trying(
+/** Wraps `attempt` as a silent trial. A warning for which `candidatesOf` returns candidates counts as a rejection. */
+function trialOf(
   attempt: Attempt<Read>,
   observer: Observer,
   candidatesOf?: (warning: Warning) => CandidateRestorePoints | undefined,
@@ -161,45 +172,48 @@ function trying(
 async function alternatives(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  tried: Try,
+  trySource: Try,
 ): Promise<readonly RestoreAlternative[]> {
   // A later time is tried last, because it may include the mistake that the operator wants to undo.
-  const time = (await earlierTime(source, leads, tried)) ?? (await laterTime(source, leads, tried));
-  const ways = [time, await withoutLostDisks(source, leads, tried)];
-  if (!ways.some(Boolean)) ways.push(await sampledTime(source, leads, tried));
+  const time = (await earlierTime(source, leads, trySource)) ?? (await laterTime(source, leads, trySource));
+  const ways = [time, await withoutLostDisks(source, leads, trySource)];
+  if (!ways.some(Boolean)) ways.push(await sampledTime(source, leads, trySource));
   return ways.filter((way) => way !== undefined);
 }
 
-/** The other searches stay near the requested time and the latest one, but the wanted keys may exist at neither. */
+/**
+ * Tries times from across the whole backup. The other searches stay near the requested time and the latest one, but the
+ * wanted keys may exist at neither.
+ */
 async function sampledTime(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  tried: Try,
+  trySource: Try,
 ): Promise<RestoreAlternative | undefined> {
   const { nowMs, atMs: wantedMs = nowMs } = source;
   const times = (leads?.sampledMs ?? []).filter((atMs) => atMs < nowMs);
   for (const atMs of [...times.filter((one) => one < wantedMs), ...times.filter((one) => one > wantedMs).reverse()])
-    if (!(await tried({ ...source, atMs }))) return { kind: atMs < wantedMs ? 'earlier' : 'later', atMs };
+    if (!(await trySource({ ...source, atMs }))) return { kind: atMs < wantedMs ? 'earlier' : 'later', atMs };
   return undefined;
 }
 
 /**
- * With `seeksLostWrites`, the search ends at a restore point that no cut precedes, because no earlier
- * working restore point has its transactions.
+ * Searches backwards for a restore point that works. With `seeksLostWrites`, it also accepts a point that no cut
+ * precedes, as a partial restore, because no earlier working restore point has that point's transactions.
  */
 async function earlierTime(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  tried: Try,
+  trySource: Try,
   seeksLostWrites = false,
 ): Promise<RestoreAlternative | undefined> {
   const [waiting, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
   for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
     if (seen.has(atMs)) continue;
     seen.add(atMs);
-    const rejected = await tried({ ...source, atMs });
+    const rejected = await trySource({ ...source, atMs });
     if (!rejected) return { kind: 'earlier', atMs };
-    if (seeksLostWrites && lacksCut(rejected) && !(await tried({ ...source, atMs, allowsMissing: true })))
+    if (seeksLostWrites && lacksCut(rejected) && !(await trySource({ ...source, atMs, allowsMissing: true })))
       return { kind: 'earlier-in-part', atMs };
     waiting.unshift(...(rejected.leads?.earlierMs ?? []));
   }
@@ -213,30 +227,30 @@ function lacksCut({ rejection }: Rejected): boolean {
 async function laterTime(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  tried: Try,
+  trySource: Try,
 ): Promise<RestoreAlternative | undefined> {
   if (source.atMs === undefined) return undefined;
   const waiting = [...(leads?.laterMs ?? [])];
   for (let [lastMs, left] = [source.atMs, LATER_TIMES_MAX]; left > 0; left--) {
     const atMs = Math.min(...waiting.filter((one) => one > lastMs));
     if (atMs >= source.nowMs) break;
-    const rejected = await tried({ ...source, atMs });
+    const rejected = await trySource({ ...source, atMs });
     if (!rejected) return { kind: 'later', atMs };
     waiting.push(...(rejected.leads?.laterMs ?? []));
     lastMs = atMs;
   }
-  return (await tried({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
+  return (await trySource({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
 }
 
 async function withoutLostDisks(
   source: BackupSource,
   first: CandidateRestorePoints | undefined,
-  tried: Try,
+  trySource: Try,
 ): Promise<RestoreAlternative | undefined> {
   let [leads, stores] = [first, source.withoutStores ?? []];
   for (let left = LOSSES_MAX; left > 0 && leads?.lostDisks.length; left--) {
     stores = [...new Set([...stores, ...leads.lostDisks])];
-    const rejected = await tried({ ...source, withoutStores: stores });
+    const rejected = await trySource({ ...source, withoutStores: stores });
     if (!rejected) return { kind: 'without-lost-disks', stores };
     leads = rejected.leads;
   }

@@ -24,28 +24,35 @@ export function consequencesOf(
   return warnings;
 }
 
-/** A lock is a key with a TTL in a strong namespace. Without such keys, there is no warning. */
+/**
+ * Warns that a restore replaces the locks that clients hold now (`held`), and brings back the locks in the backup
+ * (`former`). Any key with a TTL in a strong namespace counts as a lock.
+ */
 export async function lockWarnings(
   mode: RestoreMode,
   namespaces: readonly (Namespaces[number] & { readonly expiring: number })[],
   cluster: Pick<RestoreCluster, 'settingsOf' | 'hasKeysWithTtl'> | undefined,
 ): Promise<readonly Warning[]> {
   if (mode.kind === 'copy') return [];
-  const held: string[] = [];
+  const withLiveLocks: string[] = [];
   for (const name of mode.kind !== 'keys' || mode.replace ? namesOf(namespaces) : []) {
     if ((await cluster?.settingsOf(name))?.mode !== 'strong') continue;
     // A namespace that cannot be listed may be the very reason for the restore.
-    if (await cluster?.hasKeysWithTtl(name, mode.kind === 'keys' ? mode.prefix : '').catch(() => true)) held.push(name);
+    if (await cluster?.hasKeysWithTtl(name, mode.kind === 'keys' ? mode.prefix : '').catch(() => true))
+      withLiveLocks.push(name);
   }
   const former = namesOf(namespaces.filter((one) => isStrong(one) && one.expiring > 0));
   const warnings = [
-    { kind: 'locks', which: 'held', namespaces: held },
+    { kind: 'locks', which: 'held', namespaces: withLiveLocks },
     { kind: 'locks', which: 'former', namespaces: former },
   ] as const;
   return warnings.filter((warning) => warning.namespaces.length > 0);
 }
 
-/** A new namespace does not affect unreachable regions or nodes: their clients do not use it. */
+/**
+ * Warns that unreachable regions or nodes (`away`) keep their current data until they return. A restore into a new
+ * namespace (`copy`) needs no warning, because their clients do not use that namespace.
+ */
 export function awayWarnings(mode: RestoreMode, namespaces: Namespaces, away: readonly string[]): readonly Warning[] {
   if (away.length === 0 || namespaces.length === 0 || mode.kind === 'copy') return [];
   return [{ kind: 'away', away, namespaces: namesOf(namespaces), isReplaced: mode.kind !== 'keys' }];

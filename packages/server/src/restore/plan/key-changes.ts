@@ -34,11 +34,11 @@ async function count(
   const counts = { added: 0, overwritten: 0, removed: 0, kept: 0 };
   if (isIntoEmpty) return { ...counts, added: keys - expired };
   const { prefix, replace } = wanted.kind === 'keys' ? wanted : { prefix: '', replace: true };
-  const lasts = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
+  const isUnexpired = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs;
   for await (const { backed, live } of paired(rows.keys(from), cluster.list(into, { prefix, signal }))) {
     signal.throwIfAborted();
-    const values = backed?.values.filter(lasts) ?? [];
+    const values = backed?.values.filter(isUnexpired) ?? [];
     if (!live) counts.added += values.length > 0 ? 1 : 0;
     else if (values.length === 0) counts[wanted.kind === 'keys' ? 'kept' : 'removed'] += 1;
     else counts[replace && !areSame(live.values, values) ? 'overwritten' : 'kept'] += 1;

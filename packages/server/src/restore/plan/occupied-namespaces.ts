@@ -26,17 +26,20 @@ export interface OccupiedPolicy {
  * The id of each namespace that has keys, by name.
  * @throws RestoreRejected if there is such a namespace, and it may be neither skipped nor replaced
  */
-export async function occupiedIn(cluster: RestoreCluster, may: OccupiedPolicy): Promise<ReadonlyMap<string, string>> {
+export async function occupiedIn(
+  cluster: RestoreCluster,
+  policy: OccupiedPolicy,
+): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>();
   for (const name of await cluster.namespaceNames())
     if (await cluster.hasKeys(name).catch(unreadable(name))) ids.set(name, await cluster.namespaceId(name));
-  if (ids.size === 0 || may.resumes || may.replaces) return ids;
-  const written = [...ids].flatMap(([name, id]) => (isFirst(name, id) ? name : []));
+  if (ids.size === 0 || policy.resumes || policy.replaces) return ids;
+  const written = [...ids].flatMap(([name, id]) => (isFirstGeneration(name, id) ? name : []));
   throw new RestoreRejected({ kind: 'cluster-not-empty', namespaces: [...ids.keys()], written });
 }
 
-/** A restore never creates the first generation of a namespace name. */
-const isFirst = (name: string, id: string): boolean => id === namespaceIdFor(name, 1);
+/** Whether this is the first namespace that ever had this name. Such a namespace cannot have come from a restore. */
+const isFirstGeneration = (name: string, id: string): boolean => id === namespaceIdFor(name, 1);
 
 const unreadable =
   (namespace: string) =>
@@ -55,15 +58,18 @@ export async function foundRestored(
   { replaces, isMomentFixed }: OccupiedPolicy,
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
-  if (isFirst(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;
+  if (isFirstGeneration(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;
   const { hasAll, otherKeys, isCopied } = await compared(from, reading);
   const isOriginal = liveId === from.id;
-  // A continuous backup contains whatever the earlier attempt left unrestored, so a comparison with it proves nothing.
+  // The earlier attempt did not replace this namespace, and it has been backed up since. A later restore point would
+  // match its keys whether or not they were restored, so the operator must name the time.
   if (isOriginal && isCopied && !isMomentFixed)
     throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
-  // Other keys may be the very mistake that is to be undone.
+  // Keys that the backup lacks may be the very mistake that the restore is meant to undo.
   const mayKeepOthers = !replaces && !isOriginal;
-  return hasAll && !isFirst(from.name, liveId) && (otherKeys === 0 || mayKeepOthers) ? { otherKeys } : undefined;
+  return hasAll && !isFirstGeneration(from.name, liveId) && (otherKeys === 0 || mayKeepOthers)
+    ? { otherKeys }
+    : undefined;
 }
 
 interface Reading {
@@ -74,11 +80,11 @@ interface Reading {
 
 /** `hasAll`: each key of the backup is live with the same values. `isCopied`: the backup received some key from the live namespace. */
 async function compared(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
-  const lasts = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
+  const isNotExpiring = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs + EXPIRING_MS;
   const found = { hasAll: true, otherKeys: 0, isCopied: false };
   for await (const { backed, live } of paired(rows.keys(from), liveKeys(cluster, from.name))) {
-    const [values, liveValues] = [backed?.values.filter(lasts) ?? [], live?.values.filter(lasts) ?? []];
+    const [values, liveValues] = [backed?.values.filter(isNotExpiring) ?? [], live?.values.filter(isNotExpiring) ?? []];
     if (values.length > 0 && !areSame(liveValues, values)) found.hasAll = false;
     if (values.length === 0 && liveValues.length > 0) found.otherKeys += 1;
     if (backed && live && live.writtenMs <= rows.atMs) found.isCopied = true;

@@ -26,14 +26,16 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
   // Check the restore point first, so that the operator is never advised to replace live keys for a restore point that the backup lacks.
-  const afterMoment = async (error: unknown): Promise<never> => {
+  const checkRestorePointThenRethrow = async (error: unknown): Promise<never> => {
     if (error instanceof RestoreRejected) await ensureMoment(source, observer);
     throw error;
   };
   // The cluster is checked first, because a large backup takes a long time to read.
-  if (cluster) await ensurePlace(wanted, cluster);
+  if (cluster) await ensureDestination(wanted, cluster);
   const occupied =
-    cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted).catch(afterMoment) : new Map<string, string>();
+    cluster && wanted.kind === 'all'
+      ? await occupiedIn(cluster, wanted).catch(checkRestorePointThenRethrow)
+      : new Map<string, string>();
   const roleNames = withAccess ? await cluster?.roleNames() : [];
   if (cluster && !roleNames) throw new RestoreRejected({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
@@ -89,7 +91,7 @@ export async function planRestore(
   }
 }
 
-async function ensurePlace(wanted: WantedRestore, cluster: RestoreCluster): Promise<void> {
+async function ensureDestination(wanted: WantedRestore, cluster: RestoreCluster): Promise<void> {
   if (wanted.kind === 'copy' && (await cluster.settingsOf(wanted.as)))
     throw new RestoreRejected({ kind: 'name-taken', namespace: wanted.as });
   if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
@@ -141,7 +143,8 @@ function isWanted(wanted: WantedRestore, namespace: string, key: string): boolea
   if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
   if (namespace !== wanted.namespace) return false;
   if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
-  // `overflowed-records.ts` chooses among these, once the keys are known.
+  // These hold idempotency data that did not fit in a key's register. `overflowed-records.ts` later selects those that
+  // belong to the restored keys.
   if (key.startsWith(OVERFLOW_RECORD_PREFIX)) return true;
   // An idempotency record does not list its transaction's keys, so a new namespace gets all such
   // records. The live namespace has kept its own.
@@ -155,8 +158,9 @@ function ensureFits(placement: Placement, regions: Regions): void {
   }
 }
 
+/** Chooses the namespaces that a full restore writes, and those that it skips. `occupied` are those with live keys. */
 async function chosenOfAll(
-  may: OccupiedPolicy,
+  policy: OccupiedPolicy,
   { rows, isHeld }: ReadBackup,
   occupied: ReadonlyMap<string, string>,
   cluster: RestoreCluster | undefined,
@@ -171,7 +175,7 @@ async function chosenOfAll(
     }
     const liveId = occupied.get(from.name);
     const restored =
-      may.resumes && cluster && liveId && (await foundRestored(from, liveId, may, { rows, cluster, nowMs }));
+      policy.resumes && cluster && liveId && (await foundRestored(from, liveId, policy, { rows, cluster, nowMs }));
     if (restored) skipped.push({ namespace: from.name, reason: 'restored', ...restored });
     else chosen.push(from);
   }
@@ -179,6 +183,6 @@ async function chosenOfAll(
     if (!all.some(({ name }) => name === namespace)) skipped.push({ namespace, reason: 'not-in-backup' });
   const names = chosen.map(({ name }) => name);
   const namespaces = names.filter((name) => occupied.has(name));
-  if (namespaces.length === 0 || may.replaces) return { chosen, skipped };
+  if (namespaces.length === 0 || policy.replaces) return { chosen, skipped };
   throw new RestoreRejected({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
 }

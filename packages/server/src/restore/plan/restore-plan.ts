@@ -44,6 +44,7 @@ export interface PlannedNamespace extends NamespaceSize {
 /** A namespace that a full restore does not write. */
 export interface Skipped {
   readonly namespace: string;
+  /** `restored`: an earlier attempt restored it. `never-held`: the backup target covers only another region's data. */
   readonly reason: 'restored' | 'never-held' | 'not-in-backup';
   /** How many keys a restored namespace has besides the backup's. They are kept. */
   readonly otherKeys?: number;

@@ -2,8 +2,9 @@ import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import type { PlanContext, WantedRestore } from './restore-plan.ts';
 
 /**
- * Warns if a restore takes only some keys of a namespace that has had transactions, or mixes them with
- * live keys. Even with `replace`, the keys that later transactions created are kept.
+ * Warns that a transaction may be restored only in part. That can happen if the restore takes only some keys of a
+ * namespace that has had transactions, or mixes restored keys with live keys. They are mixed even with `replace`,
+ * because the keys that later transactions created are kept.
  */
 export async function checkSplit(
   wanted: WantedRestore,

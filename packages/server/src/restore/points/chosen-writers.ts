@@ -1,4 +1,7 @@
-// Chooses which segments to read when two machines (writers) have backed up as the same store.
+// Chooses which backup objects (*segments*) to read when two machines (*writers*), such as a store and its clone, have
+// backed up as the same store. Each writer adds entries to the backup's writer log. The entries form a tree, and a
+// *conflict* is a pair of branches that were written concurrently. An operator resolves it by excluding one writer.
+// A *copy* is one full backup of a store with its increments, and a *pack* is an archive of consecutive segments.
 
 import { storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
@@ -65,6 +68,7 @@ export async function ofOneWriter(
   const byWriter = Map.groupBy(segments, writerFinder(log));
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
 
+  /** Describes the writer of a branch, unless it is excluded or had not started by `timeMs`. */
   const describe = (first: WriterEntry): RivalWriter | undefined => {
     const { store } = first.after;
     if (excluded.has(first) || without.includes(storeNameOf(store))) return undefined;
@@ -73,9 +77,15 @@ export async function ofOneWriter(
     const branch = [...log.branchOf(first), ...(first.rival ? log.ancestryOf(first.parent) : [])];
     // Segments in which two writers are mixed count for both.
     const inMixed = branch.filter(({ after }) => mixed.some((place) => copyKey(place) === copyKey(after)));
-    const own = [...segmentsOf(branch), ...segments.filter((one) => inMixed.some(({ after }) => isAfter(one, after)))];
-    const sinceMs = own.reduce((earliest, one) => Math.min(earliest, firstMsOf(one)), Number.POSITIVE_INFINITY);
-    const untilMs = own.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
+    const writerSegments = [
+      ...segmentsOf(branch),
+      ...segments.filter((one) => inMixed.some(({ after }) => isAfter(one, after))),
+    ];
+    const sinceMs = writerSegments.reduce(
+      (earliest, one) => Math.min(earliest, firstMsOf(one)),
+      Number.POSITIVE_INFINITY,
+    );
+    const untilMs = writerSegments.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
     return sinceMs <= timeMs ? { name: writerName(first), sinceMs, untilMs } : undefined;
   };
   const pairs = conflicts
@@ -94,12 +104,18 @@ export async function ofOneWriter(
   return segments.filter((segment) => !leftOut.has(segment) && !mixed.some((place) => isAfter(segment, place)));
 }
 
-/** If the kept writer started on a new disk, the excluded writer was the real store until then. Returns 0 for a clone. */
+/**
+ * The time until which the excluded writer's segments still count. If the kept writer started on a new disk, the
+ * excluded writer was the real store until then. Returns 0 for a clone.
+ */
 function replacedAtMs([excluded, kept]: Conflict): number {
   return kept.parent === undefined && kept.after.store !== excluded.after.store ? kept.atMs : 0;
 }
 
-/** A segment belongs to the last log entry before it in its copy. A writer that reports a rival in its own copy has abandoned that copy. */
+/**
+ * Returns a function that finds who wrote a segment: the last log entry before the segment in its copy. An entry that
+ * reports a second writer in its own copy does not count, because its writer then abandoned that copy.
+ */
 export function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
   const contested = new Set(log.contested().map(copyKey));
   const writing = log.entries

@@ -15,16 +15,16 @@ export interface ListedCluster {
  * Lists the objects of each cluster in a backup location, latest cluster first.
  * @throws BackupTargetError
  */
-export async function listClusters(place: Backup): Promise<readonly ListedCluster[]> {
+export async function listClusters(location: Backup): Promise<readonly ListedCluster[]> {
   const list = async (number: number): Promise<ListedCluster> => {
-    const backup = backupOfCluster(place, number);
+    const backup = backupOfCluster(location, number);
     return { number, backup, listing: await listBackup(backup.target) };
   };
-  return Promise.all((await clusterNumbersIn(place.target)).map(list));
+  return Promise.all((await clusterNumbersIn(location.target)).map(list));
 }
 
 /**
- * Chooses the cluster with the number `wanted`, or else the latest cluster that had a complete copy at this time. If an
+ * Chooses the cluster with the number `wanted`, or else the latest cluster that had a restore point by this time. If an
  * earlier cluster kept writing concurrently with it, the choice is ambiguous: either may be a test clone.
  * @throws RestoreRejected
  */
@@ -42,10 +42,10 @@ export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wa
   const [latest, ...earlier] = begun;
   if (!latest)
     return clusters.findLast((cluster) => Number.isFinite(firstMsOf(cluster))) ?? (clusters[0] as ListedCluster);
-  const beside = earlier.find(({ listing }) =>
+  const concurrent = earlier.find(({ listing }) =>
     listing.segments.some(({ atMs }) => atMs > firstMsOf(latest) && atMs <= timeMs),
   );
-  if (beside) throw new RestoreRejected({ kind: 'two-clusters', numbers: [beside.number, latest.number] });
+  if (concurrent) throw new RestoreRejected({ kind: 'two-clusters', numbers: [concurrent.number, latest.number] });
   return latest;
 }
 

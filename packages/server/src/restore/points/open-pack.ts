@@ -5,8 +5,8 @@ import { type StoredSegment, segmentsOfPack } from '../../node/backup/pack-file.
 import type { BackupTarget } from '../../ports/backup-target.ts';
 
 /*
- * Opens packs, which combine several backup segments in one object. A pack's original objects are kept if the node
- * may not delete them, or has found the pack corrupt. They then compensate for corruption.
+ * Opens packs. A pack is an archive of several small backup objects (*segments*). Those *originals* remain in the
+ * target if the node may not delete them, or has found the pack corrupt. They then replace corrupt parts of the pack.
  */
 
 /**

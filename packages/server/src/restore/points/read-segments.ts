@@ -8,6 +8,12 @@ import type { StoreSummary } from '../../node/backup/segment-summary.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
 import { openPack, sparesOf } from './open-pack.ts';
 
+/*
+ * Reads and decodes a backup's objects. A *segment* has some rows of one store, and a *pack* is an archive of segments.
+ * A *copy* is one full backup of a store with its incremental segments.
+ */
+
+/** Up to this many undecryptable (`LOCKED`) segments per copy count as corrupt. With more, the key must be wrong. */
 const LOCKED_MAX = 2;
 
 /** The result of reading a segment. */
@@ -27,12 +33,12 @@ export interface SegmentContents {
 export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<SegmentContents> {
   const [moved, decoder] = [new MovedSegments(backup), new Decoder(backup)];
   for await (const [segment, stored] of readInOrder(backup.target, listed)) {
-    const there = segment.pack
+    const present = segment.pack
       ? await openPack(backup.target, segment, stored)
       : stored
         ? [{ ...segment, stored }]
         : [];
-    const members = stored || there.length > 0 ? there : await moved.find(segment);
+    const members = stored || present.length > 0 ? present : await moved.find(segment);
     const count = segment.pack?.segments ?? 1;
     const bytes = segment.object.bytes / count;
     for (const member of members)
@@ -57,7 +63,7 @@ class Decoder {
   }
 
   /**
-   * `undefined` if all copies of the segment are corrupt.
+   * `undefined` if the segment is corrupt, and no intact duplicate of it exists.
    * @throws BackupTargetError, UnknownSegmentFormat
    */
   async contentOf(segment: StoredSegment): Promise<Content | undefined> {

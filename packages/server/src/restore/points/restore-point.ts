@@ -4,6 +4,13 @@ import type { Segment } from '../../node/backup/listing.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { openPack } from './open-pack.ts';
 
+/*
+ * Finds restore points in a backup's listing. A store's backup consists of *copies*: a full backup, followed by
+ * increments. Each object (*segment*) has the rows with sequences above `after`, up to `upTo`. If it `isEnd`, the
+ * store's state at its time can be restored. A *pack* is an archive of consecutive segments, and is listed like one
+ * segment.
+ */
+
 /** A store's restore point: its state at one time, and the segments that must be read to get that state. */
 export interface StorePoint {
   readonly store: StoreName;

@@ -1,4 +1,6 @@
 // Proposes candidate restore points to try when the requested restore is rejected or omits writes.
+// A *copy* is one store's backup, and consists of objects called *segments*. A *cut* is a transaction-consistent
+// snapshot across stores. The stores finish their parts of one cut within `HOLD_MS_MAX` of each other.
 
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
@@ -8,7 +10,7 @@ import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
-const OF_LOSS = new Set<RiskReason>([
+const DISK_LOSS_RISKS = new Set<RiskReason>([
   'lost-disk',
   'lost-disk-damaged',
   'written-since-loss',
@@ -57,7 +59,7 @@ export function candidatesFrom(
   uncopied: readonly StoreName[] = [],
 ): CandidateRestorePoints {
   // The other stores may have finished their part of a cut a little after the copies that a risk concerns.
-  const ofRisks = risks.flatMap(
+  const timesBeforeRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
   const beforeCorruption = rows.copies.flatMap(
@@ -66,25 +68,27 @@ export function candidatesFrom(
   const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
   const beginnings = rows.point.flatMap(beginningOf);
   // If a copy is corrupt from its start, none of its restore points works, so stepping back within it would waste an attempt.
-  const ofUseless = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
+  const startsOfUnusableCopies = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
     corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
   const times = [
-    ...ofRisks,
+    ...timesBeforeRisks,
     ...beforeCorruption,
-    Math.min(...ofUseless) - 1,
+    Math.min(...startsOfUnusableCopies) - 1,
     rows.earliestAtMs,
     Math.min(...beginnings) - 1,
     Math.max(...beginnings) - 1,
   ];
   // If only a store's last disk were excluded, its previous disk would be mistaken for the lost one.
-  const lost = risks.filter(({ reason }) => OF_LOSS.has(reason)).flatMap(({ stores }) => [...stores].map(storeNameOf));
+  const lost = risks
+    .filter(({ reason }) => DISK_LOSS_RISKS.has(reason))
+    .flatMap(({ stores }) => [...stores].map(storeNameOf));
   const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
   // These stores may have finished the same backup a moment later, long before all stores were backed up again.
-  const ofUncopied = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
+  const uncopiedSegments = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
-    laterMs: [ofUncopied, segments].flatMap((some) => timesAfter(rows.atMs, some)),
+    laterMs: [uncopiedSegments, segments].flatMap((some) => timesAfter(rows.atMs, some)),
     sampledMs: sampledTimes(segments),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
     newDisks: risks

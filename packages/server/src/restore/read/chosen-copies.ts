@@ -9,8 +9,14 @@ import type { StoreCopy } from '../merge/store-copy.ts';
 import { storesOf } from '../points/coverage.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 
-/* Decides which stores' backups (*copies*) must not be merged with the others. That is known only after they have been read. */
+/*
+ * Decides which stores' backups (*copies*) must not be merged with the others, because the store was retired, was
+ * removed, lost its disk or was rolled back. That is known only after reading the copies' summaries (`first` is a
+ * copy's earliest one). A summary has the store's claims, its id and sequence at startup (`start`), and the disk losses
+ * that it knew of. A loss's `mark` is a clock-based version number that dates the loss.
+ */
 
+/** The copies of stores that the cluster has retired, unless no other copy would remain. */
 export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
   const retired = copies.filter(({ point }) => retirementOf(layout, point.id));
   return retired.length < copies.length ? retired : [];
@@ -69,8 +75,8 @@ export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly
     if (!segments.some((own) => own.store === id && own.copy < beganAtMs && own.upTo > sequence && own.atMs < atMs))
       return false;
     // A store that detects its missing writes takes a new id, and gets those writes from its peers.
-    const held = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
-    return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > held);
+    const mergedUpTo = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
+    return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > mergedUpTo);
   });
 }
 
@@ -92,24 +98,25 @@ export function regressedAmong(
       if (id === point.id || storeNameOf(id) !== point.store || copy >= beganAtMs) return false;
       // A loss known to the cluster explains the missing writes.
       if (losses.some(({ stores, mark }) => stores.includes(point.store) && versionByClock(atMs) < mark)) return false;
-      const held = summary.claims[id] ?? 0;
-      return upTo > held && older.some((other) => (other.summary?.claims[id] ?? 0) > held);
+      const mergedUpTo = summary.claims[id] ?? 0;
+      return upTo > mergedUpTo && older.some((other) => (other.summary?.claims[id] ?? 0) > mergedUpTo);
     });
   });
   return regressed.length >= quorumOf(storesOf(layout).length) ? regressed : [];
 }
 
 /**
- * The copies of stores that found the target ahead of their disks, if another store was last backed up
- * before that. This detects disks that were rolled back and kept their ids, whatever they have written
- * since. It does not show to which history the other copy belongs.
+ * A store records a *fork* when it finds that its backup has later writes than its disk. Returns the copies of such
+ * stores, if another store was last backed up before the fork. This detects disks that were rolled back and kept their
+ * ids, whatever they have written since. It does not show to which history the other store's copy belongs.
  */
 export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
   return copies.filter(({ first, point, beganAtMs }) => {
     const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!first || forks.length === 0) return false;
-    const rolledBackByMs = believable(Math.min(Math.max(...forks), first.start.atMs), point);
-    // No disk remembers the segments of release 0.6.0, so against a copy from that release, the fork marker proves nothing.
+    const rolledBackByMs = correctedForClockSkew(Math.min(Math.max(...forks), first.start.atMs), point);
+    // Disks do not record what release 0.6.0 backed up. So a fork proves nothing about its copies, which have no
+    // summary.
     return copies.some(
       (other) => other.summary && other.point.store !== point.store && other.point.atMs < rolledBackByMs,
     );
@@ -120,6 +127,6 @@ export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing
  * `beforeMs` should be a time before the copy started. If it is later than the copy's end, a clock was ahead.
  * This then returns the timestamp of the first segment that is not later than that end.
  */
-function believable(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
+function correctedForClockSkew(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
   return beforeMs <= endMs ? beforeMs : (segments.find(({ atMs }) => atMs <= endMs)?.atMs ?? endMs);
 }

@@ -12,19 +12,26 @@ import { hasEveryKey, storesOf } from '../points/coverage.ts';
 import { openPack } from '../points/open-pack.ts';
 import { isWhole, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
 
+/*
+ * Stores are backed up at different times, so merging their latest backups (*copies*) can restore half of a
+ * transaction.
+ * This file finds a *cut* to restore instead: a point at which the stores' backups end together. Backups consist of
+ * objects called *segments*, some of which are archived in *packs*. A *loss* is the loss of a majority of disks.
+ */
+
 /** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
 const BEHIND_MS_MAX = 60_000;
 /** The search for a cut opens at most this many packs per store, because opened packs stay in memory. */
 const PACKS_PER_STORE_MAX = 4;
 
+/** A restore point: one copy per store. */
 type Point = readonly StorePoint[];
 /** Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows. */
 type Read = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
 
 /**
  * Keeps a restore from containing half of a transaction. For each namespace that has had transactions,
- * `rows` is switched to the state at the latest cut that includes enough stores. A cut is a consistent
- * point across the backups of several stores (`node/backup/snapshots.ts`).
+ * `rows` is switched to the state at the latest cut that includes enough stores (see `node/backup/snapshots.ts`).
  * `segments` are the segments up to the restore time. With `maySplit`, a cut after a loss is used even
  * if it may contain partial transactions.
  * @throws any error that `read` throws
@@ -45,23 +52,27 @@ export async function takeFromCuts(
     if (await judgeBreak(from, wanted, states, maySplit)) warnings.push({ kind: 'went-on', namespace: wanted.name });
     rows.earliestAtMs = Math.min(rows.earliestAtMs, from.sourceOf(wanted.id).earliestAtMs);
   };
-  const needing: BackupNamespace[] = [];
+  const needingCut: BackupNamespace[] = [];
   for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
     // If only the lost disks have had transactions, the cluster may make no more cuts.
     if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await judge(rows, wanted);
-    else needing.push(wanted);
+    else needingCut.push(wanted);
   }
-  for (const alike of Map.groupBy(needing, ({ definition }) => JSON.stringify(definition.placement)).values()) {
-    const cut = await latestCut(target, segments, (point) => isEnough(alike[0] as BackupNamespace, layout, point));
+  for (const samePlacement of Map.groupBy(needingCut, ({ definition }) =>
+    JSON.stringify(definition.placement),
+  ).values()) {
+    const cut = await latestCut(target, segments, (point) =>
+      isEnough(samePlacement[0] as BackupNamespace, layout, point),
+    );
     const atCut =
       cut &&
       (await read(
         cut,
-        alike.map(({ name }) => name),
+        samePlacement.map(({ name }) => name),
       ));
-    const taken = atCut ? await wholeIn(atCut, alike) : [];
+    const taken = atCut ? await restorableIn(atCut, samePlacement) : [];
     if (taken.length === 0) await atCut?.close();
-    for (const wanted of alike) {
+    for (const wanted of samePlacement) {
       const { id, name: namespace } = wanted;
       if (!atCut || !taken.some((one) => one.id === id)) {
         warnings.push({ kind: 'no-cut', namespace });
@@ -85,27 +96,32 @@ function otherStates(
   layout: LayoutDefinition | undefined,
   { target, segments, read }: { target: BackupTarget; segments: readonly Segment[]; read: Read },
 ): OtherStates {
-  const readWhole = async (point: Point | undefined, skipsLost?: boolean): Promise<MergedRows | undefined> => {
+  const readIfComplete = async (point: Point | undefined, skipsLost?: boolean): Promise<MergedRows | undefined> => {
     const rows = point && (await read(point, [namespace.name], skipsLost));
-    if (rows && (await wholeIn(rows, [namespace])).length > 0) return rows;
+    if (rows && (await restorableIn(rows, [namespace])).length > 0) return rows;
     await rows?.close();
     return undefined;
   };
   return {
     atCut: async (isChosen, untilMs) => {
       const earlier = segments.filter((one) => firstMsOf(one) <= untilMs);
-      return readWhole(await latestCut(target, earlier, (cut) => isEnough(namespace, layout, cut) && isChosen(cut)));
+      return readIfComplete(
+        await latestCut(target, earlier, (cut) => isEnough(namespace, layout, cut) && isChosen(cut)),
+      );
     },
     at: async (atMs, isChosen) => {
       const point = pointAt(await openedAt(target, segments, atMs), atMs);
-      return readWhole(isChosen(point) ? point : undefined);
+      return readIfComplete(isChosen(point) ? point : undefined);
     },
-    withoutLost: (point) => readWhole(point, true),
+    withoutLost: (point) => readIfComplete(point, true),
   };
 }
 
 /** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */
-async function wholeIn(atCut: MergedRows, namespaces: readonly BackupNamespace[]): Promise<readonly BackupNamespace[]> {
+async function restorableIn(
+  atCut: MergedRows,
+  namespaces: readonly BackupNamespace[],
+): Promise<readonly BackupNamespace[]> {
   const whole: BackupNamespace[] = [];
   for (const one of await atCut.namespaces())
     if (namespaces.some(({ id }) => id === one.id) && (await atCut.hasEveryKey(one.id))) whole.push(one);

@@ -6,7 +6,7 @@ import type { BackupReading } from './merge-copies.ts';
 
 /*
  * A restore's warnings about stores that have silently lost rows. The restore rejects nothing because of them: the time
- * of the loss is unknown, and a copy from before the loss may be the only one that has the keys.
+ * of the loss is unknown, and a store's backup (*copy*) from before the loss may be the only one that has the keys.
  */
 
 const isSuspect = ({ mayLackRows, lacksValues }: StoreCopy): boolean => mayLackRows || lacksValues;

@@ -24,7 +24,7 @@ import { pointBefore, type StorePoint } from '../points/restore-point.ts';
 /** The state shared by the steps of reading a backup. */
 export interface BackupReading {
   readonly backup: Backup;
-  /** All segments that may be read: those of the chosen stores, up to the requested time. */
+  /** All backup objects that may be read: those of the chosen stores, up to the requested time. */
   readonly segments: readonly Segment[];
   /** The store ids that have lost rows, even if that was detected after the requested time. */
   readonly incomplete: ReadonlySet<StoreId>;
@@ -33,8 +33,9 @@ export interface BackupReading {
   readonly observer: Observer;
   /** The operator wants all available data, even if it is inconsistent. */
   readonly allowsMissing?: boolean | undefined;
+  /** Whether a single key is read, so that partial transactions do not matter. */
   readonly isOneKey?: boolean | undefined;
-  /** Only the data that survived the cluster's losses is wanted. */
+  /** If set, no writes are recovered from the copies of lost disks. */
   readonly skipsLost?: boolean | undefined;
 }
 
@@ -101,7 +102,7 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
     await withMerged({ ...reading, wants }, point, async (lost) => {
       await addEarlierCopies(reading, lost);
       await settleAmongCopies(reading, lost);
-      for (const copy of later) await dropOutlived({ ...reading, wants }, rows, lost, found, copy);
+      for (const copy of later) await dropValuesDeletedSince({ ...reading, wants }, rows, lost, found, copy);
       const keys = await recoverLost(rows, lost, found, later, reading.allowsMissing);
       await flagOverwritten(reading, rows, lost, found);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
@@ -117,7 +118,7 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
 }
 
 /** Reads the earlier copies of the disk of `copy`, if they may show that values of the lost disks were deleted. */
-async function dropOutlived(
+async function dropValuesDeletedSince(
   reading: BackupReading,
   rows: MergedRows,
   lost: MergedRows,
@@ -136,8 +137,9 @@ async function dropOutlived(
 }
 
 /**
- * An older copy usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before the
- * restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
+ * Records a risk for each namespace that came from an earlier restore, and has too few copies since then. An older copy
+ * usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before
+ * the restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
  */
 async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   const copies = [...rows.copies, ...rows.standIns];
@@ -155,7 +157,9 @@ async function settleAmongCopies({ backup, segments }: BackupReading, rows: Merg
   await rows.flagCorruptKeys();
 }
 
-/** The latest loss before `last`. Several stores may report it, each with its own namespaces. */
+/**
+ * The latest disk loss before `last`, as dated by `mark`. Several stores may report it, each with its own namespaces.
+ */
 function latestOf(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
   const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));
   const reports = losses.filter((one) => one.mark === mark);

@@ -41,11 +41,11 @@ import { flagReplacedDisks } from './replaced-disks.ts';
  * history (`losses/lost-disks.ts`, `losses/before-loss.ts`, `read/replaced-disks.ts`).
  */
 
-/** The last copies of stores that are backed up continuously are closer together than this. */
+/** A store whose copy is this much older than the newest gets a warning. Continuous backups are closer together. */
 const BEHIND_MS_MAX = 60_000;
 /** An object timestamped further in the future than this was written by a node with a wrong clock. It would hide all later objects. */
 const AHEAD_MS_MAX = 5 * 60_000;
-const OF_TRANSACTIONS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
+const TRANSACTION_RISKS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
 
 /** A backup, and the options for reading it. */
 export interface BackupSource {
@@ -92,20 +92,32 @@ export interface ReadBackup {
  */
 export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
   const clusters = await listClusters(place.backup);
-  const { backup, listing: ofAll, number } = clusterAt(clusters, momentOf(place), place.clusterNumber);
+  const { backup, listing: fullListing, number } = clusterAt(clusters, restoreTimeOf(place), place.clusterNumber);
   if (clusters.length > 1 && place.clusterNumber === undefined) await observer.warn({ kind: 'one-of-several', number });
-  const source = { ...place, backup, incomplete: incompleteIn(ofAll) };
+  const source = { ...place, backup, incomplete: incompleteIn(fullListing) };
   const listing = {
-    ...ofAll,
-    segments: await ofOneWriter(backup.target, ofAll.segments, momentOf(place), observer, place.withoutStores),
+    ...fullListing,
+    segments: await ofOneWriter(
+      backup.target,
+      fullListing.segments,
+      restoreTimeOf(place),
+      observer,
+      place.withoutStores,
+    ),
   };
   let segments = await chosenSegments(source, listing, observer);
   const leftOut = new Set<StoreName>();
+  // Which copies must be omitted is known only after reading them. The merge is then repeated without those copies.
   for (;;) {
-    const reading = { ...source, segments: segments.filter(({ atMs }) => atMs <= momentOf(source)), wants, observer };
+    const reading = {
+      ...source,
+      segments: segments.filter(({ atMs }) => atMs <= restoreTimeOf(source)),
+      wants,
+      observer,
+    };
     const chosen = segments.filter(({ store }) => !leftOut.has(storeNameOf(store)));
     const read = await withMerged(reading, pointIn(chosen, source), async (rows) => {
-      await addOldCopies(reading, rows, lastPoints(chosen, momentOf(source), source.atMs === undefined));
+      await addOldCopies(reading, rows, lastPoints(chosen, restoreTimeOf(source), source.atMs === undefined));
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
       const retired = source.withRetired ? [] : retiredAmong(rows.copies, layout);
@@ -117,7 +129,7 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
         );
         for (const warning of [...warningsAbout(chosen, rows, neverCopied), ...(await finish(reading, rows, listing))])
           await observer.warn(warning);
-        return judged(reading, listing, rows, observer);
+        return withChecks(reading, listing, rows, observer);
       }
       for (const { point } of retired) await observer.warn({ kind: 'store-retired', store: point.store });
       for (const { point } of undone) await observer.warn({ kind: 'store-undone', store: point.store });
@@ -131,11 +143,11 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
 }
 
 /**
- * Checks only the object names.
+ * Checks that the requested restore point exists, from the backup's listing and without merging any rows.
  * @throws RestoreRejected if the backup has no such restore point; BackupTargetError
  */
 export async function ensureMoment(place: BackupSource, observer: Observer): Promise<void> {
-  const { backup, listing } = clusterAt(await listClusters(place.backup), momentOf(place), place.clusterNumber);
+  const { backup, listing } = clusterAt(await listClusters(place.backup), restoreTimeOf(place), place.clusterNumber);
   pointIn(await chosenSegments({ ...place, backup }, listing, observer), place);
 }
 
@@ -147,20 +159,21 @@ async function addOldCopies(reading: BackupReading, rows: MergedRows, all: reado
   for (const { id } of await rows.namespaces()) if (!(await rows.hasEveryKey(id))) return addCopies(reading, rows, old);
 }
 
+/** Completes the merged rows: removes deleted keys, recovers lost writes, switches to cuts, and records rollbacks. */
 async function finish(reading: BackupReading, rows: MergedRows, listing: BackupListing): Promise<readonly Warning[]> {
-  const ofLosses = await settle(reading, rows);
+  const lossWarnings = await settle(reading, rows);
   await flagReplacedDisks(reading, rows);
   const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
-    const ofCut: BackupReading = {
+    const cutReading: BackupReading = {
       ...reading,
       skipsLost,
       wants: (name, key) => names.includes(name) && reading.wants(name, key),
     };
-    return withMerged(ofCut, cut, (atCut) => settle(ofCut, atCut).then(() => atCut));
+    return withMerged(cutReading, cut, (atCut) => settle(cutReading, atCut).then(() => atCut));
   };
   const { backup, segments, allowsMissing, isOneKey } = reading;
-  const ofCuts = await takeFromCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
-  rows.caveats.push(...ofCuts.filter((warning) => warning.kind === 'went-on'));
+  const cutWarnings = await takeFromCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
+  rows.caveats.push(...cutWarnings.filter((warning) => warning.kind === 'went-on'));
   const rolledBack = [
     ...rolledBackAmong(rows.copies, reading.segments),
     ...forkedAmong(rows.copies, listing),
@@ -170,10 +183,10 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.sourceOf(id).risks.add(id, 'disks-put-back', rolledBack);
   const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).risks.leavesOut(id, 'no-cut-before-loss');
-  return [...([...rows.recovered].some(takesLost) ? ofLosses : []), ...ofCuts, ...incompleteWarnings(rows)];
+  return [...([...rows.recovered].some(takesLost) ? lossWarnings : []), ...cutWarnings, ...incompleteWarnings(rows)];
 }
 
-const momentOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
+const restoreTimeOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
 
 async function chosenSegments(
   source: BackupSource,
@@ -191,11 +204,11 @@ async function chosenSegments(
   );
   const ahead = chosen.findLast(({ atMs }) => atMs > nowMs + AHEAD_MS_MAX);
   if (ahead) await observer.warn({ kind: 'dated-ahead', store: storeNameOf(ahead.store), atMs: ahead.atMs });
-  return openedAt(backup.target, chosen, momentOf(source));
+  return openedAt(backup.target, chosen, restoreTimeOf(source));
 }
 
 function pointIn(segments: readonly Segment[], source: BackupSource): readonly StorePoint[] {
-  const atMs = momentOf(source);
+  const atMs = restoreTimeOf(source);
   const point = pointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
   const firstMs = momentsIn(segments).fromMs ?? undefined;
@@ -226,7 +239,10 @@ function warningsAbout(
   return [...absent, ...behind, ...broken, ...corrupt];
 }
 
-async function judged(
+/**
+ * Returns `rows` with the checks that decide whether a namespace, or the roles and tokens, may be restored from them.
+ */
+async function withChecks(
   source: BackupSource & BackupReading,
   listing: BackupListing,
   rows: MergedRows,
@@ -243,7 +259,7 @@ async function judged(
   const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
-  const unsure = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
+  const rejectionWithCandidates = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
     new RestoreRejected(
       rejection,
       candidatesFrom(rows, doubts, listing.segments, rejection.kind === 'not-copied' ? lacking : []),
@@ -254,13 +270,13 @@ async function judged(
     const hasEveryKey = await rows.hasEveryKey(id);
     if (!hasEveryKey && !mayLack) {
       const [store] = rows.brokenStores;
-      throw unsure(
+      throw rejectionWithCandidates(
         store ? { kind: 'keys-missing', store, namespace } : { kind: 'not-copied', stores: lacking, namespace },
       );
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
     const all = rows.sourceOf(id).risks.about(id);
-    const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && OF_TRANSACTIONS.has(reason)));
+    const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && TRANSACTION_RISKS.has(reason)));
     const leftOut = all.filter(({ isLeftOut }) => isLeftOut);
     if (leftOut.length > 0) {
       const caveat: Caveat = {
@@ -273,7 +289,7 @@ async function judged(
       await observer.warn(caveat);
     }
     if (doubts.length === 0) return hasEveryKey;
-    if (!allowsMissing) throw unsure({ kind: 'in-doubt', namespace, doubts }, doubts);
+    if (!allowsMissing) throw rejectionWithCandidates({ kind: 'in-doubt', namespace, doubts }, doubts);
     await observer.warn({ kind: 'in-doubt', namespace, doubts });
     return false;
   };
@@ -287,12 +303,12 @@ async function judged(
     if (droppedAtMs !== undefined)
       throw new RestoreRejected({ ...absent, isDropped: true }, { earlierMs: [droppedAtMs - 1], lostDisks: [] });
     if (areTooFew && rows.brokenStores.size > 0)
-      throw unsure({ kind: 'definition-missing', namespace, stores: [...rows.brokenStores] });
+      throw rejectionWithCandidates({ kind: 'definition-missing', namespace, stores: [...rows.brokenStores] });
     throw new RestoreRejected(absent);
   };
   const checkAccess = (): void => {
     if ((areTooFew && !mayLack) || (rows.risks.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
-      throw unsure({ kind: 'access-in-doubt' });
+      throw rejectionWithCandidates({ kind: 'access-in-doubt' });
   };
   return { rows, named, isHeld, check, checkAccess };
 }

@@ -15,7 +15,8 @@ import { type BackupReading, withMerged } from './merge-copies.ts';
 /*
  * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster
  * reports no loss, since most replicas are intact, and the new disk's backup hides the old disk's. Clients
- * have continued without those writes, so a restore omits them, but reports that.
+ * have continued without those writes, so a restore omits them, but reports that. A *copy* is one store's backup.
+ * It consists of objects called *segments*, and ends with a *summary* that includes the store's claims.
  */
 
 /** Records a risk for the keys with writes that only the last copy of a replaced disk has. It changes no row. */
@@ -37,10 +38,10 @@ const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims
 
 /** Per replaced disk, the segments starting at the first write that its successor, or another store, has not merged. */
 function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows): Generator<StorePoint> {
-  for (const [id, own] of Map.groupBy(segments, ({ store }) => store)) {
+  for (const [id, diskSegments] of Map.groupBy(segments, ({ store }) => store)) {
     const successor = copies.find(({ point }) => point.store === storeNameOf(id));
     if (!successor || copies.some(({ point }) => point.id === id)) continue;
-    const [last] = lastPoints(own, Number.POSITIVE_INFINITY, true);
+    const [last] = lastPoints(diskSegments, Number.POSITIVE_INFINITY, true);
     if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
     const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
     const merged = claims.length > 0 ? Math.min(...claims) : 0;
@@ -61,7 +62,7 @@ async function flagUnreplicatedIn(
     (loss) => loss.stores.includes(disk.store) && versionByClock(disk.atMs) < loss.mark && mayHaveLost(loss, id),
   );
   const view = { nowMs: rows.atMs, isLww: definition.conflict === 'lww', decompress };
-  const shown = (row: Uint8Array | undefined): ReadonlySet<string> =>
+  const visibleValues = (row: Uint8Array | undefined): ReadonlySet<string> =>
     new Set(row && shownValues(decodeRecord(row), view).map(({ body }) => Buffer.from(body ?? []).toString('latin1')));
   for await (const page of replaced.table.pages(id)) {
     const found = await rows.table.get(page.map(([key]) => key));
@@ -74,7 +75,7 @@ async function flagUnreplicatedIn(
       );
       if (wasMerged) continue;
       // Values are compared instead of dots, because an earlier restore of the key wrote it under a different dot.
-      const [without, including] = [shown(found[at]), shown(mergedBytes(found[at], row))];
+      const [without, including] = [visibleValues(found[at]), visibleValues(mergedBytes(found[at], row))];
       if (without.size !== including.size || [...including].some((value) => !without.has(value)))
         rows.flagRisk('replaced-disk', key, replaced.copies);
     }

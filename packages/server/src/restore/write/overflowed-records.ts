@@ -4,8 +4,9 @@ import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import type { BackupKey } from '../merge/merged-rows.ts';
 
 /**
- * Yields the records of some keys, with the idempotency records of only these keys. Other keys'
- * idempotency records must be excluded, or a request whose effect was not restored would count as
+ * A strong key remembers its recent requests, and those that do not fit *overflow* into separate idempotency records.
+ * For a restore of only some keys, this yields those keys, followed by their overflow records. Other keys'
+ * overflow records must be excluded, or a request whose effect was not restored would count as
  * applied. `read` is called a second time if one of the keys has such records.
  */
 export async function* withOwnOverflow(read: () => AsyncIterable<BackupKey>): AsyncGenerator<BackupKey> {

@@ -76,7 +76,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     const tookMs = Math.round(time.monotonicMs() - startedMs);
     await context.onRestored({ namespace: into, counts, changes, withLedger, former, tookMs });
     for (const caveat of plan.rows.caveats)
-      if (caveat.namespace === planned.from.name) await context.observer.warn(repeated(caveat));
+      if (caveat.namespace === planned.from.name) await context.observer.warn(caveatAfterRestore(caveat));
   }
   // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
   const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
@@ -89,8 +89,11 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
   return added;
 }
 
-/** From now on, the backup's latest restore point has the restored namespace. So only the advice to use an earlier time remains valid. */
-function repeated(caveat: Caveat): Caveat {
+/**
+ * Adapts a warning about lost writes, so that it can be repeated after the restore. The backup's latest restore point
+ * will now have the restored namespace. So of the suggested alternatives (`ways`), only earlier times remain valid.
+ */
+function caveatAfterRestore(caveat: Caveat): Caveat {
   if (caveat.kind !== 'left-out') return caveat;
   return { ...caveat, ways: (caveat.ways ?? []).filter(({ kind }) => kind === 'earlier') };
 }
