@@ -1,4 +1,6 @@
-// Coordinates the nodes that share one store: they exchange commit notices, and compare their latest transactions to detect lost commits.
+// Coordinates the nodes that share one store, such as a PostgreSQL database. They send each other their commits. After
+// reconnecting to the database, they compare their latest transactions to detect commits that a failover has lost.
+// That request also carries the sender's PostgreSQL *timeline*, which tells the current primary from a former one.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName } from '@meridian/core/base/ids';
@@ -78,6 +80,7 @@ function sendCommit(context: Dependencies, { store, from, upTo, rows, changesSta
   for (const { node, isUp } of others) if (isUp) context.links.send(node, message);
 }
 
+/** Handles a commit that another node of this store has sent. */
 export function onCommitted(
   context: Dependencies,
   [, store, from, upTo, entries, changesState, version, name, before]: Committed,

@@ -1,3 +1,8 @@
+// Keeps the nodes that share a PostgreSQL store on the same primary. PostgreSQL starts a new *timeline* whenever a
+// standby is promoted, so nodes report their timeline to each other, and *follow* (switch to) a newer one. A promotion
+// can also be a mistake. If the promoted server is gone, a node that has acknowledged nothing on it reports that
+// timeline as *unused*. If all nodes do so, they return to the previous primary.
+
 import type { NodeName } from '@meridian/core/base/ids';
 import {
   announcedTimeline,
@@ -13,6 +18,7 @@ import type { NodeContext } from './context.ts';
 type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'store'>;
 
 /**
+ * Returns the message fields that report this node's timeline, and its unused timeline if it has one.
  * A former primary may continue to serve reads after a failover, and a node that only reads would not notice. So each
  * node sends its timeline to the others before its first write on a connection, and in every ping.
  */
@@ -30,15 +36,16 @@ export function followTimelineIn(context: Dependencies, from: NodeName, message:
   const peer = context.peers.get(from);
   if (peer) peer.unusedTimeline = unusedIn(message, context.clock.monotonicMs());
   const received = extraOf(message, EXTRA.timeline, announcedTimeline);
-  // A node that is about to return to the previous primary must not pull a node that has already returned back to the newer one.
+  // Ignore the timeline of a peer that is about to return to the previous primary. This node may have returned already,
+  // and would otherwise switch to the promoted server again.
   if (!received || (peer && confirmationOf(context, peer))) return;
   const [system, number, seenAtMs] = received;
   context.store.shared?.followTimeline({ system, number, seenAtMs });
 }
 
 /**
- * Returns to the previous primary if every node of the store confirms that it has not used the newer one. A
- * process that started after the promotion cannot confirm this for its predecessor.
+ * Returns to the previous primary if every node of the store confirms that it has not used the newer one. Every node
+ * must have been connected since before the promotion: a restarted node does not know what its previous process used.
  */
 export function abandonUnusedTimeline(context: Dependencies): void {
   const { peers, store } = context;

@@ -22,10 +22,13 @@ export function asMeridianError(error: unknown): never {
   if (error instanceof StoreFailedError && error.isDoubtful)
     throw new MeridianError(
       'OUTCOME_UNKNOWN',
-      'The store failed. The write may still be there after its next start: read the key to find out.',
+      'The store failed. The write may still be present after the node restarts. Read the key to find out.',
     );
   if (error instanceof StoreFailedError)
-    throw new MeridianError('STORE_UNAVAILABLE', 'The store failed. Nothing was written. Its log says why.');
+    throw new MeridianError(
+      'STORE_UNAVAILABLE',
+      'The store failed. Nothing was written. The log of its node has the cause.',
+    );
   throw error;
 }
 

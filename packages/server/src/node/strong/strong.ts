@@ -105,13 +105,13 @@ export interface Strong {
   readonly learner: Pick<Learner, 'isOverdue' | 'saveNow'>;
   /** The values that are known to be chosen, although their rows are not marked as chosen yet. */
   readonly chosenFlags: Pick<ChosenFlags, 'of' | 'withChosen' | 'onRow' | 'watchPresent' | 'hurry' | 'count'>;
-  /** Writes the chosen flags immediately in namespaces that have watchers. */
+  /** Marks those rows as chosen immediately in namespaces that have watchers. */
   readonly promptFlags: Pick<PromptFlags, 'watch'>;
   /** Notifies the other replicas of chosen values. */
   readonly notices: Pick<ChosenNotices, 'onPeerReconnected'>;
   /** The values that this store has accepted, and that are not known to be chosen. */
   readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
-  /** The rows in which transactions have left markers. */
+  /** The rows in which transactions have left *markers*: intents, or the proofs of commit that replace them. */
   readonly markerSweep: Pick<MarkerSweep, 'watchPresent' | 'count'>;
   /** The keys whose rows may not reflect an acknowledged write yet. A key can appear twice. */
   pendingKeys(): Iterable<RecordKey>;
@@ -234,7 +234,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
       for (const row of rows) if (isRegisterBytes(row.record)) localStore.recent.onStored(row);
       unfinished.onRows(rows);
       markerSweep.onRows(rows);
-      // Skip nothing while the layout changes, because added replicas lack values that all former ones had accepted.
+      // Skip no row while the layout changes, because added replicas lack values that all former ones had accepted.
       return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.rowsToReplicate(rows) };
     },
     calls: {

@@ -17,11 +17,16 @@ interface Committed {
  */
 export class ReplacedRows {
   readonly #fromBytes: number;
-  /** The keys with a write in flight. In a `Map`, their records would stay in memory until the next major garbage collection. */
+  /**
+   * The keys with a write in flight. This is not a plain `Map`, in which the records of deleted entries would stay in
+   * memory until the next major garbage collection.
+   */
   #committed = new KeyMap<Committed>();
   #bytes = 0;
+  /** Maps a committed record to the record that it replaced, which is the base of its delta. */
   readonly #bases = new WeakMap<Uint8Array, Uint8Array>();
 
+  /** Records shorter than `fromBytes` are not tracked. */
   constructor(fromBytes: number) {
     this.#fromBytes = fromBytes;
   }

@@ -1,4 +1,6 @@
-// Computes the next record of an eventual key from a client's write, inside the store's transaction.
+// Computes the next record of an eventual key from a client's write, inside the store's transaction. An *edit* is a
+// partial update: a merge of fields, an increment, or a *touch*, which sets the TTL. An *update* is a
+// read-modify-write, which must start over if the key has changed since its read.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
@@ -49,9 +51,9 @@ export interface KeyWrite<Made = Mutation> {
   readonly update?: UpdateSteps | undefined;
   /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
-  /** See `RequestOptions.rejectsOverlap`. */
+  /** If set, the write fails instead of becoming concurrent with writes of this kind that arrived since its read. */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
-  /** Set if another node has forwarded the write. */
+  /** Limits until when the write may be applied. Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
 }
 
@@ -88,7 +90,10 @@ export interface StoredKey {
   readonly bytes: Uint8Array | undefined;
   /** The decoded record. `undefined` if there are no bytes, or if they are corrupt. */
   readonly held: VersionedRecord | undefined;
-  /** What the write builds on: the held record, or an empty one that covers the removed records. */
+  /**
+   * What the write builds on: `held`, or else an empty record whose vector clock covers the deleted records that
+   * garbage collection has removed.
+   */
   readonly current: VersionedRecord | undefined;
 }
 
@@ -98,7 +103,8 @@ const FIELDS_COST = 8;
 const READ_AGE_MS_MAX = 1_000;
 
 /**
- * Decides what one client write stores, inside the store's transaction. The TTL of a put counts from `clockMs`.
+ * Decides what one client write stores, inside the store's transaction. The TTL of a put counts from `clockMs`,
+ * the actual time. Whether a value has expired is judged by `setting.wallMs`, which is later if the clock was set back.
  * @throws CONDITION_FAILED if a read-modify-write has to restart, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
  */
 export function nextRecord(
@@ -112,7 +118,8 @@ export function nextRecord(
   const { store, sequence: firstSequence } = setting.firstDot;
   const writer = new RecordWriter(current, setting);
   const hadValue = writer.hasValue;
-  // Reading again would not help, because reads use the unadjusted clock and keep returning the value.
+  // After the clock was set back, an update may have read a value that is live at `clockMs` but expired for writes.
+  // Restarting the update would not help, because reads use `clockMs` and keep returning the value.
   if (
     update?.hadValue &&
     !hadValue &&
@@ -144,6 +151,7 @@ export function nextRecord(
   if (update) for (const edit of update.edits) made = edited(writer, edit, write, held, setting.wallMs);
   else if (!isNeeded && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
 
+  // Each step that the writer has applied uses one sequence number.
   const { steps } = writer;
   let { record } = writer;
   if (
@@ -155,7 +163,8 @@ export function nextRecord(
     mutation?.kind === 'edit' &&
     mutation.edit.kind === 'merge'
   ) {
-    // A merge cannot replace fields that this store lacks.
+    // Keep the field changes that the client had not read. Reject the merge if the client has read writes that have not
+    // arrived here, because a merge cannot replace fields that this store lacks.
     record = deletesUnseen ? undefined : keepUnseenChanges(held, record, context);
     if (!record) throw needsWholeWrite(key);
   }
@@ -237,7 +246,8 @@ function newValue(value: ValueToStore | undefined, session: VersionVector, wallM
 }
 
 /**
- * A put of one version of an object stores the losing values of its conflicting fields as siblings.
+ * Whether readers see no more concurrent values after a write than before, although the record has more siblings. That
+ * happens when a put replaces an object with conflicting fields, and stores the losing values as siblings.
  * Readers already saw those values, so they do not count as added. Otherwise a field conflict on a key
  * at the sibling limit would block every whole-value update.
  */
@@ -284,7 +294,7 @@ export function changedSinceRead(key: RecordKey): MeridianError {
 function expiredBeforeClockWentBack(key: RecordKey): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'A clock was set back, so this key shows a value that its store already treats as expired. Nothing was written. Delete the key or write it whole, or wait until it expires again.',
+    'A clock was set back after the value of this key had expired. Reads return the value again, but it cannot be updated. Nothing was written. Delete the key, overwrite it with a put, or wait until it expires again.',
     { key: plainKeyOf(key) },
   );
 }
@@ -292,7 +302,7 @@ function expiredBeforeClockWentBack(key: RecordKey): MeridianError {
 function needsWholeWrite(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
-    'This merge would replace an increment or a whole value that was not read, or this replica lacks what was read. Nothing was written. Read the key again, or write the whole value.',
+    'This merge would replace an increment or a whole value that was not read, or this replica has not received the writes that were read. Nothing was written. Read the key again, or write the whole value.',
     { key: plainKeyOf(key), reason: 'needs-put' },
   );
 }

@@ -5,14 +5,15 @@ import type { KeyAccess } from './next-record.ts';
 const KEYS_MAX = 10_000;
 
 /**
- * The keys that a client's `update` has recently changed by a merge. The `update` of release 0.5.0 only
- * requires that no put has intervened, so it would overwrite these updates. A record does not
- * distinguish them from other merges, which should not block that client.
+ * Keeps clients of release 0.5.0 from overwriting the read-modify-writes (`update`) of newer clients, which may write a
+ * merge of fields. An old client's write (`rejectsOverlap: true`) fails only if a put or delete came after its read.
+ * On keys that an `update` has recently changed by a merge, it gets the stricter check `region`, which counts merges
+ * too. Other merges should not block the old client, and a record does not tell the two kinds apart, hence this list.
  */
 export class RecentlyUpdatedKeys {
   readonly #keys = new BoundedMap<RecordKey, true>(KEYS_MAX);
 
-  /** Records such a merge, and returns the write with the overlap check that it needs. */
+  /** Remembers the key if the write is the merge of an `update`. Returns the write with the check that it needs. */
   checked(write: KeyAccess): KeyAccess {
     const { key, mutation, rejectsOverlap } = write;
     if (!rejectsOverlap) return write;

@@ -1,3 +1,8 @@
+// A strong key is *hot* for a few seconds after requests have conflicted on it. Its writes are then routed to one node,
+// the *meeting node*, which orders them so that they stop preempting each other. If only one region uses the key, that
+// node is in this region. If several do, the key is *shared*, and that node is the one nearest to the replicas.
+// A *grade* rates the health of a node's disk and links: `WELL` is the lowest and best, and `AWAY` the worst.
+
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import {
   type NamespaceId,
@@ -20,6 +25,7 @@ import type { Reservations } from './reservations.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'self' | 'status' | 'upgrade'>;
 type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'vacate'>;
 
+/** How long a key stays hot after its last conflict. */
 const HOT_MS = 5_000;
 /** While a key stays hot, the other nodes are notified again at this interval. */
 const RENOTIFY_MS = 1_000;
@@ -41,7 +47,7 @@ export interface HotNotices {
   distanceMs(namespace: NamespaceId, node: NodeName): number | undefined;
   announceDistance(key: RecordKey): unknown;
   announceHot(key: RecordKey, isChanging: boolean): void;
-  /** See `KeyUsers.onAnnounced`. */
+  /** Reports that this region uses the key, and that this node considers the key shared for another `sharedMs`. */
   announceUsed(key: RecordKey, sharedMs: number): void;
 }
 
@@ -49,6 +55,7 @@ interface HotKeyState {
   hotAtMs: number;
   changedAtMs: number;
   notifiedAtMs: number;
+  /** The node that sent the latest request on the key here. */
   askedBy: NodeName | undefined;
   readonly users: KeyUsers;
   /** The only region that used the key, as of the last check. */
@@ -58,8 +65,8 @@ interface HotKeyState {
 }
 
 /**
- * Tracks hot keys, on which requests conflict, and chooses each key's *meeting node*, to which its writes are routed. Nodes
- * need not agree on the hot keys or on the meeting node, because these affect only speed and fairness.
+ * Tracks hot keys, and chooses each key's meeting node. Nodes need not agree on either, because these affect only speed
+ * and fairness.
  */
 export class HotKeys {
   readonly #context: Dependencies;
@@ -77,7 +84,7 @@ export class HotKeys {
   mark(key: RecordKey, isChanging = false): void {
     if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
     const isNews = isChanging && !this.isChanging(key);
-    const heat = this.#heated(key, isChanging);
+    const heat = this.#makeHot(key, isChanging);
     if (!isNews && heat.hotAtMs - heat.notifiedAtMs < RENOTIFY_MS) return;
     heat.notifiedAtMs = heat.hotAtMs;
     this.#notices.announceHot(key, isChanging);
@@ -100,7 +107,7 @@ export class HotKeys {
    * Records another node's notice that a key is hot. The notice is not forwarded, or nodes would keep a key hot by notifying each other.
    */
   onHotNotice(key: RecordKey, isChanging: boolean): void {
-    this.#heated(key, isChanging);
+    this.#makeHot(key, isChanging);
     // A node outside the placement is never the meeting node, so nobody needs its distance.
     if (this.#context.catalog.isPlacedIn(namespaceIdOf(key), this.#context.self.region))
       this.#notices.announceDistance(key);
@@ -108,7 +115,7 @@ export class HotKeys {
 
   /**
    * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes. If
-   * one key is shared by several regions, the request takes the others to that key's meeting node, so they
+   * one key is shared by several regions, the whole request runs at that key's meeting node. So all its hot keys
    * count as shared for the same time, and for at least `sharedMsMin`.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
@@ -116,7 +123,7 @@ export class HotKeys {
     if (!upgrade.isOn(USED_KEYS_SINCE)) return;
     const nowMs = clock.monotonicMs();
     const hot = keys.flatMap((key) => {
-      const heat = catalog.isPlacedIn(namespaceIdOf(key), self.region) && this.#heatOf(key);
+      const heat = catalog.isPlacedIn(namespaceIdOf(key), self.region) && this.#stateIfHot(key);
       return heat ? { key, heat } : [];
     });
     for (const { heat } of hot) heat.users.onUse(self.region, nowMs);
@@ -124,7 +131,8 @@ export class HotKeys {
     const isShared = sharedMs > 0;
     for (const { key, heat } of hot) {
       heat.users.shareUntil(nowMs + sharedMs);
-      // At the former meeting node the key may no longer be hot, and that node would then not record where the key has moved.
+      // When the key stops being shared, announce it as hot again. Otherwise it may no longer be hot at the former
+      // meeting node, which would then ignore the notice that the key has moved to this region.
       if (heat.sentUse?.isShared && !isShared) this.mark(key);
       if (heat.sentUse?.isShared !== isShared || nowMs - heat.sentUse.atMs >= RENOTIFY_MS) {
         heat.sentUse = { atMs: nowMs, isShared };
@@ -145,9 +153,10 @@ export class HotKeys {
 
   /** Records that a node in `region` uses a key. If that node is unaware of another user, the two would compete, so it is notified. */
   onUsedNotice(key: RecordKey, region: RegionName, sharedMs: number): void {
-    const [heat, nowMs] = [this.#heatOf(key), this.#context.clock.monotonicMs()];
+    const [heat, nowMs] = [this.#stateIfHot(key), this.#context.clock.monotonicMs()];
     if (!heat) return;
-    // A region whose only request is queued here sends no notices meanwhile. It would lose its queue position if the key moved.
+    // Count the regions of queued requests as users too. A region sends no notices while its only request waits here,
+    // and that request would lose its queue position if the meeting node changed.
     for (const node of new Set(this.#reservations.nodesInQueue(key)))
       heat.users.onUse(this.#context.peers.get(node)?.region ?? this.#context.self.region, nowMs);
     if (heat.users.onUsedNotice(region, sharedMs, nowMs)) this.#notices.announceUsed(key, heat.users.sharedMs(nowMs));
@@ -167,17 +176,17 @@ export class HotKeys {
   /** The only region that uses all the hot keys among `keys`, if there is one. */
   #soleRegionOf(keys: readonly RecordKey[]): RegionName | undefined {
     const nowMs = this.#context.clock.monotonicMs();
-    const regions = keys.flatMap((key) => this.#heatOf(key) ?? []).map(({ users }) => users.soleRegion(nowMs));
+    const regions = keys.flatMap((key) => this.#stateIfHot(key) ?? []).map(({ users }) => users.soleRegion(nowMs));
     return regions.every((region) => region === regions[0]) ? regions[0] : undefined;
   }
 
-  #heatOf(key: RecordKey): HotKeyState | undefined {
+  #stateIfHot(key: RecordKey): HotKeyState | undefined {
     const heat = this.#keys.get(key);
     return this.#isRecent(heat?.hotAtMs) ? heat : undefined;
   }
 
-  #heated(key: RecordKey, isChanging: boolean): HotKeyState {
-    let heat = this.#heatOf(key);
+  #makeHot(key: RecordKey, isChanging: boolean): HotKeyState {
+    let heat = this.#stateIfHot(key);
     if (!heat) {
       heat = {
         hotAtMs: NEVER,
@@ -280,7 +289,11 @@ export class HotKeys {
     return this.meetingPeer(namespaceIdOf(key), key)?.region === sole;
   }
 
-  /** Two competing meeting nodes are worse than one that is a little slow. So this grade ignores most of what only this node observes. */
+  /**
+   * A peer's grade as a candidate meeting node. If the peer merely looks slow from here, or is silent while this node's
+   * own links are bad, the grades that the peer reports about itself are used. That helps all nodes to choose alike:
+   * two competing meeting nodes are worse than one that is a little slow.
+   */
   #gradeOf(peer: Peer): Grade {
     const { peers } = this.#context;
     const isUnheard = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
@@ -292,7 +305,7 @@ export class HotKeys {
 
 /**
  * Ranks a node by distance. Nodes in the only region that uses a key rank before all others. Among
- * them only a bad link counts, or jitter would keep moving the key.
+ * them only a bad link counts, or jitter would keep changing the meeting node. A lower rank is better.
  */
 function stepsIn(distanceMs: number, isPreferred: boolean): number {
   return isPreferred ? Math.floor(distanceMs / BAD_STEP_MS) - 1 : Math.floor(distanceMs / DISTANCE_STEP_MS);

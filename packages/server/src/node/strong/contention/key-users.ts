@@ -7,9 +7,11 @@ const DISAGREEMENT_MS_MAX = 2_000;
 
 /**
  * Tracks which regions use a hot key, as far as this node knows. A key that several regions use is *shared*, and its
- * writes are routed to the node that is nearest to all. Times are from this node's monotonic clock.
+ * writes are routed to the node that is nearest to all replicas, instead of a node in the only region that uses it.
+ * Times are from this node's monotonic clock.
  */
 export class KeyUsers {
+  /** The region that used the key last. */
   #latest: RegionName | undefined;
   #usedAtMs = Number.NEGATIVE_INFINITY;
   #sharedUntilMs = Number.NEGATIVE_INFINITY;
@@ -27,7 +29,8 @@ export class KeyUsers {
   onUsedNotice(region: RegionName, sharedMs: number, nowMs: number): boolean {
     this.onUse(region, nowMs);
     if (this.sharedMs(nowMs) > sharedMs + DISAGREEMENT_MS_MAX) return true;
-    // A region that has moved the key to a local meeting node sends no further requests, so no node may keep waiting for them.
+    // The sender no longer considers the key shared, and now runs the key's writes in its own region. Stop considering
+    // it shared here too, because no further requests will come from that region.
     if (sharedMs === 0) this.#sharedUntilMs = nowMs;
     else this.shareUntil(nowMs + sharedMs);
     return false;

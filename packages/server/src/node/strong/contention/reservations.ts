@@ -18,7 +18,7 @@ export interface ReservationRequest {
   /** The node that forwarded the request here, or this node. */
   readonly from?: NodeName | undefined;
   readonly keys: readonly RecordKey[];
-  /** After this time the request proceeds anyway (`waitMsOf`). */
+  /** After waiting this long, the request proceeds despite other callers' reservations (`waitMsOf`). */
   readonly waitMs: number;
 }
 
@@ -36,6 +36,7 @@ interface Caller {
    * written, so the oldest caller eventually wins.
    */
   readonly place: number;
+  /** For how long in total the caller may hold reservations before it attempts a write. */
   reservationMs: number;
   /** How much of `reservationMs` the caller has used since its last write. So a caller that only reads delays the others only once. */
   usedMs: number;
@@ -46,11 +47,14 @@ interface Caller {
 interface Waiter {
   readonly from: NodeName | undefined;
   readonly keys: readonly RecordKey[];
+  /** The queue is sorted by this number: the arrival number of the caller's first request. */
   readonly place: number;
+  /** The arrival number of this request. */
   readonly arrival: number;
   /** The caller's name if it is waiting for a reservation, rather than waiting to write. */
   readonly wants: string | undefined;
   readonly leavesIfOvertaken: boolean;
+  /** Ends the wait: the keys are `free`, it was cut off (`late`), or another write changed a key (`overtaken`). */
   readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
 }
 
@@ -77,6 +81,7 @@ export class Reservations {
   readonly #clock: Clock;
   readonly #callers = new BoundedMap<string, Caller>(CALLERS_MAX);
   readonly #reservations = new Map<string, Reservation>();
+  /** The keys that are currently reserved. */
   readonly #held = new Set<RecordKey>();
   /** How many writes are in flight per key. A reservation starts only after they finish. */
   readonly #writes = new Map<RecordKey, number>();

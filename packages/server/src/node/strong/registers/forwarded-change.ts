@@ -1,4 +1,5 @@
-// Encodes and decodes a forwarded change of a strong key, and its response.
+// Encodes and decodes a write of a strong key that one node forwards to another, and the response. The response carries
+// the *verdict*: whether the write was applied or why it was rejected, and the key's version.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
@@ -17,6 +18,7 @@ import type { RegisterOutcome } from './proposer.ts';
 /** Where a request was decided, and how many rounds and replicas that took. */
 export type DecisionCounts = Pick<RegisterOutcome, 'store' | 'rounds' | 'asked' | 'answered'>;
 
+/** Encodes a write. `versionBase` is the number that new versions in the key's namespace must exceed. */
 export function changeCall(
   key: RecordKey,
   proposed: ChangeRequest,
@@ -35,6 +37,7 @@ export function changeCall(
   return [[CHANGE, key, idempotencyId, body, contentType, ttlMs, entries, condition.kind, versions], extras];
 }
 
+/** Decodes what `changeCall` has encoded. */
 export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
   const [, _key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
   // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
@@ -56,6 +59,7 @@ export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
   };
 }
 
+/** Encodes the client's numbering of a write, by which a retry of that write is recognized. */
 function clientWriteExtra({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite): Extras[number] {
   return [EXTRA.clientWrite, [lane, sequence, nonce, sentAtMs, hasTicket, isRetry]];
 }
@@ -67,6 +71,7 @@ function clientWriteIn(message: Request): ClientWrite | undefined {
   return { lane, sequence, nonce, sentAtMs, hasTicket, isRetry };
 }
 
+/** Encodes the response. For a partial update (`isEdit`), it also carries the result of any increment. */
 export function sentVerdict(
   verdict: Verdict,
   { store, rounds, asked, answered: responded }: DecisionCounts,

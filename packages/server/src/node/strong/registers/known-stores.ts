@@ -6,6 +6,7 @@ const ENTRY_PREFIX = 'known-store/';
 
 /** What this node knows about another store. */
 interface KnownStore {
+  /** The name of the metadata entry that holds the other store's id. */
   readonly note: string;
   /** The other store's id, as it was last read from this store's disk. */
   id: StoreId | undefined;

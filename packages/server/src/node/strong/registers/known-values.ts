@@ -1,3 +1,8 @@
+// Avoids sending large values in Paxos messages when the receiver already has them. A proposer *shortens* a batch of
+// messages (*questions*) in two ways. It sends an accept as a delta against the key's previous value, the *base*. And
+// with a prepare or a query it sends the hash of the value that it has, so that the replica can omit that value from
+// its reply. `known` lists these deltas and hashes as [index of the question, is a delta, bytes].
+
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeEncodedValue, decodeRegister } from '@meridian/core/consensus/codec/register-codec';
@@ -35,8 +40,8 @@ export function shortened(
     const isAccept = question.kind === 'accept';
     if (isAccept && bytesOf(question).length < links.limits.deltasFromBytes) return;
     const base = valueAtHand(context, keys[at] as RecordKey);
-    // A read writes a proposal back to replicas that seem to lack it. Only for a large proposal is it
-    // worth a round trip to find out whether they do.
+    // An accept with the base's own ballot comes from a read, which writes the proposal back to replicas that seem to
+    // lack it. If they do lack it, a delta fails and costs a round trip. That risk pays only for a large value.
     if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && base.bytes.length < LARGE_BYTES)) return;
     const sent = isAccept
       ? deltaOf(base.bytes, encodeQuestions([question]), hashes.bytes)

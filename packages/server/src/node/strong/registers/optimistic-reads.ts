@@ -126,8 +126,8 @@ export class OptimisticReads {
 
   /**
    * Whether this store has its data, and has been connected to a majority for long enough to receive what it had missed. The
-   * store's staleness bound would be the wrong measure, because it rises under continuous writes, even though their notices
-   * arrive.
+   * store's staleness bound would be the wrong measure, because it rises under continuous writes, even though the store
+   * is promptly notified of each chosen value.
    */
   #isSteadilyConnected(key: RecordKey): boolean {
     const { catalog, clock, status } = this.#context;
@@ -156,7 +156,10 @@ export class OptimisticReads {
   }
 }
 
-/** Whether a write or a transaction is in progress. A proposal that only resolves markers keeps the version. */
+/**
+ * Whether a write or a transaction is in progress. A proposal that only cleans up after a finished transaction keeps
+ * the version, and so does not count.
+ */
 function isChanging(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
   return chosen?.version !== accepted?.version || (chosen?.markers?.intent ?? accepted?.markers?.intent) !== undefined;
 }

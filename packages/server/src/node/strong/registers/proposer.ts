@@ -81,11 +81,13 @@ export interface RegisterOutcome {
   readonly asked: number;
   readonly answered: number;
   readonly hops: readonly Hop[];
+  /** The replies and the ballot on which a quorum read's result rests. */
   readonly found?: ReadEvidence | undefined;
   readonly isByLease?: true;
 }
 
 export interface RegisterChangeOutcome extends RegisterOutcome {
+  /** Whether the change was applied, or why it was rejected. */
   readonly verdict: Verdict;
   /** The ballot with which `value` was chosen; `null` for a register that was never written. */
   readonly chosen: Ballot | null;
@@ -112,7 +114,7 @@ export class Proposer {
   readonly #identity: ProposerIdentity;
   readonly #distances: Distances;
   readonly #replicas = new WeakMap<readonly Replica[], ReplicaSet>();
-  /** Like `#replicas`, for the namespaces with `localReads: home`, whose proposals carry more information. */
+  /** Like `#replicas`, for namespaces with `localReads: home`, whose proposals name the previous value's writer. */
   readonly #replicasWithHomes = new WeakMap<readonly Replica[], ReplicaSet>();
   readonly #winners = new Winners();
   readonly #runContext: RunContext;
@@ -226,14 +228,18 @@ export class Proposer {
     return this.#repeat(call, outcome);
   }
 
-  /** Announces the chosen ballot. A write also confirms its key, under the `leases` that this store held before the write was sent. */
+  /**
+   * Announces the chosen ballot. A write also *confirms* its key: this store may then read the key locally, for as long
+   * as the read `leases` that it held before the write was sent remain valid.
+   */
   #concluded({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
     const { done, chosenButNotHere } = outcome;
     const chosen = done.chosen ?? chosenButNotHere;
     if (!chosen) return outcome;
     if (done.accepts && leases.length > 0)
       this.#confirmed.confirm(key, { ballot: chosen, leases }, witnessesOfWrite(done.accepts));
-    // This store replies first, so its reply may be stale: the value often arrives before the other replicas have replied.
+    // Even if this store's reply lacked the value, check its row again before announcing the value as missing here.
+    // This store replies first, and the value often reaches it before the other replicas have replied.
     const wasMissing =
       chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasGivenUp(key);
     this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
@@ -311,7 +317,8 @@ export class Proposer {
    * Lagging replicas get a chosen value by replication from its proposer's store, even after a long
    * absence. But that store may be gone, or may lack the value itself. So this node proposes the value
    * again if necessary, which makes its own store the one that replicates it.
-   * Returns the state of this store's row afterwards. Its chosen flag is written immediately, because replication waits for that.
+   * Returns the state of this store's row afterwards. The row is marked as chosen immediately, because replication
+   * waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
   async settle(
@@ -381,6 +388,8 @@ export class Proposer {
     this.#context.losses.rejectIfLost(key);
     replicas.ensureReachable('Nothing was written.');
     const entry = this.#cache.take(key);
+    // The *floor* bounds the rounds of the deleted registers that this store has removed from the namespace. A cached
+    // ballot at or below it is usable only if the key itself cannot have been removed.
     const floor = floorOf(this.#context.store, key);
     const isAboveFloor = entry !== undefined && entry.ballot.round > floor.round;
     // Without a usable cached ballot, start above the round that the local replica has promised. Reading
@@ -388,7 +397,8 @@ export class Proposer {
     const promised = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
     const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promised)) ? entry : undefined;
     const aboveRound = Math.max(promised === 0 ? 0 : promised + ROUNDS_AHEAD, floor.round);
-    // A large value takes several round trips to transfer, and the prepare phase ensures that the transfer is not wasted.
+    // An *offer* asks the remote replicas to promise and accept in one step. A large value is not offered: it takes
+    // several round trips to transfer, and a separate prepare phase ensures that the transfer is not wasted.
     const mayOffer = bytesOf(requests[0] as ChangeRequest) < LARGE_BYTES && !isInCatalog(key);
     const first = startChanges(
       replicas.proposer,
@@ -414,6 +424,7 @@ export class Proposer {
     }));
   }
 
+  /** Adds the number that new versions in the key's namespace must exceed, if there is one. */
   #withVersionBase(key: RecordKey, requests: readonly ChangeRequest[]): readonly ChangeRequest[] {
     const base = this.#context.catalog.versionBaseOf(key);
     if (base === 0) return requests;

@@ -113,11 +113,14 @@ export class RelaxedReads {
   #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
     // An intent may have committed long ago, and a value that was missed may have been chosen long ago.
     if (shown?.value?.markers?.intent?.next || this.#unfinished.mayLackLater(key, shown?.ballot)) return null;
+    // A flag records in memory that a ballot is chosen. If its value has not arrived here yet, add the time that
+    // replication may take to deliver it (`UNFLAGGED_MS`).
     const flag = this.#flags.of(key);
     const isAwaited = flag && (!shown || compareBallots(shown.ballot, flag.ballot) < 0);
     return isAwaited && behindMs !== null ? behindMs + UNFLAGGED_MS : behindMs;
   }
 
+  /** The chosen proposal that the read returns. A later, undecided proposal is tracked, so that it gets finished. */
   #shown(key: RecordKey, bytes: Uint8Array | undefined, before: ChosenFlag | undefined): Proposal | undefined {
     if (!bytes) return undefined;
     const { accepted, committed } = this.#view.of(key, decodeRegister(bytes), before);

@@ -24,7 +24,7 @@ export interface NamespaceCall {
   readonly namespace: NamespaceId;
   readonly requestId: string;
   readonly deadline: Deadline;
-  /** For a batch of transactions: whether `Deadline.isPermitExpired` holds for any of them. */
+  /** For a batch of transactions: whether the node that forwarded one of them may have stopped waiting for it. */
   readonly hasGivenUp?: () => boolean;
 }
 
@@ -32,7 +32,7 @@ export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: 
   return { key: recordKey(namespace, key), requestId, deadline };
 }
 
-/** The number of `LoadWindow` slots that an attempt on this many keys occupies. */
+/** How much a commit attempt on this many keys counts against the node's limit on concurrent work (`LoadWindow`). */
 export function windowSlotsFor(keys: number): number {
   return keys === 1 ? 1 : keys >> 1;
 }

@@ -24,6 +24,7 @@ import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
 import { checkCompressed } from '@meridian/core/record/values/compressed-value';
 import { conditionFromWire, versionsToWire } from '../registers/forwarded-change.ts';
 
+/** The result of a transaction, whichever node has run it. */
 export interface Routed {
   readonly outcome: TransactionOutcome;
   /** Whether the keys are reserved: other transactions on them wait for this client's next transaction. */
@@ -50,6 +51,7 @@ export function transactCall(
   return [TRANSACT, namespace, sent, vectorEntries(session), place, isForUpdate, isOnlyRepeat, hotKeys];
 }
 
+/** Encodes the optional fields of a transaction. `overflowingIds` is set for a single-key write that runs as one. */
 export function transactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
   if (overflowingIds) return [[EXTRA.otherIds, overflowingIds]];
   return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];

@@ -29,13 +29,15 @@ interface Marked {
   readonly sinceMs: number;
   /** The ids of the attempts that the previous inspection found in the row. */
   readonly ids: readonly string[];
+  /** How many intervals in a row the inspection was skipped. */
   readonly passes: number;
   hasIntent: boolean;
 }
 
 /**
  * Cleans up after transaction coordinators that may have died, by resolving the markers that have
- * stayed in this store for several seconds.
+ * stayed in this store for several seconds. A *marker* is what an *attempt* (one try to commit) leaves in a row: its
+ * intent, or the *commit marker* that proves the commit for a while after the intent was applied.
  */
 export class MarkerSweep {
   readonly job: Job;
@@ -45,6 +47,7 @@ export class MarkerSweep {
   readonly #scanAgain: () => void;
   /** The rows with markers, ordered so that the row that has waited longest for an inspection comes first. */
   readonly #marked = new Map<RecordKey, Marked>();
+  /** Whether rows with markers went untracked because of `KEYS_MAX`, so that the store must be scanned again. */
   #hasMore = false;
 
   constructor(
@@ -145,8 +148,8 @@ export class MarkerSweep {
 }
 
 /**
- * Returns which kind of markers a row has. A corrupt row counts as having none, because repair will
- * replace it, and the sweep then sees it again.
+ * Returns which kind of markers a row has: an `intent`, or only commit markers (`notes`). A corrupt row counts as
+ * having none, because repair will replace it, and the sweep then sees it again.
  */
 function markersIn(record: Uint8Array): 'intent' | 'notes' | undefined {
   try {

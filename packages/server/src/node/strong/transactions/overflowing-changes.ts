@@ -20,7 +20,8 @@ const FULL_MS = 60_000;
 
 /**
  * Applies single-key changes. Falls back to a transaction if the key's register has no room for
- * another idempotency key (`consensus/paxos/overflowed-requests.ts`).
+ * another idempotency key (`consensus/paxos/overflowed-requests.ts`). A transaction stores its idempotency key in a
+ * separate key, the *idempotency record*, and so has no such limit.
  */
 export class OverflowingChanges {
   readonly #context: Dependencies;
@@ -70,6 +71,7 @@ export class OverflowingChanges {
   }
 
   #transactionOf(key: string, { mutation, condition, session, idempotencyId, otherIds = [] }: Idempotent): Transaction {
+    // The first part of the id identifies the idempotency key, and names the record. The rest identifies the request.
     const name = overflowRecordsOf(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
     return {
       steps: [{ key, action: mutation, condition }],

@@ -27,7 +27,7 @@ export interface Queued {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
   /**
-   * When the transaction runs on this node:
+   * When the transaction runs on this node, and not on the *meeting node* to which a hot key's writes are routed:
    * - `unless-hot`: unless its keys are hot (the default).
    * - `unless-slow`: unless this node is slow or was replaced by a new meeting node (for a forwarded transaction).
    * - `always`: once forwarding has failed.
@@ -63,10 +63,13 @@ interface Group {
 export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
+  /** Limits the concurrent attempts to what the CPU can finish. An attempt takes slots by its number of keys. */
   readonly #window: LoadWindow;
+  /** The keys of the running attempts. */
   readonly #busy = new Set<RecordKey>();
   readonly #line = new KeyQueue<Job>();
   #bytes = 0;
+  /** Whether a run of `#start` is scheduled. */
   #isDue = false;
   #wasWindowFull = false;
   /** Whether an attempt has ended since `#start` last ran. */
@@ -116,6 +119,7 @@ export class TransactionQueue {
     this.#isDue = true;
   }
 
+  /** Groups the waiting transactions whose keys are free into batches, and starts an attempt for each batch. */
   #start(): void {
     if (this.#hasEnded) this.#shed();
     [this.#isDue, this.#hasEnded] = [false, false];
@@ -150,6 +154,7 @@ export class TransactionQueue {
     job.cancelTimer = this.#clock.timer(job.call.deadline.leftMs, () => this.#giveUp(job));
   }
 
+  /** Rejects the waiting transactions that have used up too much of their time in the queue. */
   #shed(): void {
     if (!this.#line.waiters.some(({ cancelTimer }) => cancelTimer)) return;
     const lastOf = new Map(this.#line.waiters.flatMap((job) => job.keys.map((key) => [key, job] as const)));
@@ -169,7 +174,7 @@ export class TransactionQueue {
     this.#startSoon();
   }
 
-  /** Fails the abandoned jobs, and returns the rest of the batch to the front of the queue. */
+  /** Fails the forwarded jobs whose senders may have stopped waiting, and puts the rest at the front of the queue. */
   #requeue(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.cancelTimer = undefined;

@@ -18,6 +18,7 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
  */
 const KEPT_MS = 5_000;
 const CHECK_INTERVAL_MS = 250;
+/** A flag that is still only in memory after this long indicates a slow or failed disk. */
 const OVERDUE_MS = KEPT_MS + 1_000;
 /** With more flags than this in memory, the oldest are written without waiting for `KEPT_MS`. */
 const KEYS_MAX = 32_768;
@@ -79,7 +80,8 @@ export class ChosenFlags {
   /**
    * `onKnown` is called when the store that proposed a ballot reports it as chosen, and returns whether this store had accepted it.
    * `onMissed` is called when a chosen value must be read from other replicas. That happens if this store never accepted the value, or if
-   * its flag was dropped from memory before it was written. `onUnwritten` is called when a flag could be written to its row.
+   * its flag was dropped from memory before it was written. `onUnwritten` is called when a flag is ready to be written
+   * to its row, so that the callee can write it early.
    */
   constructor(
     acceptor: DurableAcceptor,
@@ -286,8 +288,9 @@ export class ChosenFlags {
     try {
       const missed = await this.#acceptor.flagAsChosen(taken);
       for (const [key, ballot] of taken) if (this.#isLatest(key, ballot)) this.#flags.take(key);
-      // If this store had accepted the value, another of its nodes has removed the row since. Proposing the
-      // tombstone again would restart its removal at the other replicas, in an endless cycle.
+      // Report the chosen values that this store lacks, except those that it had accepted. Such a value was a
+      // tombstone, whose row another node of this store has removed since. Proposing the tombstone again would restart
+      // its removal at the other replicas, in an endless cycle.
       for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, taken.get(key) as Ballot);
     } catch (error) {
       this.#failedAtMs = this.#clock.monotonicMs();

@@ -46,8 +46,8 @@ export class ChosenNotices {
   }
 
   /**
-   * Flags a ballot as chosen on this node, and queues notices for the other replicas. `isMissingHere` is true if this store has not
-   * accepted the ballot.
+   * Records in this node's memory (`ChosenFlags`) that a ballot is chosen, and queues notices for the other replicas.
+   * `isMissingHere` is true if this store has not accepted the ballot.
    */
   announce(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
     const { catalog, peers } = this.#context;
@@ -115,6 +115,7 @@ export class ChosenNotices {
 
   #send(node: NodeName, byProposer: ReadonlyMap<ProposerId, Entries>): void {
     const { peers, links } = this.#context;
+    // Notices are numbered per peer, so that the peer can detect a lost one.
     const count = peers.get(node)?.notices;
     if (!count) return;
     for (const [proposer, { keys, rounds }] of byProposer) {

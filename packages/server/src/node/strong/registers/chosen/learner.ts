@@ -16,13 +16,16 @@ type Dependencies = Pick<
 /**
  * This node's Paxos learner, which finds out which accepted values are chosen. A proposal is tracked in `unfinished` from the
  * moment that this store accepts it. Once this node's proposer or one of the `notices` reports it as chosen, it is tracked in
- * `flags`, until its row is marked as chosen too. A flag whose value this store lacks moves back to `unfinished`.
+ * `flags`, until its row is marked as chosen too. A *flag* is the in-memory record that a key's ballot is chosen. If
+ * this store turns out to lack the flagged value, the key moves back to `unfinished`.
  */
 export class Learner {
   readonly flags: ChosenFlags;
+  /** Writes the flags of watched namespaces to their rows without delay. */
   readonly promptFlags: PromptFlags;
   readonly notices: ChosenNotices;
   readonly unfinished: UnfinishedProposals;
+  /** Decides which value a read returns if it asks no other replica. */
   readonly view: VisibleRegister;
   readonly #acceptor: DurableAcceptor;
 

@@ -10,7 +10,8 @@ const WATCHED_MS = 10_000;
 const WRITTEN_AT_ONCE = 512;
 
 /**
- * Immediately writes the chosen flags of watched namespaces to their rows, because watchers see only the rows. If that fails, or
+ * A *flag* records in memory that a register's ballot is chosen, and is normally written to its row seconds later.
+ * This class writes the flags of watched namespaces immediately, because watchers see only the rows. If that fails, or
  * the value has not arrived yet, the flag stays in `ChosenFlags`, which handles it like any other flag.
  */
 export class PromptFlags {
@@ -28,7 +29,10 @@ export class PromptFlags {
     this.#clock = clock;
   }
 
-  /** Resolves once the rows reflect everything that this node currently knows to be chosen, or writing them has failed. */
+  /**
+   * Marks a namespace as watched. Resolves once its rows reflect everything that this node currently knows to be
+   * chosen, or writing them has failed.
+   */
   watch(id: NamespaceId): Promise<unknown> {
     const wasWatched = this.#isWatched(id);
     this.#watchedUntilMs.set(id, this.#clock.monotonicMs() + WATCHED_MS);
@@ -36,6 +40,7 @@ export class PromptFlags {
     return this.#written;
   }
 
+  /** Called when a key has a flag that its row lacks. Schedules the write if the namespace is watched. */
   onUnwritten(key: RecordKey): void {
     if (this.#watchedUntilMs.size === 0 || !this.#isWatched(namespaceIdOf(key))) return;
     if (!this.#due) {

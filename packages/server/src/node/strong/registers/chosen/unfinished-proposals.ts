@@ -47,7 +47,7 @@ export interface FinishingCollaborators {
   readonly random: Random;
   /** A getter, because the proposer reports to the learner and is therefore built after it. */
   readonly proposer: () => Pick<Proposer, 'handOver' | 'isProposerOf' | 'settle'>;
-  /** See `HotKeys.isLeftToOthers`. */
+  /** Whether to postpone work on a hot key, because this node is slow and would interrupt the key's writers. */
   readonly isLeftToOthers: (key: RecordKey) => boolean;
   /** Called with each page of a scan, so that other components need no scan of their own. */
   readonly onScanned: (rows: readonly StoredRow[]) => void;
@@ -82,6 +82,7 @@ export class UnfinishedProposals {
   /** The unfinished proposal of each key, oldest first. */
   readonly #unsettled = new Map<RecordKey, Unsettled>();
   readonly #unreplicated: UnreplicatedValues;
+  /** Whether the store may have unfinished proposals that are not tracked here, and that only a scan would find. */
   #hasMore = true;
   /** The proposals that are being finished. */
   readonly #running = new Map<RecordKey, Unsettled>();
@@ -127,8 +128,9 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Whether this store has handed over its proposals, so that a layout change may release it. Until
-   * then, it may have a chosen value that no other store would replicate.
+   * Whether this store has *handed over* (finished at the new replicas) its own proposals for the keys that a layout
+   * change takes from it. The change waits for this, because until then the store may have a chosen value that no other
+   * store would replicate.
    */
   get hasHandedOver(): boolean {
     return this.knowsAll && ![...this.#unsettled, ...this.#running].some((entry) => this.#mustHandOver(...entry));
@@ -160,6 +162,7 @@ export class UnfinishedProposals {
     return isLater(this.#unsettled.get(key)) || isLater(this.#running.get(key));
   }
 
+  /** Tracks a proposal that was discovered some time after it was accepted, or whose attempt has to be repeated. */
   note(key: RecordKey, ballot: Ballot, isMissed = false): void {
     this.#track(key, ballot, isMissed, false);
   }
@@ -196,13 +199,15 @@ export class UnfinishedProposals {
       else if (accepted && accepted !== committed && !this.#flags.has(key, accepted))
         this.#track(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
-      // Definitions are skipped, because a node that may have missed one fetches it itself.
-      if (committed && this.#isOthersAndTracked(key, committed) && !isInCatalog(key)) this.#unreplicated.add(key);
+      // If the row marks another store's tracked proposal as chosen, possibly no store replicates the value, so record
+      // that. The cluster's definitions are skipped, because a node that may have missed one fetches it itself.
+      if (committed && this.#isTrackedAndFromOtherStore(key, committed) && !isInCatalog(key))
+        this.#unreplicated.add(key);
       this.#flags.onRow(key, accepted, committed);
     }
   }
 
-  #isOthersAndTracked(key: RecordKey, ballot: Ballot): boolean {
+  #isTrackedAndFromOtherStore(key: RecordKey, ballot: Ballot): boolean {
     const tracked = this.#unsettled.get(key) ?? this.#running.get(key);
     return sameBallot(tracked?.ballot, ballot) && proposerStoreOf(ballot.proposer) !== this.#context.store.id;
   }
@@ -225,6 +230,7 @@ export class UnfinishedProposals {
     return false;
   }
 
+  /** Starts finishing the proposals that are old enough. A large value that may still be in transit gets more time. */
   #settleDue(): void {
     const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
     const { links } = this.#context;
@@ -272,7 +278,8 @@ export class UnfinishedProposals {
       return;
     }
     if (!isHandedOver && !isMissed && this.#finishing.isLeftToOthers(key)) {
-      // This counts as a failed attempt, because watchers and reads with a bound on staleness rely on `isOverdue`.
+      // Try again later. This counts as a failed attempt, because watchers and reads with a bound on staleness rely on
+      // `isOverdue`.
       this.note(key, ballot);
       this.#lateAtMs = clock.monotonicMs();
       return;

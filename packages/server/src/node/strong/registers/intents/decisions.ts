@@ -11,9 +11,12 @@ import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
 
 /**
- * Determines whether a transaction attempt has committed, and fences its keys so that the outcome can
- * no longer change. Any node may do this at any time, without the attempt's coordinator and without
- * waiting for a timeout (rule 4 in docs/internals/transactions.md).
+ * An *attempt* is one try to commit a transaction. It proposes an intent for each of its keys, and has committed once
+ * all are chosen. A key's *marker* is that intent, or the *commit marker* that remains once the intent is applied.
+ * This class determines whether an attempt has committed or is dropped. It first *fences* each key: it finds or gets a
+ * value chosen at or above the attempt's ballot, so that an intent still in flight cannot change the outcome.
+ * Any node may do this at any time, without the attempt's coordinator and without waiting for a timeout
+ * (rule 4 in docs/internals/transactions.md).
  */
 export class Decisions {
   readonly #intentProposer: IntentProposer;

@@ -1,3 +1,8 @@
+// An *attempt* is one try to commit a transaction. It stores an *intent* (a provisional write) on each of its keys, and
+// has committed once all are chosen. Otherwise it is *dropped*. *Resolving* turns an intent into the key's value, and
+// leaves a commit marker for a while. Both intents and commit markers are called *markers*.
+// Numbered rules are those of docs/internals/transactions.md.
+
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { flag } from '@meridian/core/base/shape';
@@ -154,6 +159,7 @@ export class IntentReads {
     return { value, promisedRound, removals, accepted: state.accepted?.value ?? null };
   }
 
+  /** Computes `Peeked.removals`. The store starts counting a namespace's removed rows when it is first asked. */
   async #removals(key: RecordKey): Promise<string | null> {
     const { store, localStore, catalog } = this.#context;
     const id = namespaceIdOf(key);
@@ -180,6 +186,7 @@ export class IntentReads {
     return { value: decodeRegisterValue(bytes), promisedRound, removals };
   }
 
+  /** Serves `stored` or `peek` for a node that is not a replica of the key. */
   async onInspect(
     request: Request,
     [, key, isLinearizable]: InspectCall,

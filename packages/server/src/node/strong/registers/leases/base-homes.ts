@@ -8,8 +8,10 @@ import type { Accept, PaxosReply, Question } from '@meridian/core/consensus/paxo
 const KEYS_MAX = 10_000;
 
 /**
- * Caches the `baseHome` (the home of the value being replaced) of the proposals that an acceptor has recently accepted. Without
- * it, a read that is concurrent with a write would wait for all lease holders. For the same reason, evicting an entry is safe.
+ * A value's *home* is the store that wrote it, and a read lease may cover only the values of certain homes. An accept
+ * names the home of the value that it replaces (`baseHome`), so that the proposer waits only for the lease holders
+ * that may serve that value. This class caches the `baseHome` of recent accepts, so that a concurrent read need not
+ * wait for all lease holders either. Evicting an entry is safe, because the read then just waits for all of them.
  */
 export class BaseHomes {
   readonly #latest = new BoundedMap<RecordKey, Pick<Accept, 'ballot' | 'baseHome'>>(KEYS_MAX);

@@ -1,3 +1,7 @@
+// A *read lease* is another replica's promise to make proposers wait for this store. Its *scope* is all values, or only
+// those that certain stores have written (a value's writer is its *home*). A lease says nothing about earlier writes,
+// which this store may have missed. So a key is read locally only after a quorum read or a write has *confirmed* it.
+
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
@@ -49,14 +53,17 @@ export class ConfirmedKeys {
     return this.#areEnough(key, lasting) ? { ballot: confirmation.ballot, leases: lasting } : undefined;
   }
 
-  /** Whether enough of these leases have this stored value in their scope (rule 1). */
+  /** Whether the leases that have this stored value in their scope form a quorum, as a local read requires. */
   cover(key: RecordKey, leases: readonly Lease[], value: RegisterValue | null): boolean {
     const home = homeOf(value);
     const covering = leases.filter(({ scope }) => covers(scope, home));
     return this.#areEnough(key, covering);
   }
 
-  /** Confirms the key under the leases that `witnesses` have granted, and returns whether those leases form a quorum. */
+  /**
+   * Confirms the key if the leases that `witnesses` have granted form a quorum, and returns whether they do. The
+   * witnesses are the replicas that had accepted nothing newer than `ballot`.
+   */
   confirm(key: RecordKey, { ballot, leases }: Confirmation, witnesses: readonly Member[]): boolean {
     const confirming = leases.filter(({ grantor }) => witnesses.some(({ name }) => name === grantor));
     if (!this.#areEnough(key, confirming)) return false;

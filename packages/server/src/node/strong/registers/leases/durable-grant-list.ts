@@ -42,6 +42,7 @@ export class DurableGrantList {
     return this.#durable.has(pair);
   }
 
+  /** Drops the pairs without a recent request, and writes the list to disk in the background if it has changed. */
   update(): void {
     const { store, clock, log } = this.#context;
     for (const [pair, atMs] of this.#wanted) if (clock.monotonicMs() - atMs > KEPT_MS) this.#wanted.delete(pair);

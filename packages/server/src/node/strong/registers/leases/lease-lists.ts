@@ -19,6 +19,7 @@ const LIST_KEPT_MS = 60_000;
 
 export interface LeaseResponse {
   readonly id: string;
+  /** For each namespace of the list, the number that identifies its lease, or `null` if the lease was denied. */
   readonly numbers: LeaseResult;
 }
 
@@ -30,7 +31,8 @@ interface KeptList {
 }
 
 /**
- * The grantor's side of lease renewals: the list of leases that each node last requested, and the last
+ * A *reader* regularly renews its read leases, one per namespace, with each store that grants them (a *grantor*).
+ * This is the grantor's side of those renewals: the list of leases that each node last requested, and the last
  * response to it. A renewal refers to both by their ids. This only shortens the messages: the
  * `Grantor` still decides on each lease of the list, at each renewal.
  * Invariant: an id identifies one list, or one response, and is never reused, even after a restart.
@@ -47,6 +49,10 @@ export class LeaseLists {
     this.#random = random;
   }
 
+  /**
+   * Returns the response's id and the lease numbers, or `null` if they equal the response that the reader already has.
+   * An id of `null` means that the list is unknown here, so the reader must send it again.
+   */
   async onRenew(from: NodeName, [, listId, responseId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
     if (list && this.#kept.get(from)?.id !== listId)
       this.#kept.set(from, { id: listId, list, answer: undefined, usedAtMs: 0 });
@@ -65,7 +71,7 @@ export class LeaseLists {
   }
 }
 
-/** Makes one LEASE call per scope in the list, and returns one entry per namespace. */
+/** Makes one LEASE call per scope (the values that a lease covers), and returns each namespace's lease number. */
 export async function numbersFor(
   [reader, run, view, groups]: LeaseList,
   ask: (call: LeaseCall, scope: LeaseScope) => LeaseResult | Promise<LeaseResult>,

@@ -22,7 +22,11 @@ interface Sent {
   answer: LeaseResponse | undefined;
 }
 
-/** The reader's side of requesting leases. While nothing changes, a call and its result have a constant size (see `LeaseLists`). */
+/**
+ * Requests and renews this store's read leases, one per namespace, at the nodes that grant them (*grantors*). A grantor
+ * responds with a number that identifies each lease. While nothing changes, a renewal carries only the ids of the list
+ * and of the last response, and its result is just "unchanged". `LeaseLists` is the grantor's side.
+ */
 export class LeaseRequests {
   readonly #context: Pick<NodeContext, 'calls'>;
   readonly #random: Random;
@@ -55,6 +59,7 @@ export class LeaseRequests {
     return numbers;
   }
 
+  /** For a node with an older protocol, which needs the whole list each time. */
   #askInFull(node: NodeName, list: LeaseList): Promise<LeaseResult> {
     return numbersFor(list, (call, scope) => {
       const extras: Extras = scope === 'all' ? [] : [[EXTRA.scope, scope]];

@@ -17,7 +17,11 @@ interface Collaborators {
   readonly confirmed: ConfirmedKeys;
 }
 
-/** Linearizable reads: from this store's own row if leases allow it, else from a majority. The rules are in docs/internals/registers.md. */
+/**
+ * Linearizable reads: from this store's own row if read leases allow it, else from a majority. A lease is another
+ * replica's promise to make writers wait for this store. It says nothing about earlier writes, so a key is read locally
+ * only after a quorum read or a write has *confirmed* it under the same leases (docs/internals/registers.md).
+ */
 export class LeasedReads {
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
@@ -71,7 +75,7 @@ export class LeasedReads {
     const { confirmed, proposer } = this.#collaborators;
     if (confirmed.confirm(key, { ballot, leases }, witnessesOf(queries, ballot))) return;
     const grantors = leases.map(({ grantor }) => grantor);
-    const more = await proposer.queryRemaining(key, queries, grantors, requestId);
-    confirmed.confirm(key, { ballot, leases }, witnessesOf(more, ballot));
+    const allQueries = await proposer.queryRemaining(key, queries, grantors, requestId);
+    confirmed.confirm(key, { ballot, leases }, witnessesOf(allQueries, ballot));
   }
 }

@@ -14,8 +14,9 @@ type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
 interface StoredLease {
   readonly namespace: NamespaceId;
   readonly reader: StoreId;
-  /** Release 0.7.0 stored no scope, and its leases cover all keys. */
+  /** Which values the reader may serve locally. Release 0.7.0 stored no scope, and its leases cover all keys. */
   readonly scope?: LeaseScope;
+  /** A random id of the lease. It stays the same across renewals. */
   readonly number: string;
   readonly renewals: number;
   /** Set once a proposer has asked to end the lease. It is then no longer renewed. */
@@ -68,8 +69,13 @@ export class SharedGrants implements Grantor {
       .map(({ reader, scope = 'all' }) => ({ id: reader, scope }));
   }
 
+  /**
+   * Renews the leases of the store `reader`, and adds its new ones to the list. Returns a lease number per namespace,
+   * or `null` where the lease is denied or not in effect yet. An empty result denies all of them.
+   */
   async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
+    // A reader that asks to renew a lease that has blocked a write gets no lease in that namespace for a while.
     for (const lease of this.#leases)
       if (lease.reader === reader && lease.isEnding) this.#pausedUntilMs.set(pairOf(lease), nowMs + PAUSE_MS);
     const open = namespaces.filter(
@@ -109,6 +115,7 @@ export class SharedGrants implements Grantor {
     });
   }
 
+  /** Stops renewing a lease whose holder blocks a proposer. Resolves once the lease has expired. */
   async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
     const isMeant = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
@@ -141,10 +148,12 @@ export class SharedGrants implements Grantor {
     );
   }
 
+  /** Whether all leases that were granted before the layout with this version number have expired. */
   isOverIn(epoch: number): boolean {
     return this.#leftAfterMs(`epoch ${epoch}`) <= 0;
   }
 
+  /** Saves a peer's new store id (`write`), and waits until the leases granted before that have expired. */
   async meet(id: StoreId, write: (() => Promise<void>) | undefined): Promise<void> {
     if (write) {
       await write();

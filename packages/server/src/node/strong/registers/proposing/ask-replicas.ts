@@ -39,6 +39,8 @@ export interface QuestionBatch {
 /**
  * Sends a proposer's messages (*questions*: prepare, accept or query) to the acceptor of a replica: by
  * a direct call for this store, and over the network for the others.
+ * A batch for another region is *shortened* to save bandwidth. Large accepts are sent as deltas against the previous
+ * value, and other questions carry the hash of the value that this node has, so that replies can omit that value.
  */
 export class AskReplicas {
   readonly #context: Dependencies;
@@ -120,12 +122,13 @@ export class AskReplicas {
     return this.#lastShortened.short;
   }
 
+  /** Calls a remote replica, and restores the values that its replies omit. Resends in full any delta that failed. */
   async #askPeer(to: StoreName, batch: QuestionBatch, short: ShortenedBatch | undefined): Promise<Replies> {
     const { keys, questions, requestId, timeout } = batch;
     const { peers, calls, localStore } = this.#context;
     const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];
     const { node } = peers.ofStore(to) as Peer;
-    const [, bytes, named, leftOut] = await (short
+    const [, bytes, readersByReply, omittedIndexes] = await (short
       ? calls.call(node, requestId, timeout, call, shortRegisterResult, [[EXTRA.known, short.known]])
       : calls.call<ShortRegisterResult | readonly [...RegisterResultWithReaders, undefined?]>(
           node,
@@ -134,22 +137,24 @@ export class AskReplicas {
           call,
           registerResultWithReaders,
         ));
+    // A reply's *readers* are the holders of read leases, for which the proposer must wait too.
     const all = [...decodeReplies(bytes, questions)];
-    for (const [at, readers] of named ?? []) all[at] &&= withReaders(all[at], readers);
+    for (const [at, readers] of readersByReply ?? []) all[at] &&= withReaders(all[at], readers);
     if (bytes.length >= LARGE_BYTES)
       for (const [at, reply] of all.entries())
         if (reply && 'accepted' in reply) localStore.recent.onReceived(keys[at] as RecordKey, reply.accepted);
     if (!short) return all;
-    for (const at of leftOut ?? []) all[at] &&= withKnownValue(all[at], short.bases.get(at));
-    const lacking = short.known.flatMap(([at, isDelta]) => (isDelta && !all[at] ? at : []));
-    if (lacking.length === 0) return all;
-    const pick = <Item>(items: readonly Item[]): Item[] => lacking.map((at) => items[at] as Item);
-    const whole = { ...batch, keys: pick(keys), questions: pick(questions) };
-    const more = await this.#askPeer(to, whole, undefined).catch((): Replies => []);
-    // Ignore the rejection of a resent offer. A rejection proves that an offer was never accepted only if
-    // the replica received the offer just once.
-    for (const [index, at] of lacking.entries())
-      if (more[index]?.kind !== 'refused' || !(questions[at] as Accept).base) all[at] = more[index];
+    for (const at of omittedIndexes ?? []) all[at] &&= withKnownValue(all[at], short.bases.get(at));
+    // A delta gets no reply if the replica lacks the value that the delta is based on.
+    const failedDeltas = short.known.flatMap(([at, isDelta]) => (isDelta && !all[at] ? at : []));
+    if (failedDeltas.length === 0) return all;
+    const pick = <Item>(items: readonly Item[]): Item[] => failedDeltas.map((at) => items[at] as Item);
+    const fullBatch = { ...batch, keys: pick(keys), questions: pick(questions) };
+    const resentReplies = await this.#askPeer(to, fullBatch, undefined).catch((): Replies => []);
+    // Ignore the rejection of a resent *offer* (an accept without a preceding prepare, which has a `base`). A rejection
+    // proves that an offer was never accepted only if the replica received the offer just once.
+    for (const [index, at] of failedDeltas.entries())
+      if (resentReplies[index]?.kind !== 'refused' || !(questions[at] as Accept).base) all[at] = resentReplies[index];
     return all;
   }
 

@@ -26,6 +26,7 @@ interface Rtts {
   readonly shortest: readonly number[];
   /** The latest round-trip time plus commit latency of each available replica, in ascending order. */
   readonly latest: readonly number[];
+  /** The highest of those latest times among the healthy replicas. */
   readonly slowestWellMs: number;
 }
 

@@ -14,6 +14,7 @@ export class ProposerIdentity {
   readonly statusCache: StatusCache;
   readonly #store: Store;
   readonly #known: KnownStores;
+  /** A random id of this run of the process. */
   readonly #incarnation: string;
   readonly #floors = new Map<NamespaceId, Floor>();
   #own: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
@@ -32,7 +33,10 @@ export class ProposerIdentity {
     return this.#own.proposer;
   }
 
-  /** The highest floor (see `floorOf`) of the key's namespace because of which another replica has rejected a proposal. */
+  /**
+   * The highest floor in the key's namespace that has made another replica reject a proposal. A store's *floor* is the
+   * highest round and version of the deleted keys that it has removed. Proposals for keys without a row must exceed it.
+   */
   floorElsewhere(key: RecordKey): Floor {
     return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
   }

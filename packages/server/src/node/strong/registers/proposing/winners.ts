@@ -4,7 +4,7 @@ import { type Ballot, compareBallots, type ProposerId, sameBallot } from '@merid
 
 /** Each entry is needed for only one round trip. */
 const KEYS_MAX = 1_000;
-/** How much longer than half a round trip a notice may take to arrive. */
+/** How much longer than half a round trip the notice that a write was chosen may take to arrive. */
 const SLACK_MS = 20;
 
 /**
@@ -36,15 +36,18 @@ export class Winners {
     return latest !== undefined && sameBallot(latest.ballot, ballot);
   }
 
-  /** Whether an offer that all replicas declined was merely stale rather than contended, for a request that started at `sinceMs`. */
+  /**
+   * Whether an offer that all replicas declined was merely stale rather than contended, for a request that started at
+   * `sinceMs`. An *offer* is a proposal that skips the prepare at remote replicas, and builds on the local value.
+   */
   wasOfferOnlyStale(key: RecordKey, sinceMs: number): boolean {
     const latest = this.#latest.get(key);
     return !latest || latest.atMs <= sinceMs + SLACK_MS;
   }
 
   /**
-   * Like `wasOfferOnlyStale`, for a cached ballot. A rival's prepare also causes a cached ballot to be
-   * rejected, so the winner must be known.
+   * Like `wasOfferOnlyStale`, for a rejected ballot that this node had cached from its previous write. A rival's
+   * unfinished prepare causes such a rejection too, so a higher ballot must also be known to be chosen.
    */
   wasCachedBallotOnlyStale(key: RecordKey, sinceMs: number, ballot: Ballot): boolean {
     const latest = this.#latest.get(key);
