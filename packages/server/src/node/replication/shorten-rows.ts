@@ -18,11 +18,13 @@ interface Stream extends StreamName {
 }
 
 /**
- * Replaces the large rows of a batch for another region with deltas, where the follower should have a base:
+ * Saves bandwidth between regions. This store (the *origin*) replicates rows in batches to another store (the
+ * *follower*). To *shorten* a batch is to replace its large rows with deltas, each against a *base*: bytes that the
+ * follower should have or can get within its region. The base is chosen as follows:
  * - A changed record is based on its key's last record in this stream, or on the record that it replaced.
  * - A register is based on its own value, which consensus has already delivered to the follower.
- * - Any other row is based on itself if a neighbour of the follower (another store in its region)
- * receives it whole, or already has it. So the row is sent to each region only once.
+ * - Any other row is based on itself if a neighbour of the follower (another store in its region) receives it in
+ *   full, or already has it. The follower fetches the row from there, so it is sent to each region only once.
  * `expand-rows.ts` is the receiving end.
  */
 export class RowShortener {
@@ -36,13 +38,13 @@ export class RowShortener {
     this.#sent = new StreamBases(context.cacheLimits.streamBaseBytesMax);
   }
 
-  /** Returns `undefined` if all rows stay whole. */
-  shorten(stream: Stream, whole: RowEntries): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
+  /** Returns the rows to send, and which of them are deltas. Returns `undefined` if all rows must be sent in full. */
+  shorten(stream: Stream, fullRows: RowEntries): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
     const { links, peers, self, store } = this.#context;
     const peer = peers.get(stream.node);
     if (!peer || peer.region === self.region) return undefined;
     const deltas: DeltaRows[number][] = [];
-    const rows = whole.map((entry, at) => {
+    const rows = fullRows.map((entry, at) => {
       const [key, row] = entry;
       if (row.length < links.limits.deltasFromBytes) {
         this.#sent.forget(key);
@@ -70,6 +72,7 @@ export class RowShortener {
     this.#deltas = new WeakMap();
   }
 
+  /** Returns a delta against a base that the follower itself should have, or `undefined` if there is no such delta. */
   #changeOf(stream: Stream, key: RecordKey, row: Uint8Array): Uint8Array | undefined {
     if (isRegisterBytes(row)) return this.#deltaOn(row, row);
     const { localStore, clusterClock } = this.#context;
@@ -77,14 +80,16 @@ export class RowShortener {
     const replaced = localStore.replaced.baseOf(row);
     if (!sent || sent.isOnlyAtOrigin) {
       if (replaced || !sent) return this.#deltaOn(replaced, row);
+      // The follower has this base only in its store, which may have garbage-collected it if it is deleted or expired.
       const mayBeRemoved = (deadFromMs(sent.row) ?? Number.POSITIVE_INFINITY) <= clusterClock.wallMs();
       return mayBeRemoved ? undefined : this.#deltaOn(sent.row, row);
     }
     const delta = this.#deltaOn(sent.row, row);
     if (delta && delta.length < SMALL_BYTES) return delta;
-    // That delta repeats what other stores have written since, which the follower receives from those stores anyway.
-    const own = this.#deltaOn(replaced, row);
-    return own && 2 * own.length < (delta ?? row).length ? own : (delta ?? own);
+    // A large delta may repeat what other stores have written since, which the follower receives from them anyway.
+    // So also try a delta against the record that this write replaced, and use it if it is less than half the size.
+    const deltaOfWrite = this.#deltaOn(replaced, row);
+    return deltaOfWrite && 2 * deltaOfWrite.length < (delta ?? row).length ? deltaOfWrite : (delta ?? deltaOfWrite);
   }
 
   #isAtNeighbour({ region, storeName }: Peer, key: RecordKey): boolean {
@@ -97,7 +102,8 @@ export class RowShortener {
     if (known?.earlier === earlier) return known.delta;
     const base = baseIn(earlier);
     const delta = base && deltaOf(base, row, this.#context.hashes.bytes);
-    // Otherwise each version of a hot key would keep the previous version in memory until the next tick.
+    // Evict the base's own delta, or each version of a hot key would keep the previous one in memory until the next
+    // tick.
     this.#deltas.delete(earlier);
     this.#deltas.set(row, { earlier, delta });
     return delta;

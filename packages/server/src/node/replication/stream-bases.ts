@@ -14,15 +14,19 @@ export interface StreamName {
 
 interface Base {
   readonly row: Uint8Array;
-  /** The origin's sequence in the record. */
+  /** The sequence of the last write to this record by the *origin*, the store that sends the stream. */
   readonly sequence: number;
-  /** Whether only the origin caches this base, because it was sent whole. The follower has it in its store, until the key changes there. */
+  /**
+   * Whether only the origin caches this base, because it was sent in full and not as a delta. The receiver has the
+   * record only in its store, until the key changes there.
+   */
   readonly isOnlyAtOrigin?: boolean;
 }
 
 /**
- * Caches each key's last record that was sent over a stream, as the base of the next delta. Each end keeps its own cache. The
- * stores cannot serve as bases: while several regions write a key, no two stores hold the same record.
+ * Caches each key's last record that was sent over a replication stream, so that the next version can be sent as a
+ * delta against that record (its *base*). Each end of the stream keeps its own cache. The stored records cannot serve
+ * as bases: while several regions write a key, no two stores hold the same record.
  */
 export class StreamBases {
   readonly #byKey = new AgedMap<RecordKey, readonly (Base & StreamName)[]>();
@@ -37,7 +41,10 @@ export class StreamBases {
     return this.#byKey.get(key)?.find((base) => base.node === node && base.stream === stream);
   }
 
-  /** A fetched record overtakes the batches in flight. Those batches must not replace it, or the two ends would keep different bases. */
+  /**
+   * Caches a base unless a newer one is cached. A receiver that lacks a base fetches the record separately, and that
+   * record overtakes the batches in flight. They must not replace it, or the two ends would keep different bases.
+   */
   keepIfNewer(name: StreamName, key: RecordKey, base: Base): void {
     if (base.sequence > (this.get(name, key)?.sequence ?? 0)) this.keep(name, key, base);
   }
@@ -45,7 +52,7 @@ export class StreamBases {
   keep({ node, stream }: StreamName, key: RecordKey, base: Base): void {
     const others = this.#byKey.get(key)?.filter((other) => other.node !== node) ?? [];
     const same = others.find(({ row }) => row === base.row || sameBytes(row, base.row));
-    // Copy a view into a larger buffer, which would keep its whole page or message in memory.
+    // Copy a row that is a small view of a large buffer, because the view would keep the entire buffer in memory.
     const row = same?.row ?? (base.row.buffer.byteLength > 2 * base.row.length ? new Uint8Array(base.row) : base.row);
     const bases = [...others, { ...base, row, node, stream }];
     this.forget(key);

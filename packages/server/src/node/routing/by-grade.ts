@@ -1,4 +1,5 @@
-// Orders a key's replicas by health grade and distance, to choose where a request is sent.
+// Orders a key's replicas by health grade and distance, to choose where a request is sent. A *grade* rates how well
+// a node, its disk and its links perform. A higher grade is worse: WELL, SLOW, VERY_SLOW, AWAY.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
@@ -13,15 +14,16 @@ interface Choice {
   readonly distance: number;
 }
 
-/** The nearest region stays first as long as its replica's grade is no worse than `tolerated`. */
+/** Sorts by grade, then by distance. All grades up to `tolerated` count as equal, so among them the nearest wins. */
 export function compareRegions(one: Choice, other: Choice, tolerated: Grade): number {
   return Math.max(tolerated, one.grade) - Math.max(tolerated, other.grade) || one.distance - other.distance;
 }
 
 /**
  * The worst health grade that a request tolerates before it goes to another region, which may lack the latest writes of an
- * eventual key. That does not matter to a request that asks a majority. But a counter would return the same number twice
- * there, so a request that needs the key's decider stays in its region as long as possible.
+ * eventual key. That does not matter to a request that asks a majority, so it leaves first. But an increment in another
+ * region could return the same number twice. So a request that needs the key's decider (the node that runs the key's
+ * read-modify-writes in order) stays in its region as long as possible.
  */
 export function gradeToleratedBy({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
   if (isOrderedWithUpdates || rejectsOverlap) return VERY_SLOW;

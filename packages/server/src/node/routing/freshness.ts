@@ -11,7 +11,7 @@ export function tooStale(stalenessMs: number | null, { maxStalenessMs }: Request
     stalenessMs === null ? 'The staleness of the replica is unknown' : `The result could be ${stalenessMs} ms stale`;
   return new MeridianError(
     'TOO_STALE',
-    `${known}, and at most ${maxStalenessMs} ms are allowed. A replica is only as fresh as its last report from every other one, which comes about each second while all can be reached. Try again later, or allow more.`,
+    `${known}, and at most ${maxStalenessMs} ms are allowed. Staleness is measured from the other replicas' last progress reports, which arrive about once per second while all are reachable. Try again later, or raise "max-staleness".`,
     stalenessMs === null ? {} : { stalenessMs },
   );
 }

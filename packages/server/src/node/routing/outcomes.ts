@@ -13,9 +13,11 @@ export interface Served {
   /** How many replicas were asked, including this store. */
   readonly asked: number;
   readonly answered: number;
+  /** The calls to other nodes. */
   readonly hops: readonly Hop[];
   /** How many sequential rounds of messages to other replicas the request took. */
   readonly rounds: number;
+  /** Set if this store served a strong read alone, under a read lease. */
   readonly isByLease?: true | undefined;
   /** Set if this was an optimistic read. See `RequestOptions.allowsOptimisticRead`. */
   readonly isGuess?: true | undefined;
@@ -24,9 +26,9 @@ export interface Served {
 export interface ReadOutcome extends Served {
   readonly record: VersionedRecord | undefined;
   /**
-   * Lets a store that is being bootstrapped determine which of its own values are deleted. It names the writes that the
-   * responding replica had merged before the read. If that replica has no record of the key, it must have deleted the values
-   * of those writes. Set only in that case, and only if the replica is itself bootstrapped.
+   * The writes that the responding replica had merged before the read. Set only if that replica is bootstrapped and has
+   * no record of the key, which proves that it has deleted the values of those writes. A store that is still
+   * bootstrapping uses this to determine which of its own values are deleted.
    */
   readonly mergedBefore?: VersionVector | undefined;
   readonly stalenessMs: number | null;

@@ -52,11 +52,11 @@ export async function readBootstrapped(context: Dependencies, read: ReplicaRead)
   // Check before the wait whether a corrupt file may have held this key. The key may be recovered during
   // the wait, but the caller's local read would still have missed it.
   const isLost = context.lostKeys.has(read.key);
-  const none = () => (isLost ? Promise.reject(lostToCorruption()) : undefined);
+  const withoutResponse = () => (isLost ? Promise.reject(lostToCorruption()) : undefined);
   const bootstrapped = liveReplicas(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
-  if (bootstrapped.length === 0) return none();
+  if (bootstrapped.length === 0) return withoutResponse();
   const attempts = bootstrapped.map((peer) => attemptAt(context, peer, read));
-  return hedged(context, attempts, read.request.deadline.share(1 / 2), noneInTime).catch(none);
+  return hedged(context, attempts, read.request.deadline.share(1 / 2), noneInTime).catch(withoutResponse);
 }
 
 /** Reads from another replica if `error` indicates that this store's record of the key is corrupt. Any other error is rethrown. */
@@ -117,13 +117,17 @@ export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead):
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
-  const before = context.bootstrap.mayHaveMissedDeletes ? claimsOf(peer) : undefined;
+  const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? claimsOf(peer) : undefined;
   const [bytes, store, isCounted, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);
   return {
     record: bytes ? decodeStored(bytes) : undefined,
+    // A missing record proves that the peer deleted the writes that its claims covered. That holds only if its store
+    // counts in quorums, still has the same id, and is not known to have lost rows.
     mergedBefore:
-      !bytes && isCounted && before?.id === store && !context.incompleteStores.has(store) ? before.claims : undefined,
+      !bytes && isCounted && claimsBeforeRead?.id === store && !context.incompleteStores.has(store)
+        ? claimsBeforeRead.claims
+        : undefined,
     node: peer.node,
     region: peer.region,
     store,

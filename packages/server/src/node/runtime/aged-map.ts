@@ -20,7 +20,7 @@ interface Entry<Key, Value> {
 export class AgedMap<Key, Value extends object> {
   readonly #byKey = new Map<Key, Entry<Key, Value>>();
   /** The heads of two circular lists, each ordered from oldest to youngest: entries with a value, and entries whose value was taken. */
-  readonly #held = ring<Key, Value>();
+  readonly #occupied = ring<Key, Value>();
   readonly #vacant = ring<Key, Value>();
   #size = 0;
 
@@ -42,7 +42,7 @@ export class AgedMap<Key, Value extends object> {
     }
     if (entry.value === undefined) this.#size += 1;
     entry.value = value;
-    link(entry, this.#held);
+    link(entry, this.#occupied);
   }
 
   /** Replaces the value of an entry, which keeps its age. */
@@ -71,19 +71,19 @@ export class AgedMap<Key, Value extends object> {
 
   /** The key of the oldest entry. */
   get oldest(): Key | undefined {
-    return this.#held.younger.key;
+    return this.#occupied.younger.key;
   }
 
   /** Iterates from the oldest entry to the youngest. The map must not change meanwhile. */
   *[Symbol.iterator](): Generator<readonly [Key, Value]> {
-    for (let entry = this.#held.younger; entry !== this.#held; entry = entry.younger)
+    for (let entry = this.#occupied.younger; entry !== this.#occupied; entry = entry.younger)
       yield [entry.key, entry.value as Value];
   }
 
   clear(): void {
     this.#byKey.clear();
     this.#size = 0;
-    for (const head of [this.#held, this.#vacant]) {
+    for (const head of [this.#occupied, this.#vacant]) {
       head.older = head;
       head.younger = head;
     }

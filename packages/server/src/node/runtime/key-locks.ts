@@ -40,20 +40,20 @@ export class KeyLocks {
   hold<Result>(wanted: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
     const { namespace, isExclusive } = wanted;
     const locks = this.#locksIn(namespace);
-    let held: Lock[] = [];
+    let acquired: Lock[] = [];
     for (const key of keys) {
       const lock = lockOf(locks, key, isExclusive);
       if (!isFree(lock, isExclusive)) break;
       lock.holders += 1;
-      held = appended(held, lock);
+      acquired = appended(acquired, lock);
     }
-    const leave = (): void => {
-      for (const lock of held) release(locks, lock);
+    const releaseAll = (): void => {
+      for (const lock of acquired) release(locks, lock);
     };
     // A caller that has to wait releases the locks that it holds, and acquires them again in key order. That prevents deadlocks.
-    if (held.length < keys.length) for (const lock of held.splice(0)) release(locks, lock);
-    const working = held.length < keys.length ? this.#inOrder(wanted, keys, locks, held).then(work) : work();
-    working.then(leave, leave);
+    if (acquired.length < keys.length) for (const lock of acquired.splice(0)) release(locks, lock);
+    const working = acquired.length < keys.length ? this.#inOrder(wanted, keys, locks, acquired).then(work) : work();
+    working.then(releaseAll, releaseAll);
     return working;
   }
 
@@ -71,12 +71,12 @@ export class KeyLocks {
     for (const [namespace, { size }] of this.#locks) if (size === 0) this.#locks.delete(namespace);
   }
 
-  /** Acquires the locks in key order. Adds each lock to `held` as it is acquired, even if this method then throws. */
-  async #inOrder(wanted: WantedLock, keys: readonly string[], locks: KeyMap<Lock>, held: Lock[]): Promise<void> {
+  /** Acquires the locks in key order. Adds each lock to `acquired` immediately, even if this method then throws. */
+  async #inOrder(wanted: WantedLock, keys: readonly string[], locks: KeyMap<Lock>, acquired: Lock[]): Promise<void> {
     const { isExclusive, timeoutMs } = wanted;
     for (const key of keys.toSorted()) {
       const lock = lockOf(locks, key, isExclusive);
-      held.push(lock);
+      acquired.push(lock);
       if (isFree(lock, isExclusive)) {
         lock.holders += 1;
         continue;
@@ -118,9 +118,10 @@ function release(locks: KeyMap<Lock>, lock: Lock): void {
     locks.delete(lock.key);
     return;
   }
-  const sharers = waiting.findIndex(({ isExclusive }) => isExclusive);
-  const next = waiting.splice(0, sharers < 0 ? waiting.length : Math.max(1, sharers));
+  // Grant the lock to all shared waiters at the head of the queue, or to the first waiter alone if it is exclusive.
+  const firstExclusiveAt = waiting.findIndex(({ isExclusive }) => isExclusive);
+  const next = waiting.splice(0, firstExclusiveAt < 0 ? waiting.length : Math.max(1, firstExclusiveAt));
   lock.holders = next.length;
-  lock.isExclusive = sharers === 0;
+  lock.isExclusive = firstExclusiveAt === 0;
   for (const { enter } of next) enter();
 }

@@ -1,6 +1,9 @@
 /** Limits of a node, with their units and reasons. */
 
-/** How often a node sends each peer a ping with its replication progress. It is short because a person notices a delay of two pings. */
+/**
+ * How often a node sends each peer a ping with its replication progress. The interval is short, because a delay of
+ * two intervals is already noticeable to a user.
+ */
 export const PING_MS = 500;
 /** A peer that was silent for this long counts as disconnected: four pings, well above the longest round trip between regions. */
 export const SUSPECT_MS = 2_000;
@@ -29,8 +32,8 @@ export const UNFLAGGED_MS = 8_000;
  */
 export const FIRST_HELLO_MS = 1_000;
 /**
- * How long a store whose disk may be an old copy waits for hellos from all other stores. If any store
- * does not respond, this store takes a new id.
+ * How long a store whose disk may be an old copy waits for a hello (a peer's first message) from all other
+ * stores. If any store does not respond, this store takes a new id.
  */
 export const OLD_COPY_HELLOS_MS = 3_000;
 
@@ -56,7 +59,7 @@ export const STREAM_LIMITS: StreamLimits = {
 
 /** Limits for reservations on hot keys of strong namespaces. */
 export const RESERVATION_LIMITS = {
-  /** How long a reservation gives a caller between its read and its write: initially, and at most after the caller has needed longer. */
+  /** The time that a reservation allows between its read and its write. It grows up to `msMax` for a slow caller. */
   firstMs: 1_000,
   msMax: 10_000,
   /**
@@ -186,7 +189,7 @@ export const LEASE_KEPT_MS = 2_500;
 export interface CacheLimits {
   /** The registers for which a promised ballot is cached. The next change of such a register takes one round instead of two. */
   readonly ballotsMax: number;
-  /** The outcomes of transaction attempts, in each of the two generations of their cache. */
+  /** The cached outcomes of transaction attempts. The cache has an old and a new generation, each of this size. */
   readonly statusesMax: number;
   /** The keys that a quorum read has confirmed, so that they can be read locally under a lease. Each takes about 200 bytes plus the key. */
   readonly confirmedKeysMax: number;
@@ -220,7 +223,10 @@ export interface WatchLimits {
   readonly watchersInTurn: number;
   /** How many new or lagging watchers may read their own pages concurrently. */
   readonly readersMax: number;
-  /** For how many keys a watch source tracks when one of the key's concurrent values expires. Each takes about 200 bytes. */
+  /**
+   * When one of a key's concurrent values expires, watchers need an event although nothing is written. This limits the
+   * keys for which such an expiry time is tracked. Each takes about 200 bytes.
+   */
   readonly partialExpiriesMax: number;
 }
 

@@ -1,6 +1,9 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Clock } from '../../ports/clock.ts';
 
+// Limits how much work of one kind runs concurrently. The limit is called the *window*. It counts client requests, and
+// *clean-ups*: the background work that remains after a transaction has responded.
+
 /** A window's size is measured in places (units of work). One place is about the cost of a two-key transaction. */
 const SIZE = { min: 48, first: 256 };
 /** This many places remain available to requests even while clean-ups fill the window. */
@@ -8,6 +11,7 @@ const REQUESTS_MIN = 8;
 const CHECK_INTERVAL_MS = 20;
 /** A timer that fires this late indicates that the CPU is overloaded. */
 const LATE_MS = 40;
+/** Each check multiplies the window's size by one of these factors, depending on whether its timer fired late. */
 const FACTOR = { late: 0.75, inTime: 1.03 };
 /** While a window is full, further requests are rejected once `waiting` requests are queued and the oldest has waited for `ms`. */
 const OVERLOAD = [
@@ -73,7 +77,7 @@ export class LoadWindow {
 
   /**
    * Counts the clean-up after a transaction against the window, without making it wait for room. If
-   * clean-ups fell behind, all replicas would run them too, which triples the work.
+   * clean-ups fell behind, the other replicas would start to run them too, which triples the work.
    */
   async cleanUp<Result>(places: number, work: Promise<Result>): Promise<Result> {
     this.#cleanUps += places;
@@ -87,6 +91,7 @@ export class LoadWindow {
     }
   }
 
+  /** While enough work is running, measures how late a timer fires, and resizes the window accordingly. */
   #watch(): void {
     if (this.#isWatching || this.#running < SIZE.min / 2) return;
     const dueAtMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;

@@ -1,8 +1,8 @@
 import type { Clock } from '../../ports/clock.ts';
 
 /**
- * A smaller clock jump is ignored. Even if the machine slept this long between every two ticks, a
- * lease would expire at this node before it expires at its grantor.
+ * Jumps of the wall clock up to this size are ignored. That is safe for read leases: even if the machine slept this
+ * long between every two ticks, a lease would expire at this node before it expires at the node that granted it.
  */
 const JUMP_MS_MAX = 80;
 /** How many sleeps are kept. Older sleeps are merged into later ones, which can only overestimate an age. */
@@ -27,6 +27,7 @@ export class Sleeps {
   readonly #listeners: ((ms: number) => void)[] = [];
   #sleeps: readonly Sleep[] = [];
   #sleptMs = 0;
+  /** The wall-clock time minus the monotonic time, at the last comparison. */
   #wallAheadMs: number;
   #jumpedAtMs = Number.NEGATIVE_INFINITY;
 

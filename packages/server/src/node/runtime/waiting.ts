@@ -8,8 +8,10 @@ export interface QueuedRequest {
 }
 
 /**
- * Whether the request at the head of a queue should be rejected in favour of `last`. After a brief stall, a queue would otherwise
- * keep serving only requests that are about to time out. Those requests fail, and meanwhile the next ones age just as much.
+ * Whether the request at the head of a queue should be rejected in favour of `last`, the newest request. That is so if
+ * it has used over two thirds of its time, and `last` has more than twice as much time left. After a brief stall, a
+ * queue would otherwise keep serving only requests that are about to time out. Those requests fail, and meanwhile the
+ * next ones age just as much.
  */
 export function hasWaitedTooLong({ deadline: { leftMs }, hadMs }: QueuedRequest, last: QueuedRequest): boolean {
   return 3 * leftMs < hadMs && 2 * leftMs < last.deadline.leftMs;

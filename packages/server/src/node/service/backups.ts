@@ -32,7 +32,8 @@ export interface RestoreService {
   /**
    * Creates a hidden namespace to restore a backup into, and returns its id for `write`.
    * `DropService.replace` later swaps it with the live namespace of the same name.
-   * The new namespace's generation and key versions are higher than those of the namespace in the backup.
+   * The new namespace's key versions, and its generation (which counts the namespaces that have had this name), are
+   * higher than those of the namespace in the backup.
    * @throws INVALID_NAMESPACE
    */
   prepare(
@@ -71,7 +72,10 @@ export interface RestoredRecord {
   readonly key: string;
   /** Concurrent values, the winner first. */
   readonly values: readonly RestoredValue[];
-  /** The history of a strong key's register. A record with `past` needs no value, and its key may be that of a receipt. */
+  /**
+   * For a strong key: its version in the backup, and the requests with idempotency keys that it had applied. A record
+   * with `past` needs no value. Its key may be an internal one, which stores the result of a transaction for retries.
+   */
   readonly past?: RegisterPast | undefined;
   /** For an eventual key with partial updates: the writes that its values include. */
   readonly includes?: VersionVector | undefined;
@@ -90,7 +94,10 @@ export interface RestoreCounts {
   readonly kept: number;
   /** How many keys were skipped because all their values have expired. */
   readonly expired: number;
-  /** How many keys were skipped because they include changes that have not arrived from another store. Missing if there are none. */
+  /**
+   * How many keys were skipped because their values include partial updates (see `RestoredRecord.includes`) that have
+   * not arrived from another store yet. Absent if there are none.
+   */
   readonly postponed?: number;
 }
 
@@ -135,7 +142,8 @@ export interface StoreBackup {
   readonly share: number;
   /**
    * Why the backup failed, as a message for the operator. A retry in state `running` keeps the message until the target accepts a
-   * write. A backup in state `done` has a message if it obtained no cut (consistent restore point) with enough stores.
+   * write. A backup in state `done` has a message if too few stores took part in its snapshot for a
+   * consistent restore point.
    */
   readonly problem: string | null;
 }

@@ -37,7 +37,10 @@ export interface ChannelService {
   count(namespace: string, asked: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>>;
 }
 
-/** Shard channels have their own name space, separate from that of ordinary channels. Patterns never match them. */
+/**
+ * A `shard` channel is one of Redis's `SPUBLISH`. Its name is separate from ordinary channels, and no pattern matches
+ * it.
+ */
 export interface Channel {
   readonly kind: 'channel' | 'shard';
   readonly name: string;

@@ -21,7 +21,8 @@ export interface LayoutService {
   retire(store: string, options: RequestOptions): Promise<LayoutResult>;
   /**
    * Accepts that acknowledged writes may have been lost together with a majority of their replicas. If this node knows of no such
-   * loss, all disks may have been rolled back to a snapshot, so it raises the versions of all strong namespaces.
+   * loss, it assumes that all disks were rolled back to a snapshot together, which no node can detect. It then raises
+   * the key versions of all strong namespaces, so that no version is used twice.
    * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;

@@ -28,8 +28,9 @@ export interface NamespaceService {
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }>;
   /**
-   * Must be called before a command runs non-atomically, in several steps, because of `obstacle`. Counts the command.
-   * @throws `obstacle`, naming the setting, if the namespace is `atomicOnly`; also the same as `find`
+   * Asks whether a multi-key Redis command that cannot run atomically may run in several steps instead, and counts the
+   * command if so. `obstacle` is the error that says why it cannot run atomically.
+   * @throws `obstacle`, with a mention of the setting, if the namespace has `atomicOnly` set; also the same as `find`
    */
   permitNonAtomic(
     name: string,
@@ -100,6 +101,7 @@ export interface LedgerItem {
   readonly id: string;
   readonly key: string;
   readonly value: SeenValue;
+  /** When the value lost its conflict and moved to the ledger. */
   readonly hiddenAtMs: number;
 }
 

@@ -5,15 +5,15 @@ import type { Caller, RequestOptions } from './request.ts';
 /** The access rule of one service call: the permission that it requires, and how it appears in the audit log. */
 export interface PermissionRule {
   /**
-   * Checks the client's permission before the call runs. `named` are the call's arguments.
+   * Checks the client's permission before the call runs. `args` are the call's arguments.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  readonly check?: (guard: Guard, caller: Caller, ...named: never[]) => void;
+  readonly check?: (guard: Guard, caller: Caller, ...args: never[]) => void;
   /**
    * For a call whose permissions can be checked only while it runs, such as `update`. Returns the call's
    * arguments, with the checks added to its callbacks.
    */
-  readonly guardArguments?: (guard: Guard, caller: Caller, ...named: never[]) => readonly unknown[];
+  readonly guardArguments?: (guard: Guard, caller: Caller, ...args: never[]) => readonly unknown[];
   /**
    * For a call that takes a namespace and a list, and returns an outcome per item. Checks one item. The call
    * receives only the items that pass, and the outcome of every other item is its rejection error.
@@ -22,7 +22,7 @@ export interface PermissionRule {
   /** Filters the call's result, so that it contains only what the client may see. */
   readonly show?: (guard: Guard, result: never) => unknown;
   /** The name of the administrative action, if the call is such an action. It is logged with its outcome. */
-  readonly act?: string | ((...named: never[]) => string | undefined);
+  readonly act?: string | ((...args: never[]) => string | undefined);
   /** The index of the argument that names the action's target, for the log. Without one, the target is the whole cluster. */
   readonly target?: number;
 }
@@ -85,8 +85,8 @@ export const onKey = (...verbs: readonly Verb[]): PermissionRule => ({
 });
 
 /**
- * The rule for reading a key. A reservation blocks writers, so it is ignored for a client that has no
- * permission to write or delete the key.
+ * The rule for reading a key. A read can request a reservation of the key (the option `turn`), which blocks writers.
+ * So that option is removed for a client that has no permission to write or delete the key.
  */
 export const toReadKey: PermissionRule = {
   ...onKey('read'),
@@ -96,7 +96,7 @@ export const toReadKey: PermissionRule = {
       : given.with(-1, { ...caller, turn: undefined }),
 };
 
-/** Returns the options of a call on these keys, with `readOnlyKeys` if the client may not change them all. */
+/** Returns the options of a call on these keys, adding those that the client may not change as `readOnlyKeys`. */
 export function withReadOnlyKeys(
   guard: Guard,
   caller: Caller,

@@ -29,10 +29,12 @@ export class RequestTrace {
 
   /** Records a wait for another node, or for this node's store if `peer` is `undefined`. */
   recordWait(peer: CalledPeer | undefined, startMs: number, endMs: number): void {
-    const like = this.#waits.find((wait) => isSame(wait.peer, peer) && wait.startMs <= endMs && startMs <= wait.endMs);
-    if (like) {
-      like.startMs = Math.min(like.startMs, startMs);
-      like.endMs = Math.max(like.endMs, endMs);
+    const overlapping = this.#waits.find(
+      (wait) => isSame(wait.peer, peer) && wait.startMs <= endMs && startMs <= wait.endMs,
+    );
+    if (overlapping) {
+      overlapping.startMs = Math.min(overlapping.startMs, startMs);
+      overlapping.endMs = Math.max(overlapping.endMs, endMs);
     } else if (this.#waits.length < WAITS_MAX) this.#waits.push({ peer, startMs, endMs });
   }
 
@@ -47,7 +49,10 @@ export class RequestTrace {
     work.then(end, end);
   }
 
-  /** Adds the hops of a receipt that are not recorded yet. Waits that were recorded as they happened have more accurate times. */
+  /**
+   * Adds the calls to other nodes (hops) that a request's result lists. Skips those that were recorded as they
+   * happened, because those times are more accurate.
+   */
   addHops(hops: readonly (CalledPeer & { readonly atMs: number; readonly ms: number })[], startedAtMs: number): void {
     for (const hop of hops.filter((one) => !this.#waits.some(({ peer }) => isSame(peer, one))))
       this.recordWait(hop, startedAtMs + hop.atMs, startedAtMs + hop.atMs + hop.ms);

@@ -53,8 +53,8 @@ export const TRANSACTION_PERMISSIONS: PermissionRules<TransactionService> = {
       for (const operation of operations)
         for (const verb of verbsFor(operation)) guard.check({ verb, namespace, key: operation.key }, caller);
     },
-    // A read for update reserves ballots for its commit, so `forUpdate` is ignored for a client that has
-    // no permission to write or delete.
+    // A read with `forUpdate` obtains Paxos promises for its commit, which can delay other writers. So the flag is
+    // ignored for a client that has no permission to write or delete.
     guardArguments: (guard, caller, namespace: string, transaction: RequestedTransaction) => {
       const asked = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
       const keys = transaction.operations.map(({ key }) => key);

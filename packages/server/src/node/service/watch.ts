@@ -22,8 +22,12 @@ export interface WatchRequest {
   /** The position to resume from. `now` skips the initial state. */
   readonly cursor?: string | undefined;
   readonly withValues: boolean;
+  /** The interval between `progress` events. */
   readonly progressMs: number;
-  /** Set by a client that is looking for a better node than its current one. The watch is rejected unless this node's `reach` is higher. */
+  /**
+   * Set by a client that is looking for a better node than its current one. The watch is rejected unless this node can
+   * reach a higher fraction of the namespace's replicas than this.
+   */
   readonly reachAbove?: number | undefined;
 }
 
@@ -59,6 +63,7 @@ export interface ReadWait {
   readonly waitMs: number;
   /** The ETags of the versions that the client has. An older result never counts as new. */
   readonly tags?: readonly string[] | undefined;
+  /** Whether a result differs from what the client has, and so ends the wait. */
   readonly isNews: (result: KeyReadResult) => boolean;
   readonly reidentify: Reidentify;
   /** Resolves if the wait must end early, because the client has disconnected or the node is stopping. */

@@ -65,6 +65,7 @@ export interface NodeMetrics {
   readsByLease: number;
   readRepairs: number;
   writesAcknowledged: number;
+  /** Writes that were forwarded to another node. */
   writesPassedOn: number;
   conflicts: number;
   outcomesUnknown: number;
@@ -93,18 +94,26 @@ export interface NodeContext {
   readonly layoutFingerprint: number;
   readonly store: Store;
   readonly localStore: LocalStore;
+  /** The cases in which a majority of some keys' replicas lost their data. */
   readonly losses: Losses;
+  /** The key ranges that this store lost in corrupt files. */
   readonly lostKeys: LostKeys;
+  /** The stores that are known to have lost rows. */
   readonly incompleteStores: IncompleteStores;
+  /** Tracks whether this store may still hold values that were deleted elsewhere. */
   readonly missedDeletes: MissedDeletes;
   readonly valueCompressor: ValueCompressor;
   readonly catalog: Catalog;
   /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */
   readonly storeChunks: StoreChunks;
+  /** This store's claims, and the sessions that wait for them to advance. */
   readonly appliedSequences: AppliedSequences;
   readonly bootstrap: Bootstrap;
+  /** Keeps a store that started empty from serving until it has contacted its cluster. */
   readonly emptyStart: EmptyStart;
+  /** Detects that the nodes of one shared store use different databases. */
   readonly splitStore: SplitStore;
+  /** Tracks whether this store still lacks writes that were made while its node was down or partitioned. */
   readonly catchUp: CatchUp;
   readonly peers: Peers;
   readonly membership: Membership;
@@ -124,6 +133,7 @@ export interface NodeContext {
   readonly sleeps: Sleeps;
   /** For times that several nodes must agree on: when a value was written, and when it expires. */
   readonly clusterClock: ClusterClock;
+  /** Signs contexts, session tokens and cursors. */
   readonly seal: Seal;
   readonly hashes: Hashes;
   readonly log: Log;
@@ -136,12 +146,14 @@ export interface NodeContext {
   /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;
+  /** Whether stores may differ in ways that only anti-entropy repairs, and no replication stream. */
   readonly unstreamed: () => Unstreamed;
   /** What this node may do, and the reasons for any restriction. Always current, and reading it has no side effects. */
   readonly status: NodeStatus;
   /**
-   * Announces a write, and returns a promise to await while the store is not verified. If no peer has responded since the node
-   * started, the call makes the store take a new id. To check without that side effect, use `status`.
+   * Call this before a write. Returns a promise to await until the store is known to have lost no writes, or has a new
+   * id. If no peer has responded since the node started, the call makes the store take a new id. To check without that
+   * side effect, use `status`.
    */
   readonly askToWrite: () => Promise<void> | undefined;
 }

@@ -16,6 +16,10 @@ import { moreCertainOf, ownWritesOf, type Rollback, recordOwnWrites } from './ow
 import { SkippedStores } from './skipped-stores.ts';
 import { wasReadIncomplete } from './sources.ts';
 
+// A *bootstrap* copies a store's records from its peers. To *read* a peer is to receive its replication stream from the
+// beginning to the end. A store's replication *positions* say how far it has read each peer. A *refill* is a bootstrap
+// that an operator requests for a store that has lost rows. A *retired* store is one that was declared lost.
+
 /**
  * The key in the store's metadata that holds the state of its bootstrap. The value is the fingerprint of the layout under which the
  * store was last bootstrapped, or one of `FORGETTING`, `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
@@ -94,15 +98,16 @@ export class Bootstrap {
   readonly skipped: SkippedStores;
   readonly #dependencies: BootstrapDependencies;
   readonly #fingerprint: string;
+  /** Whether the node takes its layout from the cluster instead of its cluster file. */
   #followsRunning = false;
   /** True during the last step of a bootstrap: all records have been copied, and those that the peers have removed are being removed here. */
   isEnding = false;
   /** True from the start of a repeated bootstrap until the reset of the replication positions is on disk. */
   #mustForget = false;
   #isForgetting = false;
-  /** Held in memory while `#mustForget` is set, and on disk afterwards. */
+  /** Whether a rollback of the disk caused this bootstrap. In memory while `#mustForget` is set, then on disk. */
   #rollback: Rollback | undefined;
-  /** Like `#rollback`, held in memory while `#mustForget` is set, and on disk afterwards. */
+  /** See `currentUpTo`. In memory while `#mustForget` is set, then on disk. */
   #currentUpTo: Sequence | undefined;
   /**
    * How many bootstraps this process has started. An asynchronous step reads this number before and
@@ -163,7 +168,10 @@ export class Bootstrap {
     return !this.isBootstrapped() && this.currentUpTo === undefined;
   }
 
-  /** Set while the store is being bootstrapped because its disk is, or may be, an older copy. */
+  /**
+   * Set while the store is being bootstrapped because its disk is, or may be, an older copy.
+   * Says whether that is proven, and up to which sequence the disk has the writes of each of its former ids.
+   */
   get rollback(): AnnouncedRollback | undefined {
     const found = this.#mustForget ? this.#rollback : undefined;
     if (!found && !this.#hasBegunAgain) return undefined;
@@ -198,7 +206,8 @@ export class Bootstrap {
     if (this.isBootstrapped()) return;
     const former = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     const { isNew, sequence, shared } = this.#dependencies.store;
-    // Only a repeated bootstrap checks whether existing records were deleted elsewhere.
+    // A database with records but no metadata looks new. Treat its bootstrap as a repeated one, because only that kind
+    // checks whether existing records were deleted elsewhere.
     if (shared && isNew && sequence > 0) await this.begin('its database has records, but had lost its metadata');
     if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN))
       await this.begin('the layout has changed', undefined, this.currentUpTo);
@@ -253,9 +262,10 @@ export class Bootstrap {
   /**
    * Inherits the peers' claims about stores that no longer exist. Such stores send no stream that would
    * raise this store's claims, but the bootstrap has copied their writes from the peers.
-   * The claims of peers that were read before a restart are lost. If all stores were read, this store
-   * has every surviving write of its former ids, so the peers' current claims about those ids count too.
-   * Otherwise a second bootstrap would follow immediately.
+   * Those claims are collected in memory, so a restart loses the claims of the peers that were read before it. But if
+   * all stores were read, this store has every surviving write of its former ids, so it also inherits the peers'
+   * current claims about those ids. Without them it would seem to lack its own writes, and would bootstrap again
+   * immediately.
    */
   async #inheritClaims(count: number, hasReadAll: boolean): Promise<void> {
     const own = storeNameOf(this.#dependencies.store.id);
@@ -425,7 +435,8 @@ export class Bootstrap {
    * One exception is a retired peer that has returned with a new disk. That peer has no acknowledged
    * write, so it may stay unread. Waiting for it would deadlock: it can be read only after a majority
    * has readmitted it, and that majority may need this store.
-   * A refill may leave any retired peer unread. The store keeps its data, and was already voting with less data before the refill.
+   * A refill may leave any retired peer unread. That is safe because the store keeps its data, so it has at least
+   * the data with which it voted before the refill.
    */
   mayFinishWithout(stores: readonly StoreName[]): boolean {
     const { catalog, peers, store } = this.#dependencies;

@@ -12,13 +12,14 @@ const COPYING_ENTRY = 'copying-data';
 
 /**
  * Tracks whether a store that started empty may serve yet. If it reaches no peer, it cannot distinguish a new
- * cluster from a network partition. So with `emptyNodesWait` it serves nothing until it has contacted a store
- * with data, or a majority of the stores, which then form a new cluster.
+ * cluster from a network partition. So if the setting `emptyNodesWait` is on, it serves nothing until it has
+ * contacted a store with data, or a majority of the stores, which then form a new cluster.
  */
 export class EmptyStart {
   readonly #store: Store;
   readonly #peers: Peers;
   readonly #bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>;
+  /** Whether the wait has ended for good, or was never needed. */
   #isOver: boolean;
   #isRecording = false;
 
@@ -31,7 +32,8 @@ export class EmptyStart {
 
   get isWaiting(): boolean {
     if (this.#isOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
-    // `versions` is set only by a ping. A ping also makes this node fetch the definition of `default` before its first write.
+    // A peer counts only once its first ping has arrived, which sets `versions`. That ping also makes this node fetch
+    // the definition of the namespace `default`, which it needs before its first write.
     const isMet = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
     if ([...this.#peers.all()].some((peer) => isMet(peer) && hasData(peer))) return false;
@@ -47,7 +49,7 @@ export class EmptyStart {
     return Boolean(this.#store.metadataEntry(COPYING_ENTRY)) || [...this.#peers.all()].some(hadData);
   }
 
-  /** Once the wait has ended, a lost connection does not restart it. */
+  /** Makes the end of the wait final, so that a lost connection does not restart it. Also saves `COPYING_ENTRY`. */
   onTick(): void {
     this.#isOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
     if (this.#isRecording || !this.isCopyingData) return;
@@ -58,6 +60,7 @@ export class EmptyStart {
     });
   }
 
+  /** Ends the wait at an operator's request. */
   skip(): Promise<void> {
     return this.#store.setMetadataEntry(ALONE_ENTRY, 'yes');
   }

@@ -9,7 +9,10 @@ import type { Store } from '../../../ports/store.ts';
 
 const OWN_WRITES_ENTRY = 'own-writes';
 
-/** How certain a store is that its disk was rolled back to a snapshot. A disk that was only moved is suspected too. */
+/**
+ * How certain a store is that its disk was rolled back to a snapshot. A moved disk looks the same, so it is
+ * `suspected`.
+ */
 export type Rollback = 'suspected' | 'proven';
 
 interface OwnWrites {
@@ -25,7 +28,7 @@ export function ownWritesOf(store: Store, found: Rollback | undefined, isBootstr
   return { rollback: moreCertainOf(rollback, found), held: vectorEntries(vectorOf([...held, ...formerClaims(store)])) };
 }
 
-/** Call this before a bootstrap resets the claims. */
+/** Saves the rollback state and the claims about former ids. Call this before a bootstrap resets the claims. */
 export async function recordOwnWrites(store: Store, own: OwnWrites): Promise<void> {
   if (own.rollback || own.held.length > 0 || store.metadataEntry(OWN_WRITES_ENTRY))
     await store.setMetadataEntry(OWN_WRITES_ENTRY, JSON.stringify(own));

@@ -5,11 +5,13 @@ import type { Catalog } from '../catalog/catalog.ts';
 import { changePositions } from '../metadata/positions.ts';
 
 /**
- * The stores that the first bootstrap of a new disk has not read. Each stays listed until it has
- * reported its claims (replication watermarks).
- * Such a store may have replicated further from the lost disk than the others. That normally proves that this disk lacks writes,
- * and starts another bootstrap. But a store that shares no key with this store has none of those writes. Leaving the quorums for
- * another bootstrap would gain nothing, and would be reported as a lost majority if another disk were replaced meanwhile.
+ * Avoids a needless second bootstrap after a lost disk was replaced. The new disk's first bootstrap may finish without
+ * some unreachable stores. This class lists those *skipped* stores, each until it has reported its claims (replication
+ * watermarks).
+ * A skipped store may report a higher claim about the lost disk than this store has. That normally proves that this
+ * store lacks writes, and starts another bootstrap. But a store that shares no key with this one has none of those
+ * writes, so this store only inherits the claim. Another bootstrap would gain nothing. It would also take this store
+ * out of its quorums, which would be reported as a lost majority if another disk were replaced meanwhile.
  * The list is kept only in memory, because after a restart the disk may really be an older copy.
  */
 export class SkippedStores {
@@ -22,12 +24,14 @@ export class SkippedStores {
     this.#catalog = catalog;
   }
 
-  /** A database can lose commits without a restart, so nothing is kept for a shared store. */
+  /** Replaces the list. It stays empty for a shared store, whose database can lose commits while this node runs. */
   reset(names: readonly StoreName[] = []): void {
     this.#names = new Set(this.#store.shared ? [] : names);
   }
 
-  /** Call this when a peer's claims about this store's earlier ids do not exceed this store's own claims. */
+  /**
+   * Unlists a store, once it has reported claims about this store's earlier ids that do not exceed this store's own.
+   */
   forget(name: StoreName): void {
     this.#names.delete(name);
   }
@@ -36,7 +40,8 @@ export class SkippedStores {
   get areUnrelated(): boolean {
     const catalog = this.#catalog;
     if (this.#names.size === 0 || catalog.change || catalog.layout.hasRetired) return false;
-    // Ignores the replicas of definitions: every store has all definitions, and fetches any that it has missed.
+    // Skip the first list, which is for the cluster's definitions (such as namespace settings). Every store has all of
+    // those, and fetches any that it has missed.
     const [, ...ofKeys] = catalog.replicaListsOf(storeNameOf(this.#store.id));
     return !ofKeys.some((replicas) => replicas.some(({ store }) => this.#names.has(store)));
   }

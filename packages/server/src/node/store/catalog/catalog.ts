@@ -37,7 +37,8 @@ export interface DecidingLayout {
 }
 
 /**
- * Maps keys to stores, using the namespace definitions and the layout that this node knows.
+ * Maps keys to stores, using the namespace definitions and the layout that this node knows. The definitions are
+ * themselves stored as keys of an internal namespace, `CATALOG_NAMESPACE`, which every store holds.
  * The *replicas* of a key serve it and form its quorums. Its *holders* are the stores that receive its writes. They are the same
  * stores, except during a layout change, when the holders also include stores that are gaining or losing the key.
  */
@@ -45,6 +46,7 @@ export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
   readonly #hashes: Hashes;
   readonly #self: StoreName;
+  /** All stores that form quorums. They are the replicas of the catalog's keys. */
   #everyStore: readonly Replica[];
   /** Caches whether a store holds every key of a namespace, as when it is alone in its region. Then no key has to be hashed to place it. */
   #wholeHolders = new WeakMap<Namespace, Map<StoreName, boolean>>();
@@ -97,9 +99,9 @@ export class Catalog extends KnownDefinitions {
     const isNew = this.change?.isNew(this.#self) ?? false;
     return layouts.map(({ regions }, at) => {
       const stores = regions.flatMap((region) => region.stores.map(({ name }) => name));
-      const isBefore = layouts.length > 1 && at === 0;
+      const isOldLayout = layouts.length > 1 && at === 0;
       const counts = this.held().map(({ placement, movingFrom = placement }) => {
-        const wanted = isBefore ? movingFrom : placement;
+        const wanted = isOldLayout ? movingFrom : placement;
         return regions.reduce((sum, { name }) => sum + replicasIn(wanted, name), 0);
       });
       return {
@@ -206,8 +208,8 @@ export class Catalog extends KnownDefinitions {
    */
   replicasRequiredForGc(key: RecordKey): readonly Replica[] {
     const replicas = this.replicas(key);
-    const isAnyAway = replicas.some(({ store }) => this.layout.isRetiredAndAway(store));
-    return isAnyAway ? replicas.filter(({ store }) => !this.layout.isRetiredAndAway(store)) : replicas;
+    const isAnyRetired = replicas.some(({ store }) => this.layout.isRetiredAndAway(store));
+    return isAnyRetired ? replicas.filter(({ store }) => !this.layout.isRetiredAndAway(store)) : replicas;
   }
 
   /**
@@ -287,7 +289,9 @@ export class Catalog extends KnownDefinitions {
     return this.isHeldBy(this.#self, key);
   }
 
-  /** The number that new versions of the key must exceed: see `Namespace.versionBase`. */
+  /**
+   * The number that new versions of a strong key must exceed, so that none is reused after a restore or a data loss.
+   */
   versionBaseOf(key: RecordKey): number {
     const namespace = this.byId(namespaceIdOf(key));
     return namespace === 'dropped' ? 0 : (namespace?.versionBase ?? 0);

@@ -89,9 +89,12 @@ export class KnownDefinitions {
   fingerprint = 0;
   /** `false` as long as no namespace has had a quota. */
   mayHaveQuotas = false;
-  /** Set while this node does not know which definition of the namespace `default` applies. `get` then returns `undefined` for it. */
+  /**
+   * Set while this node does not know whether the namespace `default` still has its built-in definition, or the cluster
+   * has changed it. `get` then returns `undefined` for that namespace.
+   */
   isDefaultWithheld = false;
-  /** How many rows this node's store has for the definition of `default`. */
+  /** 1 if this node's store has a row with the definition of `default`, and otherwise 0. */
   rowsOfDefault = 0;
   #listener: Partial<CatalogListener> = {};
   /** The layout that the nodes agreed on, and the retired stores. */
@@ -119,6 +122,7 @@ export class KnownDefinitions {
     return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
   };
 
+  /** Stores the generations of a name, and updates the lookups by id and by name. */
   #hold(name: string, entry: NameGenerations): void {
     this.#names.set(name, entry);
     for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
@@ -191,6 +195,7 @@ export class KnownDefinitions {
     return Number(BigInt.asUintN(32, this.#hashes.text(`${name}:${version}`)));
   }
 
+  /** Applies a new definition of a namespace, and notifies the listener of drops and placement changes. */
   #set(name: string, definition: Definition): void {
     const before = this.#names.get(name);
     const former = this.#byName.get(name);

@@ -20,8 +20,9 @@ export interface ScanDependencies {
 }
 
 /**
- * Keeps the digests and sizes of one namespace, in chunks of adjacent keys. To "scan" a chunk is to read its records and compute
- * these values. A write either adjusts them incrementally, or leaves its chunk stale until the next scan.
+ * Keeps the digests (for anti-entropy) and sizes of one namespace, in chunks of adjacent keys. A key's hash decides
+ * whether a chunk ends at that key. To "scan" a chunk is to read its records and compute these values. A write either
+ * adjusts them incrementally, or leaves its chunk stale until the next scan.
  */
 export class NamespaceChunks {
   readonly list: ChunkList;
@@ -74,7 +75,7 @@ export class NamespaceChunks {
     return !record || this.#countRow(chunk, key, keyHash, record, 1);
   }
 
-  /** Returns false for a corrupt row. */
+  /** Adds a row to the chunk's digests and sizes, or subtracts it if `sign` is -1. Returns false for a corrupt row. */
   #countRow(
     chunk: Chunk,
     key: RecordKey,
@@ -119,12 +120,12 @@ export class NamespaceChunks {
     try {
       let end = chunk.upTo;
       let scanned = emptyChunk(end, 0);
-      let begins = after;
+      let chunkStart = after;
       const put = (upTo: RecordKey): void => {
-        this.list.put(begins, { ...scanned, upTo, scannedAtMs: clock.monotonicMs() }, reading.endChunk(upTo));
-        [begins, scanned] = [upTo, emptyChunk(end, 0)];
+        this.list.put(chunkStart, { ...scanned, upTo, scannedAtMs: clock.monotonicMs() }, reading.endChunk(upTo));
+        [chunkStart, scanned] = [upTo, emptyChunk(end, 0)];
       };
-      while (begins !== end) {
+      while (chunkStart !== end) {
         reading.isReading = true;
         const { rows, isComplete } = await store.scan(above(reading.upTo), end === this.#end ? end : above(end), PAGE);
         reading.isReading = false;
@@ -135,11 +136,11 @@ export class NamespaceChunks {
           if (!this.#countRow(scanned, key, keyHash, record, 1, wallMs)) rules.onCorrupt(key);
           if (endsChunk(keyHash, rules.chunkKeys)) put(key);
         }
-        if (begins !== after && clock.monotonicMs() >= untilMs) return;
+        if (chunkStart !== after && clock.monotonicMs() >= untilMs) return;
         if (!isComplete) await yieldToOthers(clock);
         else if (end === this.#end) put(end);
         // The key that ended this chunk has been removed, so the chunk now extends to the end of the next one.
-        else if (begins !== end) end = this.#chunkAfter(end).chunk.upTo;
+        else if (chunkStart !== end) end = this.#chunkAfter(end).chunk.upTo;
       }
     } finally {
       this.list.reading = undefined;

@@ -1,4 +1,6 @@
-// Saves a store's digests for the node's next start. Without them, the node would rescan the whole store.
+// Saves a store's anti-entropy digests for the node's next start. Without them, the node would rescan the whole store.
+// Digests and sizes are kept per *chunk*, a range of adjacent keys. A chunk has one digest per peer, which covers the
+// keys that this store shares with that peer.
 
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
 import { type ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
@@ -30,10 +32,11 @@ type SavedChunk = readonly [
 
 export interface SavedNamespace {
   readonly id: NamespaceId;
-  /** Identifies the rules by which the chunks were scanned. Under different rules, the chunks are invalid. */
+  /** A hash of the chunk size and the placement when the chunks were computed. If either changes, they are invalid. */
   readonly rules: string;
   /**
-   * Lists of stores. A chunk's digest for two stores is the sum of its digests for all lists that contain both.
+   * The lists of stores to which the chunks' `digests` refer by index. The digest of the keys that two stores share is
+   * the sum of a chunk's digests for all lists that contain both stores.
    * Release 0.8.0 saves one list per replica set, and reads these lists by the same rule.
    */
   readonly holders: readonly (readonly StoreName[])[];
@@ -78,7 +81,7 @@ export function restoreChunks(list: ChunkList, saved: SavedNamespace, digests: P
   }
 }
 
-/** Call this once the store accepts no more writes. */
+/** Writes the chunks to the store's metadata. Call this at shutdown, once the store accepts no more writes. */
 export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespace>): Promise<void> {
   const lines = [stateOf(store)];
   let length = 0;
@@ -102,8 +105,8 @@ export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
 }
 
 /**
- * Must run before any row is removed, because removals do not change the store's sequence. The
- * metadata entry also contains keys, which may be erased later.
+ * Deletes the saved chunks. Must run before any row is removed: removals do not change the store's sequence, so the
+ * outdated chunks would still look valid. The entry also contains key names, which must not outlive an erasure.
  */
 export async function forgetChunks(store: Store): Promise<void> {
   if (store.metadataEntry(CHUNKS_ENTRY)) await store.setMetadataEntry(CHUNKS_ENTRY, '');

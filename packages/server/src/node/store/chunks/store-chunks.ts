@@ -25,7 +25,7 @@ import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
 /** A namespace with fewer chunks is not saved, because checking the replicas of all its partitions usually costs more than a scan. */
 const SAVED_CHUNKS_MIN = 4;
 
-/** How much of a namespace one spot check rereads: about 8,000 keys. */
+/** How much of a namespace one call of `spotCheck` schedules for a rescan: about 8,000 keys. */
 const SPOT_CHECK = { chunksMax: 16, bytesMax: 16 * 1024 * 1024 };
 
 /** The size of a namespace in this node's store. */
@@ -98,7 +98,8 @@ export class StoreChunks {
     const store = this.#store;
     if (store.onRowChanges) store.onRowChanges(this.#onRowChanges);
     else store.onCommit(({ rows }: StoreCommit) => this.#flag(rows.map(({ key }) => key)));
-    // A full disk is reported elsewhere. A digest that still includes a removed row only makes a comparison rescan its chunk.
+    // The saved chunks are loaded, so delete them from disk. A failure is harmless: a full disk is reported elsewhere,
+    // and a digest that still includes a removed row only makes anti-entropy rescan its chunk.
     forgetChunks(store).catch(() => undefined);
   }
 
@@ -109,6 +110,7 @@ export class StoreChunks {
     for (const change of changes) {
       const id = namespaceIdOf(change.key);
       const chunks = this.#namespaces.get(id)?.chunks ?? (this.#saved.has(id) ? this.of(id) : undefined);
+      // If the chunk could not be adjusted, still update the namespace's size, because quotas depend on it.
       if (chunks?.adjust(change, hasTime) || !this.#catalog.mayHaveQuotas) continue;
       const growth = growthBy(
         change.key,
@@ -198,7 +200,7 @@ export class StoreChunks {
 
   /**
    * Flags the least recently scanned chunks as stale, if their scans are at least `ageMs` old. Other programs can
-   * delete rows from a database, which no digest would otherwise reveal before the weekly scan.
+   * delete rows from a database, which no digest would otherwise reveal before the weekly scan of all records.
    */
   spotCheck(id: NamespaceId, ageMs: number): void {
     const list = this.#store.shared && this.of(id)?.list;

@@ -21,11 +21,15 @@ interface Dependencies {
    * sessions stop waiting for a write that was lost with that disk.
    */
   readonly hasAllOfLostStores: () => boolean;
-  /** Like `hasAllOfLostStores`, for a retired store, and for keys whose replicas all satisfy `matters`. False if `id` is not retired. */
+  /**
+   * Like `hasAllOfLostStores`, for the retired (declared lost) store `id`, and only for keys whose replicas all
+   * satisfy `matters`. False if `id` is not retired.
+   */
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
   /**
    * Whether this store is bootstrapped, and its peers have confirmed that its disk is not an older copy.
-   * The store then has all settled writes.
+   * The store then has all *settled* writes: those that every store had, and that session tokens therefore replace with
+   * the single entry `SETTLED`.
    */
   readonly isIntact: () => boolean;
 }
@@ -69,8 +73,8 @@ export class AppliedSequences {
   }
 
   /**
-   * The sequence up to which this store has merged all writes of `store`. It includes any deferred
-   * claim, which is not durable, so never report it to a peer.
+   * The sequence up to which this store has merged all writes of `store`. It includes any deferred claim, which is
+   * only in memory until the next commit, so never report the result to a peer.
    */
   appliedOf = (store: StoreId): Sequence => {
     if (store === this.#store.id) return this.#store.sequence;

@@ -5,11 +5,15 @@ import { SETTLED, type SessionToken } from '@meridian/core/replication/quorums/s
 import type { Deadline } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../context.ts';
 
+// A replica serves a session only once it has all writes that the session has seen. This file handles sessions that
+// wait in vain, usually because the store that made those writes is down.
+
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self'>;
 
 /** A session, and the stores that may have written the keys that it requests. */
 export interface WaitingSession {
   readonly token: SessionToken;
+  /** Whether the writes of this store are relevant to the request. */
   readonly matters: (store: StoreName) => boolean;
 }
 
@@ -35,7 +39,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
   if (writers.length === 0)
     return new MeridianError(
       'SESSION_NOT_COVERED',
-      'No replica received all writes that this session has seen in time. Try again later.',
+      'The request timed out before any replica had received all writes that this session has seen. Try again later.',
     );
   const isRetired = (name: StoreName): boolean => catalog.layout.isRetiredAndAway(name);
   const retired = writers.filter(isRetired);
@@ -43,7 +47,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
   const down = retired.length > 0 ? replicasDown : writers;
   const cause =
     retired.length > 0
-      ? `This session depends on writes of the retired store ${retired.join(', ')}, which the other replicas must first compare.`
+      ? `This session depends on writes of the retired store ${retired.join(', ')}, which the other replicas must first exchange through anti-entropy repair.`
       : `This session depends on writes of the store ${down.join(', ')}, which is unreachable.`;
   const remedy =
     down.length > 0

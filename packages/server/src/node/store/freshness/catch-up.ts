@@ -27,6 +27,7 @@ const CATCH_UP_MS_MAX = 60_000;
  */
 interface Backlog {
   readonly id: StoreId;
+  /** The backlog spans that store's sequences from this store's stream cursor (`from`) to its latest write (`to`). */
   readonly from: Sequence;
   readonly to: Sequence;
   /**
@@ -45,7 +46,9 @@ export class CatchUp {
   readonly #context: Dependencies;
   readonly #backlogs = new Map<StoreName, Backlog>();
   #isBehind = true;
+  /** Whether the node still delays its readiness. */
   #isWaiting = true;
+  /** When the node started, or was last partitioned from its peers. */
   #returnedAtMs = 0;
   #tickedAtMs = 0;
   /** Peer reports from before this time do not cover the node's absence. */
@@ -121,6 +124,7 @@ export class CatchUp {
     this.#backlogs.set(storeName, { id, from: this.#positionOf(id).cursor, to: sequence, claims });
   }
 
+  /** Whether this store's backlog from `name` is still arriving, and fast enough to finish within `CATCH_UP_MS_MAX`. */
   #isExpectedSoon(name: StoreName): boolean {
     const { clock, peers } = this.#context;
     const backlog = this.#backlogs.get(name);
@@ -133,6 +137,7 @@ export class CatchUp {
     return spentMs < STREAM_START_MS + done * (CATCH_UP_MS_MAX - STREAM_START_MS);
   }
 
+  /** Whether this store may lack writes that `neighbours`, the other stores of its region, had when it reconnected. */
   #lagsRegion(neighbours: readonly StoreName[]): boolean {
     const { peers } = this.#context;
     const live = neighbours.filter((name) => peers.isStoreLive(name));
@@ -143,7 +148,10 @@ export class CatchUp {
     });
   }
 
-  /** The writes of a replaced or retired disk arrive through anti-entropy, and this store's claim may never cover them. */
+  /**
+   * Whether this store lacks writes of `id` up to `sequence`. Always false for a replaced or retired disk, because its
+   * writes arrive through anti-entropy, and this store's claim may never cover them.
+   */
   #lacks(id: StoreId, sequence: Sequence): boolean {
     const { peers, isRetired } = this.#context;
     const peer = peers.ofStore(storeNameOf(id));

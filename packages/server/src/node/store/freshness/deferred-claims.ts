@@ -2,7 +2,10 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
-/** An origin store's report that none of its writes above `from` and up to `to` concerns this store. */
+/**
+ * A report from an *origin* (a store that replicates to this one) that none of its writes above `from` and up to `to`
+ * concerns this store.
+ */
 interface DeferredClaim {
   readonly from: Sequence;
   readonly to: Sequence;
@@ -11,8 +14,9 @@ interface DeferredClaim {
 }
 
 /**
- * Holds claims (replication watermarks) that cover no new row in memory until the store's next commit. In a large cluster most
- * writes concern only a few stores, and syncing such claims would make every write cost a sync on every disk.
+ * A claim (replication watermark) also advances over writes to keys that this store does not hold. Such an advance
+ * brings no row, so it is *deferred*: kept in memory until the store's next commit. In a large cluster most writes
+ * concern only a few stores, and syncing every advance would make each write cost a sync on every disk.
  * Invariants:
  * - A deferred claim is true of the data on disk, so this node's requests may rely on it. A crash loses only the claim, and no data.
  * - Peers, backups and garbage collection see only `Store.positions`, which is durable.
@@ -33,7 +37,7 @@ export class DeferredClaims {
   /** Adds the deferred claim to a stored position, unless that position has been reset or is already past the claim. */
   extend(origin: StoreId, stored: StreamPosition | undefined): StreamPosition | undefined {
     const deferred = this.#deferred.get(origin);
-    if (!deferred || !isAtRest(stored) || stored.applied < deferred.from || stored.applied >= deferred.to)
+    if (!deferred || !hasReadToEnd(stored) || stored.applied < deferred.from || stored.applied >= deferred.to)
       return stored;
     return { cursor: deferred.to, applied: deferred.to, isFilled: true };
   }
@@ -42,7 +46,7 @@ export class DeferredClaims {
   defer(origin: StoreId, from: Sequence, to: Sequence, nowMs: number): boolean {
     const stored = this.#store.positions.get(origin);
     const known = this.extend(origin, stored);
-    if (!isAtRest(stored) || known?.applied !== from || to <= from) return false;
+    if (!hasReadToEnd(stored) || known?.applied !== from || to <= from) return false;
     const sinceMs = known === stored ? nowMs : (this.#deferred.get(origin) as DeferredClaim).sinceMs;
     this.#deferred.set(origin, { from: stored.applied, to, sinceMs });
     return true;
@@ -70,6 +74,7 @@ export class DeferredClaims {
     return { writes, positions, notes, leadsToRemoval, workBytes, result } as UpdateDecision<Result>;
   }
 
+  /** Drops the deferred claims that no longer add anything to the stored positions. */
   forgetSaved(): void {
     for (const origin of this.#deferred.keys())
       if (this.positionOf(origin) === this.#store.positions.get(origin)) this.#deferred.delete(origin);
@@ -77,6 +82,6 @@ export class DeferredClaims {
 }
 
 /** Whether the stream has reached the end of the origin's index. Otherwise some merged rows may not be covered by a claim yet. */
-function isAtRest(position: StreamPosition | undefined): position is StreamPosition {
+function hasReadToEnd(position: StreamPosition | undefined): position is StreamPosition {
   return position?.isFilled === true && position.cursor === position.applied;
 }

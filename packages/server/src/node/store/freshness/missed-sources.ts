@@ -4,12 +4,17 @@ import { FIRST_HELLO_MS } from '../../runtime/limits.ts';
 import { isDoneWithin } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
+// After an outage, a store lacks the writes that it missed until replication has caught up. Meanwhile, a request
+// fetches its key from other replicas first. This file chooses those replicas.
+
 type Dependencies = Pick<NodeContext, 'catchUp' | 'peers' | 'self'>;
 
 /**
- * Returns the stores to query for a key's missed writes, and how many must respond. Each write of a region is on a majority of
- * the region's replicas. If this store is the region's only replica, the region's other stores have sent their writes to other
- * regions. Other regions are queried only until the node is ready, because a ready node promises local latency.
+ * Returns the stores to query for a key's missed writes, and how many must respond. The goal is to find the writes
+ * that this region acknowledged:
+ * - If the region has other replicas of the key, each such write is on a majority of them, so a majority is queried.
+ * - If this store is the region's only replica, the region's other nodes forwarded their writes to other regions. Those
+ *   are queried only until the node is ready, because a ready node promises local latency.
  */
 export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
   const others = replicas.filter(({ store }) => store !== self.store);
@@ -26,6 +31,6 @@ export function untilConnected(
   stores: readonly StoreName[],
   needed: number,
 ): Promise<unknown> {
-  const meetingMs = (lifecycle.startedAtMs ?? 0) + FIRST_HELLO_MS - clock.monotonicMs();
-  return isDoneWithin(clock, meetingMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
+  const waitMs = (lifecycle.startedAtMs ?? 0) + FIRST_HELLO_MS - clock.monotonicMs();
+  return isDoneWithin(clock, waitMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
 }

@@ -7,6 +7,10 @@ import { UNFLAGGED_MS } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../catalog/catalog.ts';
 import type { NodeContext } from '../context.ts';
 
+// Computes how stale a local read can be, from the progress that peers report in their pings.
+// In a strong namespace, a proposer sends the replicas a *notice* once consensus has chosen a value. The notice can
+// arrive before the value itself, which arrives by replication within `UNFLAGGED_MS` at the latest.
+
 type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
 type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
 
@@ -30,9 +34,9 @@ export function isWrittenByReplicasOnly(
 }
 
 /**
- * The staleness of this store's row for a key. In a strong namespace, `stalenessMs` counts a value as soon as this
- * node is notified that it was chosen, but the value itself may arrive later, at worst by replication. So only a
- * reader that checks its key for such a value may report that lower bound on staleness.
+ * The staleness of this store's row for a key. In a strong namespace, this is `UNFLAGGED_MS` more than
+ * `stalenessMs`, which counts a value as present as soon as its notice has arrived, although the row may still lack it.
+ * A reader may report the smaller number only if it checks that its key has no such outstanding value.
  */
 export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
   return rowStalenessMsIn(context, namespaceOf(context, namespaceIdOf(key)), key);
@@ -78,30 +82,30 @@ export function stalenessMsIn(
   namespace: NamespaceKind | undefined,
   writers?: readonly StoreName[],
 ): number | null {
-  const ofRegisters = namespace?.mode === 'strong';
+  const isStrong = namespace?.mode === 'strong';
   let oldestMs = Number.POSITIVE_INFINITY;
   const stores = writers?.map((name) => [name, peers.nodesOf(name)] as const) ?? peers.otherStores();
   for (const [, nodes] of stores) {
     const node = nodes[0];
     if (!node || peers.sharesStore(node)) continue;
     if (namespace && replicasPerRegion(namespace, node.region) === 0) continue;
-    const latestMs = latest(nodes, ofRegisters);
+    const latestMs = latest(nodes, isStrong);
     if (latestMs === undefined) return null;
-    oldestMs = Math.min(oldestMs, ofRegisters ? registersFreshAtMs(nodes, latestMs) : latestMs);
+    oldestMs = Math.min(oldestMs, isStrong ? registersFreshAtMs(nodes, latestMs) : latestMs);
   }
   const nowMs = clock.monotonicMs();
-  // The other nodes of this store also get values chosen, and the store's rows reflect that only later.
-  const siblings = peers.sharingStore();
-  if (ofRegisters && siblings.length > 0) oldestMs = Math.min(oldestMs, registersFreshAtMs(siblings, nowMs));
+  // Other nodes that share this store also propose values, and the store's rows show only later that those were chosen.
+  const sharingNodes = peers.sharingStore();
+  if (isStrong && sharingNodes.length > 0) oldestMs = Math.min(oldestMs, registersFreshAtMs(sharingNodes, nowMs));
   // A report is timestamped by the ping that preceded it, so a report sent before a sleep still counts as old when it arrives.
   const sleptMs = sleeps.sleptSinceMs(oldestMs, nowMs);
   return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(nowMs - oldestMs + sleptMs));
 }
 
 /**
- * Each node of a shared store sends the notices for its own proposals, so no node can vouch for
- * another. But values that an unreachable node got chosen arrive by replication within `UNFLAGGED_MS`.
- * `latestMs` is the latest time for which any node of that store vouches.
+ * The time up to which this node knows of all chosen values that the nodes of one store proposed. Each node sends
+ * notices only for its own proposals, so the node with the oldest report decides. But the values of an unreachable node
+ * arrive by replication, so the result is at most `UNFLAGGED_MS` before `latestMs`, the newest report of any of them.
  */
 function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
   let earliestMs = latestMs;
@@ -110,10 +114,10 @@ function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
 }
 
 /** The latest time at which this store was known to be caught up with another store, over all nodes of that store. */
-function latest(nodes: readonly Peer[], ofRegisters: boolean): number | undefined {
+function latest(nodes: readonly Peer[], isStrong: boolean): number | undefined {
   let latestMs: number | undefined;
   for (const node of nodes) {
-    const freshAtMs = ofRegisters ? node.registersFreshAtMs : node.freshAtMs;
+    const freshAtMs = isStrong ? node.registersFreshAtMs : node.freshAtMs;
     if (freshAtMs !== undefined && (latestMs === undefined || freshAtMs > latestMs)) latestMs = freshAtMs;
   }
   return latestMs;

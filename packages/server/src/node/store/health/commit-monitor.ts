@@ -22,11 +22,13 @@ export class CommitMonitor {
   readonly #nowMs: () => number;
   #running = 0;
   /** When an update last finished, or started while none was running. Time spent queueing therefore does not count. */
-  #movedAtMs = 0;
+  #lastProgressAtMs = 0;
+  /** The sum of this tick's commit durations, and the sum of their squares. They yield the weighted mean. */
   #sumMs = 0;
   #squaresMs = 0;
   #hasWritten = false;
   #ticksWithoutEnd = 0;
+  /** How many more ticks with fast commits end the current stall. 0 if the disk is not stalled. */
   #quickTicksLeft = 0;
 
   constructor(nowMs: () => number) {
@@ -38,13 +40,13 @@ export class CommitMonitor {
   }
 
   onBegin(): void {
-    if (this.#running++ === 0) this.#movedAtMs = this.#nowMs();
+    if (this.#running++ === 0) this.#lastProgressAtMs = this.#nowMs();
   }
 
-  /** An update without writes finishes quickly on any disk, so it proves nothing. */
+  /** Records the end of an update. One without writes is fast on any disk, so it does not count towards a recovery. */
   onEnd(hasWritten: boolean): void {
-    const ms = this.#nowMs() - this.#movedAtMs;
-    this.#movedAtMs += ms;
+    const ms = this.#nowMs() - this.#lastProgressAtMs;
+    this.#lastProgressAtMs += ms;
     this.#sumMs += ms;
     this.#squaresMs += ms * ms;
     this.#hasWritten ||= hasWritten;
@@ -52,7 +54,7 @@ export class CommitMonitor {
     this.#ticksWithoutEnd = 0;
   }
 
-  /** Clears a stall that was not caused by slow commits. */
+  /** Ends a stall at once. Used when the cause was an unreachable database, and not slow commits. */
   clearStall(): void {
     this.#ticksWithoutEnd = 0;
     this.#quickTicksLeft = 0;
@@ -61,7 +63,7 @@ export class CommitMonitor {
   /** Returns whether this tick produced a measurement of the disk. */
   onTick(): boolean {
     const hasWritten = this.#hasWritten;
-    const runningMs = this.#running > 0 ? this.#nowMs() - this.#movedAtMs : 0;
+    const runningMs = this.#running > 0 ? this.#nowMs() - this.#lastProgressAtMs : 0;
     const meanMs = (this.#squaresMs + runningMs ** 2) / Math.max(1, this.#sumMs + runningMs);
     this.commitMs = hasWritten ? meanMs : Math.max(this.commitMs, runningMs);
     [this.#sumMs, this.#squaresMs, this.#hasWritten] = [0, 0, false];

@@ -30,7 +30,8 @@ const BOOTSTRAP_WAIT_MS_MAX = 5_000;
 
 /**
  * Implements `NodeFacts` by reading each fact from the component that owns it.
- * `packages/core/src/cluster/node-status.ts` derives the node's status from these facts.
+ * `packages/core/src/cluster/node-status.ts` documents each fact, and derives the node's status from them.
+ * `gate` blocks writes (is *held*) until the store is known to have lost none of its writes, or has taken a new id.
  */
 export class LiveFacts implements NodeFacts {
   readonly #from: Sources;
@@ -69,6 +70,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.bootstrap.isFileDisputed;
   }
 
+  /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
   get isStranger(): boolean {
     const { bootstrap, peers, rejections } = this.#from;
     return (
@@ -103,6 +105,7 @@ export class LiveFacts implements NodeFacts {
     return !this.#from.gate.isHeld;
   }
 
+  /** No peer has responded to verify the store, so the first write will give it a new id instead of waiting. */
   get isNewIdOnDemand(): boolean {
     return this.#from.gate.isHeld && this.#from.gate.isReady;
   }
@@ -127,7 +130,8 @@ export class LiveFacts implements NodeFacts {
     const { store, localStore, peers } = this.#from;
     if (store.shared?.isResponding === false) return 'unreachable';
     if (!localStore.isStalled) return 'answering';
-    // Nothing can replace a cluster's only database, and probe writes would compete with clients for its lock.
+    // A cluster's only database is never reported as stalled. No other store could take over, and the test writes that
+    // probe a stalled store would compete with clients for its lock.
     return store.shared && peers.otherStores().length === 0 ? 'answering' : 'stalled';
   }
 
@@ -137,6 +141,7 @@ export class LiveFacts implements NodeFacts {
     return localStore.isFull ? 'no-room' : 'failed';
   }
 
+  /** Whether others can take over this node's work: another node of the same database, or a majority of the stores. */
   get hasStandIn(): boolean {
     const { store, peers } = this.#from;
     // A stall affects all nodes of a database. If each node withdrew in favour of the others, none would be left.
@@ -158,6 +163,10 @@ export class LiveFacts implements NodeFacts {
     return this.#from.incompleteStores.hasOwn;
   }
 
+  /**
+   * Whether another store can serve clients instead of this one. Of stores that have all lost rows (are *incomplete*),
+   * only an earlier name counts, so that the first one stays ready.
+   */
   get hasReadyPeerStore(): boolean {
     const { incompleteStores, peers, self } = this.#from;
     return peers.otherStores().some(([name]) => {
@@ -167,6 +176,7 @@ export class LiveFacts implements NodeFacts {
     });
   }
 
+  /** A majority of some keys' replicas has lost its data, and no operator has accepted that loss. */
   get hasOpenLoss(): boolean {
     return this.#from.losses.open.length > 0;
   }

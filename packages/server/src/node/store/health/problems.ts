@@ -57,13 +57,17 @@ export function problemsOf(context: ProblemSources): readonly string[] {
 function reasonOf(state: AbnormalState, context: ProblemSources): string {
   if (state === 'incomplete') return reasonFor(state).replace('STORE', storeNameOf(context.store.id));
   const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
-  return rejection ?? reasonFor(state, named(namesIn(state, context)));
+  return rejection ?? reasonFor(state, shortList(namesIn(state, context)));
 }
 
-/** Lists the incomplete peers that do not report that state themselves: they have not been notified yet, or run 0.9.0 or earlier. */
+/**
+ * Lists the peers that are known to have lost rows (are *incomplete*), but do not report that themselves. They have not
+ * been notified yet, or run 0.9.0 or earlier.
+ */
 function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
   if (incompleteStores.ids().length === 0) return [];
-  // The state `majority-lost` hides the state `incomplete`, and in that case this store may not have the rows either.
+  // A peer reports only one state, so one in `majority-lost` may know that it is incomplete too. It is skipped, because
+  // after such a loss this store may not have the rows either.
   const mayKnow = (state: string | undefined): boolean => state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
     const peer = peers.ofStore(name);
@@ -87,7 +91,7 @@ function durationText(ms: number): string {
 /** How many file names a problem lists. The limit is low because problems are sent with every ping. */
 const NAMES_MAX = 3;
 
-function named(names: readonly string[]): string {
+function shortList(names: readonly string[]): string {
   const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
   return names.slice(0, NAMES_MAX).join(', ') + more;
 }

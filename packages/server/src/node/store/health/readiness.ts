@@ -47,11 +47,12 @@ export async function untilWritable(
   deadline: Deadline,
   late: () => Error,
 ): Promise<void> {
-  for (let held = askToWrite(); held; held = askToWrite()) await deadline.race(held, late);
+  for (let unblocked = askToWrite(); unblocked; unblocked = askToWrite()) await deadline.race(unblocked, late);
 }
 
 /**
- * Like `untilWritable`, for reads and votes. For these, a full disk only means that this store does not count, so they fail with `late`.
+ * Like `untilWritable`, for reads and votes. A full disk is not reported to them as STORE_FULL. It only means that this
+ * store cannot count towards their quorum, so they fail with the error from `late`.
  */
 export function untilReady(
   context: Pick<NodeContext, 'askToWrite'>,

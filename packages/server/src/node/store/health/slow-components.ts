@@ -1,4 +1,6 @@
 // Grades this node's disk and links, reports the grades to peers, and lists the components that are slow.
+// A *grade* rates a component's recent performance: `WELL` is healthy, and requests avoid components with worse grades.
+// A bad grade is *lasting* once it has persisted long enough to be reported to operators.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -18,20 +20,22 @@ export function gradeComponents(
 ): void {
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
-  // A database that was down or asleep is used again as soon as it responds.
+  // An unreachable database does not count as stalled, so that it is used again as soon as it responds.
   if (!context.status.isStoreReachable) localStore.commits.clearStall();
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
   for (const peer of all) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
+    // A peer that has announced its shutdown must not lower the grade of its link.
     if (peer.isLeaving) peer.link.excuse();
     if (peer.isUp) peer.link.onRoute(links.troubleOf(peer.node).via);
     peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
-  const othersMs = peers
+  const othersCommitMs = peers
     .otherStores()
     .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.reportedGrades.commitMs ?? []);
-  peers.own.gradeDisk(commitMs, othersMs);
+  peers.own.gradeDisk(commitMs, othersCommitMs);
   peers.own.gradeLinks(all, clock.monotonicMs(), all.length > 0 ? peers.own.processor.grade : WELL);
+  // Whether this node has a bad link to a node of its own region that reports no general problem with its links.
   peers.own.hasBadNearLink = all.some(
     (peer) =>
       peer.region === context.self.region &&
@@ -75,13 +79,13 @@ export function slowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   const [only] = peers.count === 1 ? peers.all() : [];
   // With only two nodes, it is impossible to determine which one is slow.
   if (only) return { disk: disk.isLasting, node: false, links: only.link.grading.isLasting ? [only.node] : [] };
-  const isNamed = (peer: Peer): boolean =>
+  const isLinkToBlame = (peer: Peer): boolean =>
     peer.link.grading.isLasting && peer.reportedGrades.links === WELL && peers.isLive(peer);
   return {
     disk: disk.isLasting,
     node:
       links !== WELL &&
       [...peers.all()].some(({ link, reportedGrades }) => link.grading.isLasting || reportedGrades.isLasting),
-    links: links === WELL ? [...peers.all()].filter(isNamed).map(({ node }) => node) : [],
+    links: links === WELL ? [...peers.all()].filter(isLinkToBlame).map(({ node }) => node) : [],
   };
 }

@@ -13,8 +13,9 @@ const CONNECT_MS = 2_000;
 const NOTICE_MS = 6_000;
 
 /**
- * Fails startup on an empty database while another node of the store reaches a different database. Call this before
- * the first hello, from which other stores would conclude that this store's data is lost.
+ * Fails startup if this node's database is empty while another node of the same shared store uses a different database,
+ * which suggests a wrong URL. Call this before the node sends its first hello (handshake message). From the new store
+ * id in that hello, other stores would conclude that this store's data is lost.
  * @throws StoreOpenError
  */
 export async function rejectEmptyDatabase(
@@ -27,15 +28,15 @@ export async function rejectEmptyDatabase(
   await gate.listen();
   // Counts polls instead of elapsed time, because reports stay unread while this process is paused.
   for (let waitedMs = 0; isUnused() && !lifecycle.isStopping; waitedMs += POLL_MS) {
-    const elsewhere = nodes.find((node) => {
+    const nodeOnOtherDatabase = nodes.find((node) => {
       const report = gate.earlyReports.get(node);
       return report?.reachesStore && report.storeId !== store.id;
     });
-    if (!elsewhere && (waitedMs >= CONNECT_MS || nodes.every((node) => gate.earlyReports.has(node)))) return;
+    if (!nodeOnOtherDatabase && (waitedMs >= CONNECT_MS || nodes.every((node) => gate.earlyReports.has(node)))) return;
     if (waitedMs >= NOTICE_MS)
       throw new StoreOpenError(
         'OTHER_STORE',
-        `this node's database is empty, but ${elsewhere} reaches another database for the same store: make the URL lead to that one. To replace the database instead, stop all its nodes first`,
+        `this node's database is empty, but ${nodeOnOtherDatabase} reaches another database for the same store: set this node's database URL to that database. To replace the database instead, stop all its nodes first`,
       );
     await sleep(clock, POLL_MS);
   }

@@ -35,11 +35,13 @@ const RENEW_AGAIN_MS = 500;
  */
 const TICKS_PER_FILE_RECORDING = 120;
 
+/** The details of a *renewal*, in which the store takes a new id. */
 interface Renewal {
+  /** The highest sequence of this store that a peer has seen, for the log. */
   readonly seen?: Sequence;
   readonly onRenewed?: () => Promise<void>;
   readonly rollback?: Rollback;
-  /** See `Bootstrap.currentUpTo`. */
+  /** Set for a refill (a bootstrap that restores lost rows): the store keeps its own rows up to this sequence. */
   readonly currentUpTo?: Sequence | undefined;
 }
 
@@ -56,6 +58,8 @@ export interface IdentityEvents {
  * older than what its peers have seen would reuse the sequences of lost writes, and the peers would drop the
  * new writes as duplicates. So such a store takes a new id before its next write, and is bootstrapped from its
  * peers again. `WriteGate` blocks all writes until this is decided.
+ * Peers report what they have seen in their *hello*, the first message on a connection. The store is *verified* once
+ * those reports show no loss, or it has a new id.
  */
 export class StoreIdentity {
   readonly #context: Dependencies;
@@ -336,6 +340,7 @@ export class StoreIdentity {
     }
   }
 
+  /** Takes a new id and bootstraps the store again, because a peer has seen writes, up to `seen`, that it has lost. */
   #renewBehind(seen: Sequence): void {
     const warning = 'peers have seen writes from it that it no longer has';
     const reason = 'its disk is older than what its peers have seen of it';
@@ -484,7 +489,7 @@ export class StoreIdentity {
     // Start both calls together, so that one commit stores the new id and lowers this store's claim to the writes of its old id.
     await Promise.all([store.renewId(), heldTo === undefined ? undefined : this.#lowerClaim(id, heldTo)]);
     this.#surelyHeldTo = undefined;
-    // Only a bootstrap restores lost rows, so without one the new id is incomplete too.
+    // If the old id was listed as having lost rows, list the new id too, unless a bootstrap is restoring those rows.
     const { bootstrap, incompleteStores } = this.#context;
     if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
     for (const peer of peers.all()) if (peer.isUp) this.#events.sendHello(peer);

@@ -16,8 +16,8 @@ interface Dependencies {
 const AGREE_MS = 4_000;
 
 /**
- * Detects that running nodes of one store use different databases. `rejectEmptyDatabase` misses this
- * if the nodes cannot reach each other at startup.
+ * Detects that running nodes of one store use different databases, by the different store ids that they report.
+ * The check at startup (`rejectEmptyDatabase`) misses this if the nodes cannot reach each other then.
  */
 export class SplitStore {
   /** Whether this node is the one that must stop serving, because it started on an empty database that the other node never used. */
@@ -26,7 +26,9 @@ export class SplitStore {
   problem: string | undefined;
   readonly #context: Dependencies;
   readonly #beganEmpty: boolean;
+  /** The peers that have reported this node's store id at some time, and so have used the same database. */
   readonly #agreed = new WeakSet<Peer>();
+  /** For each peer that reports another store id: both ids, and since when they have differed. */
   readonly #differing = new WeakMap<Peer, { readonly ids: string; readonly sinceMs: number }>();
 
   constructor(context: Dependencies) {
@@ -40,7 +42,7 @@ export class SplitStore {
     this.isOnEmptySide = this.#beganEmpty && others.some((peer) => !this.#agreed.has(peer));
     const problem =
       others[0] &&
-      `it uses a different database than ${others[0].node}, although they share a store: make the URL lead only to the right database, and restart the nodes that use the other`;
+      `it uses a different database than ${others[0].node}, although they share a store: point all their database URLs to the correct database, and restart the nodes that use the wrong one`;
     if (problem && !this.problem)
       log.error(
         { event: 'store.databases_differ', reason: problem },

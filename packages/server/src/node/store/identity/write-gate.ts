@@ -5,9 +5,12 @@ import { MeridianError } from '@meridian/core/base/errors';
  * sequence), and replicas would drop the second as a duplicate. `StoreIdentity` closes and opens the gate.
  */
 export class WriteGate {
+  /** What blocked writes await. Set while the gate is closed (*held*). */
   #held: PromiseWithResolvers<void> | undefined;
   #onFirstWait: (() => void) | undefined;
+  /** Whether a write has arrived since the gate was closed. */
   #isWanted = false;
+  /** Set once the node is stopping. */
   #isRejected = false;
   #isForRefill = false;
 
@@ -37,11 +40,15 @@ export class WriteGate {
     return this.#held !== undefined;
   }
 
-  /** Whether the gate was open until a refill started, and the first attempt to save the new id is still running. */
+  /**
+   * Whether the gate is closed only because a refill (a bootstrap under a new id, to restore lost rows) has started,
+   * and the first attempt to save the new id is still running.
+   */
   get isHeldForRefill(): boolean {
     return this.isHeld && this.#isForRefill;
   }
 
+  /** Closes the gate. */
   hold(isForRefill = false): void {
     this.#isForRefill = isForRefill && !this.isHeld;
     this.#held ??= newHold();

@@ -23,6 +23,9 @@ interface Dependencies {
 /**
  * The majority losses that this node knows of: cases where a majority of some keys' replicas lost
  * their data. Pings spread the losses, and each store keeps them on disk.
+ * A loss is *open* until an operator *accepts* it. Accepting raises each affected namespace's *version base*, the
+ * number that new key versions must exceed. A loss's `mark` is an upper bound on those bases when it was detected, so a
+ * base above the mark shows that the loss was accepted.
  * Invariant: a store that came back empty or rolled back has the loss on disk before it votes, and votes
  * on no lost key until the loss is accepted. Every majority for such a key includes one of these stores,
  * so it does not matter how late the other nodes learn of the loss.
@@ -72,6 +75,7 @@ export class Losses {
     return this.#sent.pings++ < ANNOUNCEMENT_PINGS ? known : this.open;
   }
 
+  /** The namespace's version base: losses with a lower mark are accepted. Infinite if it is dropped or unknown. */
   #acceptedBelow(id: NamespaceId): number {
     const { catalog } = this.#dependencies;
     if (id === CATALOG_NAMESPACE) return catalog.layout.latest?.lossesAcceptedBelow ?? 0;
@@ -79,6 +83,7 @@ export class Losses {
     return namespace === undefined || namespace === 'dropped' ? Number.POSITIVE_INFINITY : (namespace.versionBase ?? 0);
   }
 
+  /** Identifies the current placement of keys. Under another one, it is unknown which keys the lost stores held. */
   get #placedBy(): number {
     return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
   }
@@ -93,8 +98,8 @@ export class Losses {
   }
 
   /**
-   * The open loss, if any, because of which requests for this register are rejected. Definitions are
-   * never rejected, because accepting a loss changes them.
+   * The open loss, if any, because of which requests for this register are rejected. Requests for the cluster's
+   * definitions are never rejected, because accepting a loss has to write them.
    */
   of(key: RecordKey): Loss | undefined {
     const { open } = this;
@@ -130,7 +135,8 @@ export class Losses {
 
   /** Builds a `Loss` for the current time, without recording it. */
   describe(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
-    // The clock covers a version base that was chosen, but that no surviving store knows to be chosen yet.
+    // The mark must also cover a version base that consensus chose, but that no surviving store knows to be chosen yet.
+    // `versionByClock` covers it, because that is above every version that was issued until now.
     const bases = namespaces.map((id) => this.#acceptedBelow(id)).filter(Number.isFinite);
     const highest = Math.max(versionByClock(this.#dependencies.clusterClock.wallMs()), ...bases);
     // Pings identify a rollback by its mark, so the mark must differ from that of empty disks detected at the same time.

@@ -18,6 +18,7 @@ interface Dependencies {
  * Invariant: the store never reports such a key as absent, and never returns a possibly older value for
  * it. Most keys are restored when the store is bootstrapped from other replicas. Keys without another
  * replica stay unavailable until the operator accepts their loss.
+ * The stages of recovery are `salvaged`, `filling` (the bootstrap is running) and `filled` (it has finished).
  */
 export class LostKeys {
   readonly #dependencies: Dependencies;

@@ -10,7 +10,8 @@ type StoredState = readonly [witnesses: readonly StoreName[], upTo: VectorEntrie
 
 /**
  * Records that this store counts towards quorums, but may still hold values whose tombstones it never saw.
- * That happens if a bootstrap finished while a peer could not vouch for its data.
+ * The last step of a bootstrap asks the peers which values they have deleted and garbage-collected. This state remains
+ * if the bootstrap finished without a reliable response from some peer.
  * Such a peer is a *witness* until the next anti-entropy comparison with it: if the peer lacks one of
  * the old values, that value was deleted.
  */
@@ -37,6 +38,7 @@ export class MissedDeletes {
     return witnesses.includes(store) ? vectorOf(upTo) : EMPTY_VECTOR;
   }
 
+  /** Adds witnesses. `claims` covers the writes whose values may have been deleted. */
   add(stores: readonly StoreName[], claims: VersionVector): Promise<void> {
     return this.#change(([witnesses, upTo]) => [
       [...new Set([...witnesses, ...stores])],
@@ -44,7 +46,10 @@ export class MissedDeletes {
     ]);
   }
 
-  /** Call this after a complete comparison with `store`, with the `state` from before that comparison. */
+  /**
+   * Removes the witness `store` after a complete comparison with it. `before` is the `state` from before that
+   * comparison. If more writes were added since, the comparison did not cover them, and the witness stays.
+   */
   async settle(store: StoreName, before: string | undefined): Promise<void> {
     const [witnessesBefore, upToBefore] = parseState(before);
     if (!witnessesBefore.includes(store)) return;

@@ -14,12 +14,16 @@ import type { WallClock } from '../../../ports/clock.ts';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
 /*
- * Holds keep a backup consistent across stores. While the stores are copied for a cut (a consistent snapshot, see
- * `node/backup/snapshots.ts`), each store is held: it accepts no commit marker and no resolved idempotency record, and removes no
- * register. So no transaction can be resolved and lose its markers between the copies of two stores. Holds are saved in the
- * store's own metadata (`Store.metadataEntry`), so that they apply to all nodes that share the store.
+ * A backup copies the stores at slightly different times, so it could contain only a part of a transaction. A restore
+ * can complete such a transaction from its *commit markers*, which record in a key that the transaction committed. But
+ * markers are removed once all of the transaction's intents are resolved (replaced by their values).
+ * So while the stores are copied for a *cut* (a consistent snapshot, see `node/backup/snapshots.ts`), each store has a
+ * *hold*: it accepts no commit marker and no resolved idempotency record (a transaction's stored result), and removes
+ * no register. No transaction can then be resolved and lose its markers between the copies of two stores.
+ * Holds are saved in the store's metadata, so that they apply to all nodes that share the store.
  */
 
+/** The delay before an update that a hold has blocked is retried. */
 export const HELD_RETRY_MS = 40;
 const HOLDS_ENTRY = 'backup-holds';
 const NO_HOLDS = '[]';
@@ -28,7 +32,7 @@ type Hold = readonly [cut: string, sinceMs: number];
 
 const holdsIn = (view: UpdateView): readonly Hold[] => JSON.parse(view.metadataEntry(HOLDS_ENTRY) ?? NO_HOLDS);
 const entryOf = (holds: readonly Hold[]): readonly [string, string] => [HOLDS_ENTRY, JSON.stringify(holds)];
-/** Uses the absolute difference, so that a clock that has jumped back cannot prolong a hold. */
+/** Whether a hold has not expired. Uses the absolute difference, so that a clock that jumps back cannot prolong it. */
 const isRecent = ([, sinceMs]: Hold, nowMs: number): boolean => Math.abs(nowMs - sinceMs) < HOLD_MS_MAX;
 
 export function wasEverHeld(store: Store): boolean {
@@ -36,7 +40,7 @@ export function wasEverHeld(store: Store): boolean {
 }
 
 /**
- * Makes `wasEverHeld` true, without placing a hold.
+ * Makes `wasEverHeld` true, without placing a hold. That records across restarts that this store's backups need cuts.
  * @throws StoreFullError, StoreFailedError
  */
 export function expectHolds(store: Store): Promise<void> {
@@ -78,6 +82,7 @@ export function unlessHeld<Result>(
   return { ...decision, notes: new Map([...(decision.notes ?? []), entryOf([])]) };
 }
 
+/** Whether a hold blocks this write: it removes a register, or newly accepts a value that may resolve an intent. */
 function mustWait(key: RecordKey, record: Uint8Array | null, stored: () => Uint8Array | undefined): boolean {
   if (record && !(isRegisterBytes(record) && (hasMarkersInRegister(record) || isIdempotencyRecordKey(key))))
     return false;

@@ -33,6 +33,7 @@ export async function changePendingEntry(store: Store, change: (stored: Pending)
 
 interface Pending {
   readonly pending: ReadonlySet<string>;
+  /** The counter that increases whenever comparisons are scheduled. */
   readonly added: number;
 }
 

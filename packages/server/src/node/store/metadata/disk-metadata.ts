@@ -5,11 +5,11 @@ import type { Store } from '../../../ports/store.ts';
 
 /**
  * The name of the metadata entry that identifies the file that the store runs on, so that a copy of the
- * file can be recognized. It holds `Store.birth`, and is written once the store is known to be up to
- * date. Earlier releases wrote two such values while they moved a store.
+ * file can be recognized. It holds `Store.birth`, a value that differs for each copy of the file, and is written
+ * once the store is known to be up to date. An entry from an earlier release may list two such values.
  */
 const FILE_ENTRY = 'lies-in';
-const BETWEEN_FILES = ' ';
+const FILE_SEPARATOR = ' ';
 /**
  * The metadata entry that holds `<store id> <sequence>` as of the store's start. It exists only until
  * the store is known to have lost no writes.
@@ -26,7 +26,7 @@ export function mayBeCopy(store: Store): boolean {
 }
 
 function isAmong(known: string, birth: string): boolean {
-  return known.split(BETWEEN_FILES).includes(birth);
+  return known.split(FILE_SEPARATOR).includes(birth);
 }
 
 /** Records the identity of the store's file. Call this once the store is known to be up to date, or has a new id. */

@@ -8,6 +8,10 @@ import type { UpdateView } from '../../../ports/store.ts';
  */
 const EXPIRY_PROMISE_ENTRY = 'expiry-promise';
 
+/**
+ * The store treats every value that expires by `pastMs` as expired. The other two fields keep an earlier promise that
+ * was made while the cluster's clock ran ahead: `aheadPastMs` applies only to the writes that `aheadSeen` covers.
+ */
 type StoredPromise = readonly [
   pastMs: number,
   aheadPastMs: number,
@@ -21,7 +25,7 @@ export function recordedPromise(metadata: Pick<UpdateView, 'metadataEntry'>): Ex
   return { pastMs, ahead: { pastMs: aheadPastMs, seen: new Map(seen) } };
 }
 
-/** Encodes the promise as a metadata entry, for `UpdateDecision.metadata`. */
+/** Encodes the promise as a metadata entry, for `UpdateDecision.notes`. */
 export function promiseEntry({ pastMs, ahead }: ExpiryPromise): ReadonlyMap<string, string> {
   const stored: StoredPromise = [pastMs, ahead.pastMs, [...ahead.seen]];
   return new Map([[EXPIRY_PROMISE_ENTRY, JSON.stringify(stored)]]);

@@ -40,18 +40,20 @@ const COUNT_PREFIX = 'register-removals/';
 
 /**
  * How many times this store has removed registers of a namespace, or has agreed to remove them. A
- * snapshot read needs this count to know that a key without a row was not created and removed in
- * between. `undefined` until the first snapshot has started the count.
+ * snapshot read of several keys reads them twice. An unchanged count proves that a key without a row was not created
+ * and removed between the two reads. `undefined` until the first snapshot read has started the count.
  */
 export function removalCountOf(metadata: MetadataView, id: NamespaceId): number | undefined {
   const count = metadata.metadataEntry(COUNT_PREFIX + id);
   return count === undefined ? undefined : Number(count);
 }
 
+/** Returns the metadata entry that starts the count at 0, or no entry if the count has been started. */
 export function startOfRemovalCount(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
   return removalCountOf(metadata, id) === undefined ? [[COUNT_PREFIX + id, '0']] : [];
 }
 
+/** Returns the metadata entry that increments the count, or no entry if the count has not been started. */
 export function countedRemoval(metadata: MetadataView, id: NamespaceId): readonly (readonly [string, string])[] {
   const count = removalCountOf(metadata, id);
   return count === undefined ? [] : [[COUNT_PREFIX + id, String(count + 1)]];

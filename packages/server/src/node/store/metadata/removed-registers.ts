@@ -2,22 +2,24 @@ import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/
 import type { UpdateView } from '../../../ports/store.ts';
 import { floorOfNamespace } from './register-floors.ts';
 
-/** The limit on listed keys. The first summary of each copy in a backup lists them, at about eight bytes per key. */
+/** The limit on listed keys. Each backup of the store includes the list, at about eight bytes per key. */
 const KEYS_MAX = 2_000;
 
 /**
- * Lists the registers that this process most recently removed, or agreed to remove. The floor
- * (`register-floors.ts`) only shows that any key up to its round may have been removed, which is also true of a
- * key that the store has missed. With this list, a restore can distinguish the two cases.
+ * Lists the deleted registers that this process most recently garbage-collected, or agreed to. If one store's backup
+ * lacks a key, a restore must know whether the store removed the key or never received it. On disk, the store keeps
+ * only a *floor* per namespace: the highest Paxos round of any removed register. That shows only that any key up to
+ * this round may have been removed. With this list, a restore can distinguish the two cases.
  */
 export class RemovedRegisters {
-  /** The rounds of the tombstones, oldest first. */
+  /** The Paxos round of each removed register's tombstone, oldest removal first. */
   readonly #rounds = new Map<RecordKey, number>();
+  /** For each namespace, the highest round of a removed register that may be missing from the list. */
   readonly #unlistedRounds = new Map<NamespaceId, number>();
 
   /**
-   * Call this in each update that raises the floor for these tombstones, or for rows without a
-   * tombstone. `view` has the floor from before the update.
+   * Adds removed tombstones to the list. Call this in each update that raises the floor by removing rows, even if none
+   * of them is a tombstone. `view` has the floor from before the update.
    */
   add(
     view: Pick<UpdateView, 'metadataEntry'>,
@@ -38,7 +40,9 @@ export class RemovedRegisters {
     }
   }
 
-  /** Call this in each update that adopts the removals of other stores. */
+  /**
+   * Invalidates a namespace's list. Call this in each update that raises the floor for removals that other stores made.
+   */
   forget(id: NamespaceId): void {
     this.#unlistedRounds.delete(id);
   }

@@ -13,13 +13,19 @@ import {
 import type { UpdateView } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 
-/** A summary of the deleted and expired records that a store has removed from a namespace. */
+/**
+ * A summary of the deleted and expired records that a store has garbage-collected from a namespace. Of the inherited
+ * fields, `seen` is the join of their version vectors, and `scope` says to which partitions its entries apply.
+ */
 export interface Removed extends RemovedWrites {
   /** The highest sequence of a removed row. */
   readonly upTo: Sequence;
   /** The latest time at which a removed row had expired. */
   readonly expiredUpToMs?: number | undefined;
-  /** When the store last removed a register whose row still had a value, because its deletion was known only in the node's memory. */
+  /**
+   * When the store last removed a register whose row did not show its deletion. The row still had a value, and the node
+   * knew only in memory that the key was deleted.
+   */
   readonly unshownAtMs?: number | undefined;
 }
 
@@ -87,7 +93,7 @@ export class RemovedSummaries {
       const before = this.of(view, id);
       const upTo = Math.max(now.upTo, before?.upTo ?? 0);
       const { seen, scope } = joinRemoved(before ? [before, now] : [now]);
-      // A timestamp from a clock that was ahead must not mask all later timestamps.
+      // Discard a stored time that is in the future. It came from a clock that was ahead, and would hide all new times.
       const earlierMs = now.expiredUpToMs && (before?.expiredUpToMs ?? 0) > nowMs ? 0 : before?.expiredUpToMs;
       const expiredUpToMs = Math.max(earlierMs ?? 0, now.expiredUpToMs ?? 0) || undefined;
       const unshownAtMs = now.unshownAtMs ?? before?.unshownAtMs;

@@ -51,9 +51,10 @@ interface MergedRow {
 }
 
 /**
- * How to interpret a key for which the store has no record. Normally the store has removed all writes of the key that
- * its claims (replication watermarks) cover. But it may have lost the row. If it then stored an incoming version
- * vector without the values, that record would delete the values on the other replicas.
+ * How to interpret a key for which the store has no record. If the store's claims (replication watermarks) cover an
+ * incoming write, the store normally had that write and has garbage-collected it, so the merge drops its value. But the
+ * store may have lost the row instead. It would then store the incoming version vector without the values, and that
+ * record would delete the values on the other replicas.
  */
 export interface MissingRecords {
   /** Whether a bootstrap is copying records. A bootstrap stores them in full, and its last step removes those that were deleted. */
@@ -123,8 +124,11 @@ export function mergeRows(
     let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
     if (!local && !outcome.isIncoming && claims === applied) {
-      // The claims of a new disk may cover the TTL write that expired a record, but not the record's
-      // changes. Storing only the changes would resurrect the key.
+      // The claims made the merge drop incoming writes of a key that has no local record. Merge again, and drop only
+      // writes that this store may really have garbage-collected. From a dead record with partial updates, drop
+      // nothing:
+      // the claims of a new disk may cover the TTL write that expired it, but not the updates, and storing only those
+      // would resurrect the key.
       const isEnded = incoming.changes && isDeadAt(incoming, wallMs);
       outcome = mergeRecords(undefined, incoming, isEnded ? EMPTY_VECTOR : removedOf(row.key));
     }

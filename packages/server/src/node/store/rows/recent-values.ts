@@ -12,6 +12,7 @@ import { AgedMap } from '../../runtime/aged-map.ts';
 import { LARGE_BYTES } from '../../runtime/limits.ts';
 import type { RowToMerge } from './merge-rows.ts';
 
+/** The size limit of the cached values and, separately, of the cached rows. */
 const BYTES_MAX = 32 * 1024 * 1024;
 const ROWS_MAX = 16;
 
@@ -22,10 +23,10 @@ export interface ValueBytes {
 }
 
 /**
- * Caches register values in memory, so that no other node has to send them again. The values serve only as
- * the bases of deltas, whose hashes verify that the base matches. There are two kinds:
+ * Caches register values in memory, so that other nodes can send a delta against such a value instead of a full value.
+ * The cache serves nothing else. It may be stale, because a delta has a hash that verifies its base. It has two kinds:
  * - A large value that was transferred over a link, until the store has it. The store may reject it at
- * first, because of a higher promise or its floor.
+ * first, because it has promised a higher ballot, or has garbage-collected registers with higher ballots.
  * - On a shared store, the most recently read or written values, because reading one would cost a database request.
  */
 export class RecentValues {
@@ -34,8 +35,8 @@ export class RecentValues {
   readonly #values = new AgedMap<RecordKey, ValueBytes>();
   #bytes = 0;
   /**
-   * The most recently stored large rows, oldest first. For a hot key, a replication stream delivers
-   * values that are already replaced here.
+   * The most recently stored large rows, oldest first. They are kept because a replication stream may deliver a delta
+   * against a value of a hot key that this store has already replaced.
    */
   readonly #rows: Pick<StoredRow, 'key' | 'record'>[] = [];
 
