@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changesBetween, overwritesSibling } from './changed-fields.ts';
+import { changesBetween, overwritesSibling, patchBetween } from './changed-fields.ts';
 import { parseExact } from './exact-json.ts';
 
 it.each([
@@ -25,4 +25,21 @@ it('takes an object with a field named rawJSON for an object, and an exact numbe
   expect(changesBetween({ hook: { ...hook, card: 1 } }, { hook })).toStrictEqual({ merge: { hook: { card: null } } });
   const price = parseExact('2.0');
   expect(changesBetween({ price: parseExact('1.0') }, { price })).toStrictEqual({ merge: { price } });
+});
+
+it.each([
+  [['a'], { 0: 'a', length: 1 }],
+  [{}, []],
+  [{ 0: 'a' }, ['a']],
+  [[{ a: 1 }], [{ a: 1, b: 2 }]],
+  [[JSON.parse('{"__proto__":{}}')], [{ a: {} }]],
+  [parseExact('1.0'), { rawJSON: '1.0' }],
+])('notices a change from %j to the similar %j', (old, next) => {
+  expect(changesBetween({ field: old }, { field: next })).toStrictEqual({ merge: { field: next } });
+});
+
+it('tells a removed field from one that becomes null, which a plain merge patch cannot', () => {
+  const { merge, removeWith } = changesBetween({ gone: 1, empty: 1 }, { empty: null });
+  expect([merge, removeWith]).toEqual([{ gone: removeWith, empty: null }, expect.any(String)]);
+  expect([patchBetween({ a: 1 }, { a: null }), patchBetween({ a: 1 }, {})]).toEqual([undefined, { a: null }]);
 });

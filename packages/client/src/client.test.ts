@@ -415,6 +415,11 @@ describe('MeridianClient', () => {
     ]);
   });
 
+  it('gives a page no region and no date if its response has none', async () => {
+    const fetch = async () => Response.json({ items: [] });
+    expect(await client({ fetch }).listPage()).toStrictEqual({ items: [] });
+  });
+
   it('reads receipts and raw values', async () => {
     respond = (_request, response) => {
       response.writeHead(200, {

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { MeridianClient } from './client.ts';
+import { senderTo } from './endpoints.ts';
 
 interface Asked {
   readonly node: string;
@@ -422,6 +423,18 @@ describe('a client of several nodes', () => {
     await vi.advanceTimersByTimeAsync(10);
     await read;
     expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it.each([
+    ['an automatic batch of reads', { routedLike: '/kv/k', repeated: 'none' }, ['a', 'b']],
+    ['another POST that only reads', { repeated: 'none' }, ['a']],
+    ['a repeatable write that is routed like a key', { routedLike: '/kv/k', repeated: 'same' }, ['a']],
+  ] as const)('takes only a quick read for slow after a second: %s', async (_what, request, expected) => {
+    nodes.a = forKeys(silent);
+    const sent = senderTo(NODES, 9_000, fakeFetch).send({ method: 'POST', path: '/kv/batch', ...request });
+    await vi.advanceTimersByTimeAsync(1_500);
+    expect(requests()).toEqual(expected);
+    await Promise.all([sent, vi.advanceTimersByTimeAsync(2_000)]);
   });
 
   it('ignores duplicate endpoints, and needs at least one', () => {

@@ -31,6 +31,11 @@ describe('failureOf', () => {
   it.each([
     ['Node', failed('fetch failed', { code: 'UND_ERR_SOCKET' }), 'the connection broke'],
     ['Node, when a route is lost', failed('fetch failed', { code: 'EHOSTUNREACH', syscall: 'read' }), 'why'],
+    [
+      'Node, when a route is lost while it sends',
+      failed('fetch failed', { code: 'EHOSTUNREACH', syscall: 'write' }),
+      'why',
+    ],
     ['Node, later', failed('fetch failed', { code: 'ETIMEDOUT', syscall: 'read' }), 'why'],
     [
       'Deno',
@@ -40,6 +45,14 @@ describe('failureOf', () => {
     ['a browser', failed('Failed to fetch'), 'Failed to fetch'],
   ])('assumes that the request was sent: %s', (_platform, error, reason) => {
     expect(failureOf(error)).toMatchObject({ reason, wasSent: true });
+  });
+
+  it.each([
+    [false, 'the server speaks http, not https'],
+    [true, 'its response is not valid TLS'],
+  ])('explains bytes that are not TLS by whether the connection was established (%s)', (wasSent, reason) => {
+    const error = failed('fetch failed', { code: 'ERR_SSL_WRONG_VERSION_NUMBER' });
+    expect(failureOf(error, wasSent)).toMatchObject({ reason, wasSent });
   });
 
   it('suggests a reason to a page, because the browser gives none', () => {

@@ -1,5 +1,7 @@
-import { once } from 'node:events';
+import { channel } from 'node:diagnostics_channel';
+import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import type { ClientRequest } from 'node:http';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +9,7 @@ import * as tls from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
 import { MeridianClient } from '../client.ts';
+import { isConnectError, recordConnectErrorOf, recordConnectErrorsOfFetch } from './connect-errors.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
 const authority = new Authority(directory);
@@ -107,4 +110,39 @@ describe.each([
       });
     });
   });
+});
+
+function inRuntime<Result>(versions: object, call: () => Result): Result {
+  vi.stubGlobal('process', { versions, getBuiltinModule: process.getBuiltinModule });
+  try {
+    return call();
+  } finally {
+    vi.unstubAllGlobals();
+  }
+}
+
+it.each([
+  ['a new connection in Node', { undici: '7' }, true, true],
+  ['a reused connection', { undici: '7' }, false, false],
+  ['Bun', { undici: '7', bun: '1' }, true, false],
+  ['Deno', { undici: '7', deno: '2' }, true, false],
+  ['another emulation of Node', {}, true, false],
+])(
+  'an early error proves that nothing was sent only on a new connection in Node: %s',
+  (_what, versions, connecting, isProof) => {
+    const [request, error] = [new EventEmitter().on('error', () => {}), new Error('reset')];
+    inRuntime(versions, () => recordConnectErrorOf(request as ClientRequest));
+    request.emit('socket', Object.assign(new EventEmitter(), { connecting }));
+    request.emit('error', error);
+    expect(isConnectError(error)).toBe(isProof);
+  },
+);
+
+it("records the connection errors of Node's `fetch` until the last request has ended", () => {
+  expect(inRuntime({ undici: '7', bun: '1' }, recordConnectErrorsOfFetch)).toBeUndefined();
+  const [first, second, error] = [recordConnectErrorsOfFetch(), recordConnectErrorsOfFetch(), new Error('reset')];
+  first?.();
+  channel('undici:client:connectError').publish({ error });
+  second?.();
+  expect(isConnectError(error)).toBe(true);
 });

@@ -1,5 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { MeridianClient } from '../client.ts';
+import { resendGuardFor } from './resends.ts';
 
 afterEach(() => void vi.unstubAllGlobals());
 
@@ -13,4 +14,27 @@ it.each([
   const client = new MeridianClient({ endpoint: 'http://a', ...(isOwn && { fetch }) });
   await expect(client.put('k', 1)).rejects.toMatchObject({ wasSent: isOwn });
   expect(fetch.mock.lastCall?.[1]?.body).toEqual(body);
+});
+
+it.each([
+  ['1.3.9', 'GET', false],
+  ['1.3.9', 'POST', true],
+  ['1.4.0', 'POST', false],
+  ['1.4.0', 'PUT', true],
+  ['1.4.0', 'DELETE', true],
+  [undefined, 'PUT', false],
+] as const)('with Bun %s, a %s needs a new connection: %s', (bun, method, isNew) => {
+  vi.stubGlobal('process', { versions: { bun } });
+  const guard = resendGuardFor({ method, target: '/kv/k', body: undefined }, true);
+  vi.unstubAllGlobals();
+  expect(guard).toEqual(isNew ? { options: { keepalive: false } } : {});
+});
+
+it.each([
+  ['GET', '/kv/k', {}],
+  ['POST', '/kv/k?method=DELETE', { options: { body: expect.any(Blob) } }],
+  ['DELETE', '/kv/k', { mayResend: true }],
+] as const)('in Deno, only a delete that is sent as a POST gets a filler body: %s %s', (method, target, guard) => {
+  vi.stubGlobal('Deno', {});
+  expect(resendGuardFor({ method, target, body: undefined }, true)).toEqual(guard);
 });

@@ -4,6 +4,16 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { MeridianClient } from '../client.ts';
 import { mayBeApplied } from '../retries.ts';
+import {
+  type Attempt,
+  afterBatch,
+  afterBatchedCall,
+  afterRejectedId,
+  type Call,
+  type Ending,
+  type KeyProgress,
+  nextStep,
+} from './retry-policy.ts';
 
 interface Asked {
   readonly node: string;
@@ -271,4 +281,136 @@ describe('a watch', () => {
     expect(watches()).toEqual(['a']);
     mirror.close();
   });
+});
+
+describe('the next step of a call', () => {
+  const CALL: Call = {
+    kind: 'retryable',
+    nodeCount: 2,
+    timeoutMs: 9_000,
+    deadlineMs: 9_000,
+    patienceMs: 3_000,
+    retriesUnsent: false,
+    settlesDoubts: false,
+  };
+  /** An attempt without an ending has waited for its response since the call began. */
+  const at = (node: number, ending?: Ending, round = 0): Attempt => ({
+    node,
+    round,
+    isLookup: false,
+    isRetry: false,
+    ending,
+    ...(ending ? { endedAtMs: 0 } : { waitsSinceMs: 0 }),
+  });
+  function stepOf(call: Partial<Call>, attempts: Attempt[], nowMs = 4_000, progress?: KeyProgress): string {
+    const step = nextStep({ ...CALL, ...call }, attempts, nowMs, () => progress);
+    return step.action === 'send' ? `node ${step.attempt.node}` : step.action;
+  }
+
+  it.each<[string, Partial<Call>, Attempt[], string]>([
+    [
+      'a read takes a rejection although another node is silent',
+      { kind: 'read' },
+      [at(0), at(1, 'rejected')],
+      'return',
+    ],
+    ['a write in doubt is not sent again after a rejection', {}, [at(0, 'broken'), at(1, 'rejected')], 'fail'],
+    [
+      'a caller that settles doubts gets that rejection',
+      { settlesDoubts: true },
+      [at(0, 'broken'), at(1, 'rejected')],
+      'return',
+    ],
+    [
+      'a write in doubt does not pass a rate limit on to the next node',
+      { nodeCount: 3 },
+      [at(0, 'broken'), at(1, 'postponed')],
+      'node 0',
+    ],
+    ['a write without an id is not repeated after a broken connection', { kind: 'plain' }, [at(0, 'broken')], 'fail'],
+    ['a write in the queue of the client gets no duplicate', {}, [{ ...at(0), waitsSinceMs: undefined }], 'wait'],
+    ['a slow read gets no duplicate at the only endpoint', { kind: 'read', nodeCount: 1 }, [at(0)], 'wait'],
+    ['a slow keyed write gets no duplicate at the only endpoint', { kind: 'keyed', nodeCount: 1 }, [at(0)], 'wait'],
+    ['a slow retryable write gets one there', { nodeCount: 1 }, [at(0)], 'node 0'],
+    [
+      'a keyed write in doubt is repeated at the only endpoint',
+      { kind: 'keyed', nodeCount: 1 },
+      [at(0, 'broken')],
+      'node 0',
+    ],
+    ['but only once', { kind: 'keyed', nodeCount: 1 }, [at(0, 'broken'), at(0, 'broken')], 'fail'],
+    [
+      'a keyed write that the only endpoint declines fails',
+      { kind: 'keyed', nodeCount: 1 },
+      [at(0, 'declined')],
+      'fail',
+    ],
+    ['another repeatable write in doubt fails there', { kind: 'repeatable', nodeCount: 1 }, [at(0, 'broken')], 'fail'],
+    ['a read that the only endpoint declines fails', { kind: 'read', nodeCount: 1 }, [at(0, 'declined')], 'fail'],
+    ['a read is repeated at its second node too', { kind: 'read' }, [at(0, 'unsent'), at(1, 'broken')], 'node 1'],
+    [
+      'a read is repeated in a later round too',
+      { kind: 'read', nodeCount: 1 },
+      [at(0, 'unsent'), at(0, 'broken', 1)],
+      'node 0',
+    ],
+    ['a retryable write in doubt starts another round', {}, [at(0, 'broken'), at(1, 'unsent')], 'node 0'],
+    ['a retryable write that reached no node does not', {}, [at(0, 'unsent'), at(1, 'unsent')], 'fail'],
+    ['nor does a keyed write in doubt', { kind: 'keyed' }, [at(0, 'broken'), at(1, 'unsent')], 'fail'],
+  ])('%s', (_what, call, attempts, step) => expect(stepOf(call, attempts)).toBe(step));
+
+  it.each([
+    ['unsent', 'node 0'],
+    ['declined', 'node 0'],
+    ['gateway', 'node 0'],
+    ['unknown', 'fail'],
+  ] as const)('with `retryUnsent`, after a round that ends as %s: %s', (ending, step) => {
+    expect(stepOf({ kind: 'read', retriesUnsent: true }, [at(0, ending), at(1, ending)])).toBe(step);
+  });
+
+  it('is no attempt after the deadline', () => expect(stepOf({}, [at(0, 'unsent')], 9_000)).toBe('fail'));
+
+  it.each([
+    ['retryable', 'wait'],
+    ['keyed', 'node 1'],
+  ] as const)('for a slow %s write, while its node completes other writes of the key: %s', (kind, step) => {
+    expect(stepOf({ kind }, [at(0)], 4_000, { servedAtMs: 3_900, sentAtMs: 0 })).toBe(step);
+  });
+});
+
+it.each([
+  [true, 0, 0, 'drop-ticket'],
+  [false, 0, 1, 'new-id'],
+  [false, 0, 2, 'give-up'],
+  [true, 60_001, 0, 'in-doubt'],
+])('a rejected id (ticket: %s, age: %i ms, earlier rejections: %i) leads to %s', (hasTicket, ageMs, count, step) => {
+  expect(afterRejectedId(hasTicket, ageMs, count)).toBe(step);
+});
+
+it.each([
+  ['reads', 'unsent', 1, false, false],
+  ['reads', 'declined', 1, false, false],
+  ['reads', 'broken', 1, true, true],
+  ['reads', 'broken', 0, false, true],
+  ['writes', 'broken', 1, false, true],
+  ['writes', 'rejected', 1, true, true],
+  ['writes', 'postponed', 1, true, true],
+] as const)(
+  'a batch of %s is %s with %i ms left. Resent singly: %s, pause: %s',
+  (calls, ending, leftMs, goesAlone, pauses) => {
+    expect(afterBatch(calls === 'reads', ending, leftMs)).toEqual({ goesAlone, pauses });
+  },
+);
+
+it.each([
+  ['write', 'unknown', 'OUTCOME_UNKNOWN', 1, 'in-doubt'],
+  ['read', 'unknown', 'INTERNAL', 1, 'alone'],
+  ['write', 'declined', 'QUORUM_UNAVAILABLE', 1, 'alone'],
+  ['write', 'declined', 'QUORUM_UNAVAILABLE', 0, 'return'],
+  ['write', 'rejected', 'INVALID_SESSION', 1, 'alone'],
+  ['read', 'rejected', 'VALUE_TOO_LARGE', 1, 'alone'],
+  ['write', 'rejected', 'VALUE_TOO_LARGE', 1, 'return'],
+  ['read', 'rejected', 'KEY_NOT_FOUND', 1, 'return'],
+] as const)('a batched %s that ends as %s (%s) with %i ms left: %s', (call, ending, code, leftMs, step) => {
+  expect(afterBatchedCall(call === 'read', ending, code, leftMs)).toBe(step);
 });

@@ -47,6 +47,7 @@ it.each([
 
 it.each<[string, (client: MeridianClient) => Promise<unknown>]>([
   ['put', (client) => client.put('k', 1)],
+  ['put in another session', (client) => client.withSession().put('k', 1)],
   ['delete', (client) => client.delete('k')],
   ['increment', (client) => client.increment('k')],
   ['batch', (client) => client.batch([{ op: 'delete', key: 'k' }])],
