@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { checkedJson, jsonObject, jsonString } from './json-text.ts';
 
 /** Writes the values of this source text twice. That needs a process of its own, because each warning comes once in a process. */
 function warningsOf(values: string): string[] {
@@ -34,4 +35,16 @@ it('does not warn of plain data, public fields, or a `toJSON` of the program', (
     'Object.assign(new Money(), { toJSON: () => 5 }), { toJSON: () => 1 }',
   ];
   expect(warningsOf(values.join())).toEqual([]);
+});
+
+it('leaves the members out of an object that are not set', () => {
+  expect(jsonObject({ a: undefined, b: jsonString('x'), c: jsonString('y') })).toBe('{"b":"x","c":"y"}');
+});
+
+it('rejects a lone surrogate only in the key of an operation', () => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  expect(() => checkedJson('operation', '{"key":"\ud800"}', true)).toThrow('valid Unicode');
+  expect(checkedJson('operation', '{"key":"k","value":"\ud800"}', true).isWellFormed()).toBe(true);
+  expect(checkedJson('value', '{"key":"\ud800"}').isWellFormed()).toBe(true);
 });

@@ -1,5 +1,6 @@
-import { afterEach, expect, it, vi } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { MeridianClient } from './client.ts';
+import { isInNextJs, lot, uncachedRequests } from './runtimes.ts';
 
 afterEach(() => vi.unstubAllGlobals());
 
@@ -73,4 +74,28 @@ it.each([
     await expect(client.transaction((tx) => tx.put('k', 1))).rejects.toBe(signal);
     await expect(client.lock('k', () => 1)).rejects.toBe(signal);
   }
+});
+
+it.each([
+  ['Node', { versions: {}, env: {} }, false],
+  ['Next.js', { versions: {}, env: { NEXT_RUNTIME: 'nodejs' } }, true],
+  ['Deno, whose environment it does not read', { versions: { deno: '2' }, env: { NEXT_RUNTIME: 'nodejs' } }, false],
+  ['a browser', undefined, false],
+])('knows whether it is in Next.js in %s', (_where, runtime, expected) => {
+  vi.stubGlobal('process', runtime);
+  const isIn = isInNextJs();
+  vi.unstubAllGlobals();
+  expect(isIn).toBe(expected);
+});
+
+it.each([
+  ['nodejs', 0],
+  ['', 1],
+])('uses randomness for nonces and the choice of nodes only outside Next.js: "%s"', (runtime, calls) => {
+  vi.stubEnv('NEXT_RUNTIME', runtime);
+  onTestFinished(() => void vi.unstubAllEnvs().restoreAllMocks());
+  const sources = [vi.spyOn(Math, 'random'), vi.spyOn(crypto, 'getRandomValues')];
+  uncachedRequests()();
+  lot();
+  expect(sources.map(({ mock }) => mock.calls.length)).toEqual([calls, calls]);
 });

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MeridianClient } from './client.ts';
 import { HttpConnection } from './connection.ts';
+import { type Claim, Slots } from './slots.ts';
 import type { Transaction } from './transaction/types.ts';
 
 /** How long each node takes for a request about a key. With `Infinity` it never responds. */
@@ -264,4 +265,54 @@ it('runs calls within `update`, `transaction` and `lock` with a single slot', as
   const inner = () => client.update('inner', async () => (await client.get('k'))?.value);
   const calls = keys(3).map(() => client.lock('lock', () => client.transaction(() => client.update('outer', inner))));
   expect(await after(3_000, calls)).toEqual(Array(3).fill('done'));
+});
+
+describe('a slot', () => {
+  const claim = (more: Partial<Claim> = {}): Claim => ({
+    startedMs: performance.now(),
+    timeoutMs: 1_000,
+    overtimeMs: 0,
+    signal: undefined,
+    ...more,
+  });
+
+  it('that becomes free is not taken by a new request while others wait', async () => {
+    const slots = new Slots('http://a', 1);
+    slots.takeNow(claim())?.release();
+    const waiting = slots.wait(claim());
+    expect(slots.takeNow(claim())).toBeUndefined();
+    expect(await after(600, [waiting])).toEqual(['done']);
+  });
+
+  it('is still awaited by a request that cannot go to another node', async () => {
+    const slots = new Slots('http://a', 1);
+    slots.takeNow(claim());
+    const waiting = [slots.wait(claim()), slots.waitOrMove(claim())];
+    slots.dismiss();
+    expect(await after(0, waiting)).toEqual(['pending', 'done']);
+  });
+
+  it.each([
+    ['expires', 0, 1_000, true],
+    ['expires later if it is prolonged', 500, 1_000, false],
+    ['cannot be made to expire earlier', -500, 900, false],
+  ])('%s', (_what, extraMs, afterMs, isFree) => {
+    const slots = new Slots('http://a', 1);
+    slots.takeNow(claim())?.prolong(extraMs);
+    vi.advanceTimersByTime(afterMs);
+    expect(slots.takeNow(claim()) !== undefined).toBe(isFree);
+  });
+
+  it('stays free if it is prolonged or released again after its release', () => {
+    const slots = new Slots('http://a', 2);
+    const slot = slots.takeNow(claim());
+    slot?.release();
+    slot?.prolong(500);
+    const [one, other] = [slots.takeNow(claim()), slots.takeNow(claim())];
+    expect([one, other]).not.toContain(undefined);
+    void slots.wait(claim());
+    const timers = vi.getTimerCount();
+    slot?.release();
+    expect(vi.getTimerCount()).toBe(timers);
+  });
 });

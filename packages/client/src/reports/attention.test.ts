@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { attentionLines, type ClusterStatus, concernsOf } from './attention.ts';
+import { accessLines, attentionLines, type ClusterStatus, concernsOf } from './attention.ts';
 
 /** The concerns of two regions with one node each, after these changes to the health and to the nodes. */
 function concerns(changes: {
@@ -33,7 +33,7 @@ it.each([
   ],
   [{ us: link('eu-1', 899) }, /^warning: the link from us to eu has been full for 14 min 59 s$/],
   [{ us: link('eu-1', 900) }, /^failure: the link from us to eu has been full/],
-  [{ health: { layout: { differingNodes: ['eu-1'], retired: [] } } }, /^failure: the cluster file of eu-1 has other/],
+  [{ health: { layout: { differingNodes: ['eu-1'], retired: [] } } }, /^failure: the cluster file of eu-1 lists/],
   [{ health: { layout: { differingNodes: [], retired: ['ap-1'] } } }, /^warning: retired: ap-1$/],
   [{ health: removal(0) }, /^warning: us-1 keeps 2 deleted .* for 2 min 00 s$/],
   [{ health: removal(0), eu: { reachable: false } }, /if it is lost: meridian layout retire eu-1$/],
@@ -64,4 +64,18 @@ it('groups the nodes by what the operator does about their states', () => {
     'c: no space',
     'Decide: a is in the state "shut-out"',
   ]);
+});
+
+it('has no line for a node that is serving, and one for a store that does not respond', () => {
+  expect(concerns({ us: { state: 'serving' }, eu: { keys: null } })).toEqual([
+    'failure: eu-1: its store does not respond',
+  ]);
+});
+
+it.each([
+  ['open', [expect.stringContaining('no access control')]],
+  ['log', [expect.stringContaining('only logs')]],
+  [undefined, []],
+])('warns of access control that is %s only if it rejects nothing', (access, lines) => {
+  expect(accessLines({ access } as ClusterStatus['health'], (_look, text) => text)).toEqual(lines);
 });

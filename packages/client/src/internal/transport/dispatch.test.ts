@@ -1,0 +1,59 @@
+import { gzipSync } from 'node:zlib';
+import { expect, it, vi } from 'vitest';
+import { dispatch } from './dispatch.ts';
+
+/** The handler interface of undici 6. */
+interface Handler {
+  onConnect(abort: () => void): void;
+  onHeaders(status: number, raw: readonly Buffer[]): void;
+  onData(part: Uint8Array): void;
+  onComplete(): void;
+}
+
+function started() {
+  const onHead = vi.fn();
+  const dispatcher = { dispatch: vi.fn<(options: object, handler: object) => void>() };
+  const request = { method: 'GET', target: '/', headers: {}, body: undefined, isStream: false, onHead } as const;
+  const exchange = dispatch(dispatcher, 'http://a', '', request);
+  return { exchange, onHead, handler: dispatcher.dispatch.mock.lastCall?.[1] as Handler };
+}
+
+function responseTo(status: number, fields: readonly string[], body: Uint8Array) {
+  const { exchange, handler } = started();
+  handler.onConnect(() => {});
+  handler.onHeaders(
+    status,
+    fields.map((text) => Buffer.from(text)),
+  );
+  handler.onData(body);
+  handler.onComplete();
+  return exchange.response;
+}
+
+it.each([
+  ['a known coding is decompressed', 'GZIP', gzipSync('text'), 'text'],
+  ['an unknown coding is left as it is', 'identity', Buffer.from('text'), 'text'],
+  ['a coding may be empty', 'gzip', Buffer.alloc(0), ''],
+])('a body with %s', async (_what, coding, body, text) => {
+  expect(new TextDecoder().decode((await responseTo(200, ['Content-Encoding', coding], body)).bytes)).toBe(text);
+});
+
+it.each([
+  ['a status that HTTP does not have', 600, 0],
+  ['a short body that cannot be decompressed', 200, 10],
+  ['a long body that cannot be decompressed', 200, 70_000],
+])('%s is no response, to a request that was sent', async (_what, status, length) => {
+  const response = responseTo(status, ['content-encoding', 'gzip'], Buffer.alloc(length, 1));
+  await expect(response).rejects.toMatchObject({ failure: { wasSent: true } });
+});
+
+it('joins the values of a repeated header', async () => {
+  const { headers } = await responseTo(200, ['Vary', 'a', 'vary', 'b'], Buffer.alloc(0));
+  expect(headers.get('vary')).toBe('a, b');
+});
+
+it('does not take an informational response for the start of the response', () => {
+  const { handler, onHead } = started();
+  handler.onHeaders(103, []);
+  expect(onHead).not.toHaveBeenCalled();
+});
