@@ -19,3 +19,24 @@ describe('the status of a node', () => {
     expect(statusOf({ ...WELL, ...facts }).troubles).toEqual(troubles);
   });
 });
+
+it.each<[string, Partial<NodeFacts>, boolean]>([
+  ['waits for its peers', {}, false],
+  ['takes a new id with its first write', { isNewIdOnDemand: true }, true],
+  ['is starting a refill', { isRefillStarting: true }, true],
+])('whether a node is ready whose unverified store %s', (_what, facts, isReady) => {
+  expect(statusOf({ ...WELL, isVerified: false, ...facts }).isReady).toBe(isReady);
+});
+
+const INCOMPLETE = { isIncomplete: true, hasReadyPeerStore: true };
+
+it.each<[string, Partial<NodeFacts>, boolean]>([
+  ['it is well, like its peers', { hasReadyPeerStore: true }, true],
+  ['it is draining', { isDraining: true }, false],
+  ['it is still copying data', { isCopyingData: true }, false],
+  ['it is incomplete, and another store is ready', INCOMPLETE, false],
+  ['it is incomplete, and no other store is ready', { isIncomplete: true }, true],
+  ['its refill is running', { ...INCOMPLETE, isBootstrapped: false, isBootstrapLate: true }, true],
+])('whether a node is ready with data if %s', (_when, facts, isReady) => {
+  expect(statusOf({ ...WELL, ...facts }).isReadyWithData).toBe(isReady);
+});

@@ -55,3 +55,18 @@ it('has the same hash wherever it pauses', () => {
 it.each(['', '"', '"\\', '"\\u1', '-', '1e', '1..', '}]', '{'.repeat(1_000)])('ends on invalid JSON %#', (text) => {
   expect(hashOf(text)).toBeTypeOf('number');
 });
+
+it.each([
+  ['1e2', '100', true],
+  ['-1.50', '-15e-1', true],
+  ['[1,{"a":1,"b":2}]', '[1,{"b":2,"a":1}]', true],
+  ['{"a":[1],"b":2}', '{"b":2,"a":[1]}', true],
+  ['"\\u0041\\udc00"', '"A\\udc00"', true],
+  ['"\\ud83d\\u0041"', '"\\ud83dA"', true],
+  ['"\\ud83dxudc00"', '"\\ud83d\\udc00"', false],
+  ['"\\ud83d\\ndc00"', '"\\ud83d\\udc00"', false],
+  ['[1,2,3]', '[2,1,3]', false],
+  ['[1,23]', '[12,3]', false],
+])('whether %s and %s have the same hash is %s', (one, other, isSame) => {
+  expect(hashOf(one) === hashOf(other)).toBe(isSame);
+});

@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { pausesOf } from './coroutine.testing.ts';
+import { runToCompletion, STEP_LENGTH } from './coroutine.ts';
+import { Matcher, partsOf } from './glob.ts';
+
+const NAMES = ['', 'a', 'ab', 'abc', 'b', 'cb', '*'];
+
+it.each([
+  ['', ['']],
+  ['ab', ['ab']],
+  ['a*', ['a', 'ab', 'abc']],
+  ['*b', ['ab', 'b', 'cb']],
+  ['?b', ['ab', 'cb']],
+  ['[a-b]', ['a', 'b']],
+  ['[^a]', ['b', '*']],
+  ['\\*', ['*']],
+])('the pattern "%s" matches %j, singly and in a list', (pattern, found) => {
+  const matcher = new Matcher(partsOf(pattern));
+  expect(NAMES.filter((name) => matcher.matches(name))).toEqual(found);
+  expect(runToCompletion(matcher.matching(NAMES))).toEqual(found);
+});
+
+it('pauses in a long list, even if all names are too short to be read', () => {
+  const pausesIn = (count: number) => pausesOf(new Matcher(partsOf('ab')).matching(Array(count).fill('a')));
+  expect(pausesIn(3)).toBe(0);
+  expect(pausesIn(STEP_LENGTH + 1)).toBeGreaterThan(0);
+});
