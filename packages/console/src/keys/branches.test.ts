@@ -1,7 +1,7 @@
 import type { ListPage } from '@meridian/client/types';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type Branch, type Branches, branchesPage, type Position } from './branches.ts';
+import { type Branch, type Branches, branchesPage, matchesPage, type Position } from './branches.ts';
 
 /** Lists these keys three at a time. */
 function lister(keys: readonly string[], prefix: string) {
@@ -58,4 +58,23 @@ it.each([
 it('marks a folder if any of its keys has a conflict', async () => {
   const { items } = await branchesPage(async () => ({ items: [{ key: 'a/1' }, { key: 'a/2', conflict: true }] }), '');
   expect(items).toMatchObject([{ path: 'a/', conflict: true }]);
+});
+
+it('shows a folder as a folder if the page ends after its first key', async () => {
+  const { items } = await branchesPage(lister(['a', 'b', 'c/1', 'c/2'], ''), '');
+  expect(items.at(-1)).toMatchObject({ path: 'c/', keys: { count: 1, isExact: false } });
+});
+
+it.each([
+  ['the last page', 3, false, 3],
+  ['twenty requests', 99, false, 20],
+  ['a hundred matches', 99, true, 2],
+])('ends a search by pattern after %s', async (_limit, pages, isMatch, expected) => {
+  const items = Array.from({ length: 50 }, (_none, at) => ({ key: `k${at}` }));
+  let requests = 0;
+  await matchesPage(
+    async () => (++requests < pages ? { items, cursor: 'more' } : { items }),
+    () => isMatch,
+  );
+  expect(requests).toBe(expected);
 });

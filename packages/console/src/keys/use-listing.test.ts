@@ -40,3 +40,17 @@ it.each([
   await after(3_000);
   expect(listPage.mock.calls.length > 0).toBe(isListed);
 });
+
+it.each([
+  ['a listing has folders, and is repeated soon', {}, ['a/'], 2],
+  ['a search by pattern has keys, and is repeated later', { matches: (key: string) => key === 'a/2' }, ['a/2'], 1],
+  ['a search for conflicts has keys, and is repeated later', { isOnlyConflicts: true }, ['a/1', 'a/2'], 1],
+])('%s', async (_what, query, paths, requests) => {
+  const listPage = vi.fn(async () => ({ items: [{ key: 'a/1' }, { key: 'a/2' }] }));
+  const client = { listPage } as unknown as MeridianClient;
+  const changes = { liveness: 'unavailable', recent: new Map<string, number>() } as const;
+  const { after } = mounted(() => useListing(client, { prefix: '', ...query }, changes));
+  expect((await after(0)).value?.items.map(({ path }) => path)).toEqual(paths);
+  await after(4_000);
+  expect(listPage).toHaveBeenCalledTimes(requests);
+});

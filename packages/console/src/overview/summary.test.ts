@@ -124,3 +124,12 @@ it('measures the links of its own region, wherever that stands in the list', () 
   const regions = [region('eu', [], { rttMs: 70 }), region('us', [], { rttMs: 0 }), region('ap', [], { rttMs: 200 })];
   expect(linksOf(regions, 'us').map(({ rttMs }) => rttMs)).toEqual([70, null, 200]);
 });
+
+it.each([
+  [1, 'The link between us and eu is down. Traffic goes through sa.'],
+  [2, '2 links are down. Other regions relay their traffic.'],
+])('warns of %i relayed links', (count, text) => {
+  const regions = ['us', 'eu', 'ap', 'sa'].map((name) => region(name));
+  const links = linksOf(regions, 'us').map((link, at) => (at < count ? { ...link, via: 'sa' } : link));
+  expect(summaryOf(regions, links, HERE)).toMatchObject({ tone: 'warn', text });
+});
