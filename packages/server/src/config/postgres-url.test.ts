@@ -46,6 +46,9 @@ describe('the URL of a PostgreSQL database', () => {
     ['postgres://m@db.example/kv?sslmode=disable', 'disable'],
     ['postgres://m@%2Frun%2Fpostgresql/kv', 'disable'],
     ['postgres://m@%2Frun%2Fpostgresql/kv?sslmode=verify-full&sslrootcert=/ca.pem', 'disable'],
+    ['postgres://m@localhost/kv?channel_binding=require', 'require'],
+    ['postgres://m@/kv?host=/run,localhost', 'disable'],
+    ['postgres://m@/kv?host=/run,db.example', 'require'],
     ['postgres://m@localhost/kv?sslrootcert=system', 'verify-full'],
   ])('goes over TLS unless it stays on this machine, or says otherwise: %s', (url, mode) => {
     expect(parsePostgresUrl(url).tls.mode).toBe(mode);

@@ -10,3 +10,7 @@ it.each(['merge', 'increment'])('takes no %s that is larger than a value may be'
   expect(await within(7)).toMatchObject({ ttlMs: 2_000 });
   await expect(within(6)).rejects.toMatchObject({ code: 'VALUE_TOO_LARGE' });
 });
+
+it.each(['min', 'max'])('rejects "%s" without an increment', (bound) => {
+  expect(() => editOf({ ttl: 1, [bound]: 0 }, 100)).toThrow('can only be used with an "increment"');
+});

@@ -1,7 +1,8 @@
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { timeText } from './envelope.ts';
+import { stub } from '../../node/store/context.testing.ts';
+import { keyHeaders, timeText } from './envelope.ts';
 
 describe('timeText', () => {
   it('is what Date would write, for any time a record can have', () => {
@@ -14,5 +15,39 @@ describe('timeText', () => {
       0, 999, 1000, 256_000, 256_999, 512_000, 1_795_921_200_999, 1_795_921_201_000, 1_795_921_200_500,
     ])
       expect(timeText(timeMs)).toBe(new Date(timeMs).toISOString());
+  });
+});
+
+describe('keyHeaders', () => {
+  const receipt = { region: 'us', node: 'us-1', hops: [] };
+
+  it.each([
+    [128, false],
+    [129, true],
+    [2_795, true],
+    [2_796, false],
+  ])('adds a short token only to a long session that leaves room for it: %i characters', (length, isAdded) => {
+    const head = { receipt, session: 's'.repeat(length), addedToSession: () => 'short' };
+    expect(keyHeaders(stub({ headers: {} }), stub(head)).includes('Meridian-Session-Added: short')).toBe(isAdded);
+  });
+
+  it.each([
+    ['application/json;write-id=a', undefined, true],
+    ['application/json;write-id=a', 1, false],
+    ['application/json', undefined, false],
+  ])(
+    'offers batching only for an eventual key, to a client with write ids: %s, version %s',
+    (accept, version, isOffered) => {
+      const headers = keyHeaders(
+        stub({ headers: { accept } }),
+        stub({ receipt, session: '', ...(version && { version }) }),
+      );
+      expect(headers.includes('Meridian-Batching')).toBe(isOffered);
+    },
+  );
+
+  it.each(['us-1', 'eu-1'])('calls a request forwarded only if the node that was called served it: %s', (node) => {
+    const head = { session: '', receipt: { ...receipt, node, hops: [{ node: 'eu-1' }] } };
+    expect(keyHeaders(stub({ headers: {} }), stub(head)).includes('Meridian-Forwarded')).toBe(node === 'eu-1');
   });
 });

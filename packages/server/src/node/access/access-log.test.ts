@@ -9,15 +9,11 @@ interface Line {
   readonly refusalsNotLogged?: number;
 }
 
-function open() {
+function open(mode: 'enforce' | 'log' = 'enforce') {
   const lines: Line[] = [];
   const write = (fields: object, message: string) => void lines.push({ message, ...fields });
   const time = new VirtualTime();
-  const log = new AccessLog(
-    { debug: write, info: write, warn: write, error: write },
-    new ProcessClock(time, 0),
-    'enforce',
-  );
+  const log = new AccessLog({ debug: write, info: write, warn: write, error: write }, new ProcessClock(time, 0), mode);
   return { lines, time, log };
 }
 
@@ -40,6 +36,12 @@ describe('the log of rejections', () => {
     ]);
     log.rejected('unknown', { requestId: 'next', address: '10.0.0.1' });
     expect(lines.at(-1)).toMatchObject({ event: 'audit.denied', message: 'access refused', requestId: 'next' });
+  });
+
+  it('says that a request would be refused if permissions are not enforced', () => {
+    const { lines, log } = open('log');
+    log.rejected('anonymous', { requestId: 'r' });
+    expect(lines).toMatchObject([{ event: 'audit.would_deny' }]);
   });
 
   it('has no line breaks from clients', () => {

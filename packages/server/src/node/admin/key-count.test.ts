@@ -1,6 +1,7 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { StoreMetrics } from '../../ports/store.ts';
 import { onCluster, optionsOf } from '../cluster.testing.ts';
+import { manualClock, stub } from '../store/context.testing.ts';
 import { KeyCount } from './key-count.ts';
 
 it('counts neither deleted keys, idempotency records nor namespaces, also right after the writes', () =>
@@ -32,4 +33,15 @@ it('follows the number of records while a namespace is not scanned', () => {
   expect(keysAt(103)).toBe(2);
   size = { keys: 0, isComplete: false };
   expect([keysAt(108), keysAt(50)]).toEqual([7, 0]);
+});
+
+it.each([
+  [10_000, 1],
+  [10_001, 0],
+])('a status request rescans only a small store: it has %i records', async (records, scans) => {
+  const scanStale = vi.fn(async () => {});
+  const clock = { ...manualClock(), timer: () => () => {} };
+  const context = { clock, catalog: { held: () => [{ id: 'a' }] }, storeChunks: { of: () => ({ scanStale }) } };
+  await new KeyCount(stub(context)).refresh(stub({ records }));
+  expect(scanStale).toHaveBeenCalledTimes(scans);
 });

@@ -1,14 +1,16 @@
 import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
-import { expect, it } from 'vitest';
+import { BACKUP } from '@meridian/core/protocol/calls';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
 import { REPAIRED_METADATA } from '../../ports/store.ts';
 import { isWhole, pointAt } from '../../restore/points/restore-point.ts';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
-import { manualClock, stub } from '../store/context.testing.ts';
+import { manualClock, SILENT_LOG, stub } from '../store/context.testing.ts';
 import { Backups } from './backups.ts';
 import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';
+import { WriterWatch } from './writer-watch.ts';
 
 it('resumes a copy that was cut off, and gets further with each attempt', { tags: 'ci' }, () =>
   onCluster({ us: 1 }, async (cluster) => {
@@ -146,4 +148,53 @@ it.each([
     stub({ backupSchedules: [{ name: 'main' }] }),
   );
   expect(backups.copiedUpTo()).toBe(upTo);
+});
+
+it.each([
+  ['for a status request', {}, 1],
+  ['for no status request while its disk may have been replaced', { mayWrite: false }, 0],
+  ['for no status request if another node makes the backups', { isDoneHere: false }, 0],
+  ['for no status request while a requested backup runs', { hasEnded: false }, 0],
+  ['for no request to start a backup', { target: 'other' }, 0],
+  ['periodically while it knows of one', { isPeriodic: true, problem: 'a clone' }, 1],
+  ['not periodically while it knows of none', { isPeriodic: true }, 0],
+  [
+    'not periodically while its disk may have been replaced',
+    { isPeriodic: true, problem: 'a clone', mayWrite: false },
+    0,
+  ],
+])('a node looks for second writers %s', async (_name, setup, checks) => {
+  const usual = {
+    mayWrite: true,
+    isDoneHere: true,
+    hasEnded: true,
+    isPeriodic: false,
+    target: null,
+    problem: undefined,
+  };
+  const { mayWrite, isDoneHere, hasEnded, isPeriodic, target, problem } = { ...usual, ...setup };
+  const recheck = vi.spyOn(WriterWatch.prototype, 'recheck').mockResolvedValue();
+  vi.spyOn(WriterWatch.prototype, 'problem', 'get').mockReturnValue(problem);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const clock = { ...manualClock(), timer: () => () => {} };
+  const linkOwner = { isDoneHere: () => true };
+  const backups = new Backups(
+    stub({
+      clock,
+      clusterClock: clock,
+      log: SILENT_LOG,
+      status: { mayWrite },
+      lostKeys: {},
+      store: { metadataEntry: () => undefined },
+      catalog: { all: () => [] },
+    }),
+    stub(linkOwner),
+    stub({ openBackupTarget: () => (hasEnded ? Promise.reject(new Error('full')) : new Promise<never>(() => {})) }),
+  );
+  backups.onCall([BACKUP, 'main', null]);
+  await new Promise((resolve) => setImmediate(resolve));
+  linkOwner.isDoneHere = () => isDoneHere;
+  if (isPeriodic) backups.onStart();
+  else await backups.calls[BACKUP]([BACKUP, target, null], stub('us-2'), stub([]), stub({}));
+  expect(recheck).toHaveBeenCalledTimes(checks);
 });

@@ -25,13 +25,14 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
   const layout = { epoch: 0, isChanging: false };
   const removed = { upTo: 0 };
   const upgrade = { isOn: (): boolean => true };
+  const lostKeys = { hasAny: false };
   const context = stub<Parameters<typeof copyStore>[0]>({
     store,
     clock,
     clusterClock: clock,
     upgrade,
     metrics: newMetrics(),
-    lostKeys: { hasAny: false },
+    lostKeys,
     localStore: { removedFrom: () => removed },
     catalog: {
       layout,
@@ -82,7 +83,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
     (await copies())
       .at(-1)!
       .flatMap(({ object }) => [...segmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)));
-  return { ...alone, target, layout, removed, upgrade, copy, write, writeMany, interrupt, copies, keys };
+  return { ...alone, target, layout, removed, upgrade, lostKeys, copy, write, writeMany, interrupt, copies, keys };
 }
 
 type Scene = ReturnType<typeof sceneOf>;
@@ -131,6 +132,32 @@ describe('the copy of a store', () => {
       await scene.write(keyRow('here', 'b'));
       await change(scene);
       expect((await scene.copy({ last })).after === 0 ? 'begins again' : 'goes on').toBe(expected);
+    }),
+  );
+
+  it('does not begin while keys from corrupt files are missing', () =>
+    onScene(async ({ copy, lostKeys, target }) => {
+      lostKeys.hasAny = true;
+      await expect(copy()).rejects.toThrow('have not been recovered');
+      expect(target.objects.size).toBe(0);
+    }));
+
+  it.each(['check', 'enter'] as const)('begins again if a clone is found in it during the step "%s"', (step) =>
+    onScene(async ({ write, copy }) => {
+      await write(keyRow('here', 'a'));
+      const last = await copy();
+      if (step === 'enter') await write(keyRow('here', 'b'));
+      let taken: number | undefined;
+      const writers = {
+        check: async () => {},
+        enter: async () => {},
+        [step]: async () => {
+          taken = last.copy;
+        },
+        onSegment: () => {},
+        avoids: (one: { copy: number }) => one.copy === taken,
+      };
+      expect((await copy({ last, writers: stub(writers) })).copy).toBeGreaterThan(last.copy);
     }),
   );
 

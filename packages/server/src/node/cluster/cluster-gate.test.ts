@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { ORIGIN } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { HELLO, type Message, ORIGIN, PING, PONG } from '@meridian/core/protocol/messages';
+import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { expect, it, vi } from 'vitest';
 import type { TransportHandler } from '../../ports/transport.ts';
 import { stub } from '../store/context.testing.ts';
@@ -21,4 +21,116 @@ it.each([
   expect(onUp).toHaveBeenCalledTimes(timesBeforeVerdict);
   wire.onMessage(PEER, [ORIGIN, null, 'shop', [], false, [], false]);
   expect(onUp.mock.calls).toEqual([[PEER, PROTOCOL_VERSION]]);
+});
+
+const OLD_VERSION = CLUSTER_ID_SINCE - 1;
+const DATA = [PONG, 1] as Message;
+const origin = (wantsReply = false) => stub<Message>([ORIGIN, null, 'shop', [], false, ['eu.1'], wantsReply]);
+const heartbeat = (kind: number = PING) => [kind, 0, 'eu.2', 0, true, [['ap.1', 1]], 0, false] as unknown as Message;
+
+/** A gate with one connection. The peer gets the `verdict` once its origin is known. */
+function connect({ verdict = 'same', version = PROTOCOL_VERSION, isStarted = true, hasOtherName = false } = {}) {
+  const [start, send, isUp] = [vi.fn(), vi.fn().mockReturnValue(true), vi.fn(() => true)];
+  const [meet, onRejected, update] = [vi.fn(), vi.fn(), vi.fn(() => false)];
+  const node = { onUp: vi.fn(), onDown: vi.fn(), onMessage: vi.fn(), onPartialMessage: vi.fn(), onRejected: vi.fn() };
+  const gate = new ClusterGate(stub({ start, isUp, send }));
+  gate.setMembership(
+    stub({
+      hasOtherName,
+      origin: {},
+      update,
+      meet,
+      onRejected,
+      forget: () => {},
+      originOfOlderRelease: (storeIds) => ({ storeIds }),
+      verdictOn: () => (meet.mock.calls.length > 0 ? verdict : undefined),
+    }),
+  );
+  void (isStarted ? gate.start(node) : gate.listen());
+  const wire: TransportHandler = start.mock.lastCall?.[0];
+  wire.onUp(PEER, version);
+  const receive = (...messages: Message[]) => {
+    for (const message of messages) wire.onMessage(PEER, message);
+  };
+  return { gate, wire, node, send, isUp, meet, update, onRejected, receive };
+}
+
+it('holds back up to 256 messages of a peer until it is admitted', () => {
+  const { wire, node, receive } = connect();
+  receive(...Array.from({ length: 300 }, () => DATA));
+  wire.onPartialMessage?.(PEER);
+  expect([node.onMessage.mock.calls, node.onPartialMessage.mock.calls]).toEqual([[], []]);
+  receive(origin(), DATA);
+  wire.onPartialMessage?.(PEER);
+  expect(node.onMessage).toHaveBeenCalledTimes(257);
+  expect(node.onPartialMessage).toHaveBeenCalledOnce();
+});
+
+it('exchanges nothing with a peer of another cluster, and reports it as down once', () => {
+  const { gate, wire, node, receive } = connect({ verdict: 'other' });
+  expect([gate.isUp(PEER), gate.send(PEER, DATA)]).toEqual([true, true]);
+  receive(DATA, origin(), DATA, origin());
+  expect([gate.isUp(PEER), gate.send(PEER, DATA), gate.isUp('ap-1' as NodeName)]).toEqual([false, false, true]);
+  wire.onDown(PEER, 'closed');
+  expect(node.onMessage).not.toHaveBeenCalled();
+  expect(node.onDown.mock.calls).toEqual([[PEER, 'the stores belong to different clusters']]);
+});
+
+it('reports the lost connection of an admitted peer, and ignores its late origin', () => {
+  const { gate, wire, node, isUp, meet, receive } = connect();
+  receive(origin());
+  isUp.mockReturnValue(false);
+  wire.onDown(PEER, 'closed');
+  receive(origin());
+  expect([gate.isUp(PEER), node.onDown.mock.calls, meet.mock.calls.length]).toEqual([false, [[PEER, 'closed']], 1]);
+});
+
+it('sends its origin again only on request, or after a change', () => {
+  const { gate, send, update, receive } = connect();
+  receive(origin());
+  expect(send).toHaveBeenCalledTimes(1);
+  receive(origin(true));
+  expect(send).toHaveBeenCalledTimes(2);
+  update.mockReturnValueOnce(true);
+  gate.onTick();
+  expect(send).toHaveBeenCalledTimes(3);
+});
+
+it('admits a peer only after the node has started, and until then keeps what the peer reports', async () => {
+  const { gate, node, receive } = connect({ isStarted: false });
+  receive(origin(), DATA);
+  expect([gate.isUp(PEER), gate.earlyReports.get(PEER)]).toEqual([false, { storeId: 'eu.1', reachesStore: true }]);
+  receive(heartbeat(), origin());
+  expect(gate.earlyReports.get(PEER)).toEqual({ storeId: 'eu.2', reachesStore: false });
+  await gate.start(node);
+  expect([node.onUp.mock.calls.length, node.onMessage.mock.calls.length]).toEqual([1, 2]);
+});
+
+it('keeps no early reports once the node has started', () => {
+  const { gate, receive } = connect();
+  receive(heartbeat(), origin());
+  expect(gate.earlyReports.size).toBe(0);
+});
+
+it.each([true, false])('reports a rejected connection once, whether or not the node has started: %s', (isStarted) => {
+  const { wire, node, onRejected } = connect({ isStarted });
+  wire.onRejected?.(PEER, undefined);
+  expect([node.onRejected.mock.calls.length, onRejected.mock.calls.length]).toEqual(isStarted ? [1, 0] : [0, 1]);
+});
+
+it('admits a peer of an older release at once, and sends it no origin', () => {
+  const { node, send, receive } = connect({ version: OLD_VERSION });
+  receive(DATA);
+  expect([node.onMessage.mock.calls, send.mock.calls]).toEqual([[[PEER, DATA]], []]);
+});
+
+it.each([
+  ['the hello of an older release', OLD_VERSION, heartbeat(HELLO), true],
+  ['the ping of an older release', OLD_VERSION, heartbeat(), true],
+  ['no other message of an older release', OLD_VERSION, DATA, false],
+  ['no ping of a release that sends origins', PROTOCOL_VERSION, heartbeat(), false],
+])('a store with another cluster name judges a peer by %s', (_name, version, message, isJudged) => {
+  const { meet, receive } = connect({ version, hasOtherName: true });
+  receive(message);
+  expect(meet.mock.calls).toEqual(isJudged ? [[PEER, { storeIds: ['eu.2', 'ap.1'] }]] : []);
 });

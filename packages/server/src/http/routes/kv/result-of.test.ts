@@ -1,6 +1,9 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
+import { stub } from '../../../node/store/context.testing.ts';
 import { JSON_HEADERS, openHttp } from '../../http.testing.ts';
 import { toStandardForm } from '../../request/proxy-safe-form.ts';
+import { ResultLookup } from './result-of.ts';
 
 const server = await openHttp();
 afterAll(() => server.http.stop(0));
@@ -88,6 +91,27 @@ it('the result of a batch is unknown if one of its writes is', async () => {
   await send('POST', '/kv/batch', { operations }).finally(() => (keyValues.writeEach = original));
   expectUnknown(await send('POST', '/result-of/kv/batch', { operations }));
   expect(await valueAt('/kv/a')).toBe(1);
+});
+
+it.each(['FORBIDDEN', 'UNAUTHENTICATED'] as const)('a lookup that ends with %s fails as a whole', async (code) => {
+  const lookup = new ResultLookup({ resultsOf: async () => [new MeridianError(code, 'No.')] }, stub({}));
+  await expect(lookup.writeEach('default', [], stub({ batchPart: 0 }))).rejects.toMatchObject({ code });
+  expect(lookup.hasFound).toBe(false);
+});
+
+it.each([
+  ['an id', withId('1.7'), 200],
+  ['no id', {}, 504],
+  ['a retry flag', withId('1.7.5.e_0.r'), 504],
+])('a batch of reads is repeated only by a valid lookup: it has %s', async (_name, headers, status) => {
+  expect((await send('POST', '/result-of/kv/batch', { operations: [get('a')] }, headers)).statusCode).toBe(status);
+});
+
+it('a batch that reuses the id of another write is rejected as a whole', async () => {
+  await send('POST', '/kv/batch', { operations: [increment('a')] });
+  const response = await send('POST', '/kv/batch', { operations: [increment('b')] });
+  expect(response.json()).not.toHaveProperty('results');
+  expect(await valueAt('/kv/b')).toBeUndefined();
 });
 
 const { paths } = (await server.call('GET', '/openapi.json')).json<{ paths: Record<string, object> }>();

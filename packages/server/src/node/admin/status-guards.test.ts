@@ -1,0 +1,46 @@
+import { STATUS } from '@meridian/core/protocol/calls';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
+import { REQUEST, type Request } from '@meridian/core/protocol/messages';
+import { expect, it, vi } from 'vitest';
+import { manualClock, stub } from '../store/context.testing.ts';
+import { Status } from './status.ts';
+
+it.each([
+  ['no store has', {}, true],
+  ['this store has', { hasOwn: true }, false],
+  ['a reachable store has', { hasPeer: true }, false],
+  ['only an unreachable store has', { hasPeer: true, isLive: false }, true],
+])('the health of the cluster depends on lost rows: %s lost some', (_name, setup, isHealthy) => {
+  const { hasOwn, hasPeer, isLive } = { hasOwn: false, hasPeer: false, isLive: true, ...setup };
+  const status = new Status(
+    stub({
+      clock: manualClock(),
+      status: { isReady: true, isStoreWorking: true },
+      incompleteStores: { hasOwn, has: () => hasPeer },
+      peers: { all: () => [{ storeId: 'eu.1' }].values(), isLive: () => isLive, otherStores: () => [] },
+    }),
+    stub({}),
+    'test',
+  );
+  expect(status.isClusterHealthy()).toBe(isHealthy);
+});
+
+it.each([
+  [false, 3, 0],
+  [true, 4, 1],
+])('sends its load and recounts its keys only on request: %s', async (wantsLoad, fields, scans) => {
+  const scanStale = vi.fn(async () => {});
+  const status = new Status(
+    stub({
+      clock: { ...manualClock(), timer: () => () => {} },
+      store: { metrics: async () => ({ records: 1 }) },
+      catalog: { held: () => [{ id: 'a' }], layout: { rows: 0 }, rowsOfDefault: 0 },
+      storeChunks: { of: () => ({ scanStale }), usage: () => ({ keys: 1, isComplete: true }) },
+    }),
+    stub({}),
+    'test',
+  );
+  const request = withExtras<Request>([REQUEST, 7, 'r', 1_000, [STATUS]], wantsLoad ? [[EXTRA.wantsLoad, true]] : []);
+  expect(await status.calls[STATUS]([STATUS], stub('eu-1'), request, stub({}))).toHaveLength(fields);
+  expect(scanStale).toHaveBeenCalledTimes(scans);
+});
