@@ -11,7 +11,15 @@ import {
   REQUEST_KEEP_MS,
   REQUESTS_MAX,
 } from './applied-requests.ts';
-import { applyChange, applyChanges, type ChangeContext, type ChangeOutcome, type Condition } from './change.ts';
+import {
+  applyChange,
+  applyChanges,
+  type ChangeContext,
+  type ChangeOutcome,
+  type Condition,
+  rejectionBy,
+} from './change.ts';
+import { type ClientWrite, RESULT_KEEP_MS } from './client-writes.ts';
 import { NO_FLOOR } from './floor.ts';
 import { applied, P, Q, request, value } from './register.testing.ts';
 import type { RegisterValue } from './register.ts';
@@ -306,5 +314,49 @@ describe('a register forgets', () => {
     expect(apply(full, {}, { agreedMs: NOW }).value?.requests).toHaveLength(REQUESTS_MAX + 1);
     const later = NOW + 3 * REQUEST_KEEP_MS;
     expect(apply(full, { idempotencyId: 'one more' }, { agreedMs: later }).value?.requests).toHaveLength(1);
+  });
+});
+
+describe('a write that its client has numbered', () => {
+  const first: ClientWrite = { lane: 0, sequence: 5, nonce: 9, sentAtMs: NOW, hasTicket: true, isRetry: false };
+  const retry = { ...first, isRetry: true };
+  const write = (current: RegisterValue | null, clientWrite: ClientWrite, condition: Condition = { kind: 'always' }) =>
+    applyChanges(current, [request({ clientWrite, condition })], SETTING);
+
+  it.each([
+    ['repeated', retry],
+    ['superseded', { ...first, sequence: 4 }],
+    ['forgotten', { ...first, lane: 1, sentAtMs: 0 }],
+  ])('leaves the register as it is if it is %s', (kind, again) => {
+    const stored = write(value(3), first).value;
+    const outcome = write(stored, again);
+    expect(outcome.verdicts).toMatchObject([{ kind, version: 4 }]);
+    expect(outcome.value).toBe(stored);
+  });
+
+  it('stores no rejection of a first attempt', () => {
+    expect(write(null, first, { kind: 'present' }).value).toBeNull();
+  });
+
+  it.each<[string, RegisterValue | null, Condition]>([
+    ['a value', value(3), { kind: 'absent' }],
+    ['a key that was never written', null, { kind: 'present' }],
+  ])('is not applied to %s after its retry was rejected', (_what, current, condition) => {
+    const rejected = write(current, retry, condition);
+    expect(rejected.value?.body).toEqual(current?.body ?? null);
+    expect(write(rejected.value, first).verdicts[0]?.kind).toBe(rejected.verdicts[0]?.kind);
+  });
+
+  it('is not rejected by a read that shows its own effect', () => {
+    const stored = write(null, first).value;
+    const isRejected = (clientWrite: ClientWrite | undefined) =>
+      rejectionBy(stored, request({ clientWrite, condition: { kind: 'absent' } })) !== undefined;
+    expect([retry, { ...retry, lane: 1 }, undefined].map(isRejected)).toEqual([false, true, true]);
+  });
+
+  it('is remembered across other writes until its result expires', () => {
+    const stored = write(null, first).value;
+    const keptAt = (wallMs: number) => apply(stored, {}, { wallMs }).value?.clientWrites;
+    expect([keptAt(NOW + RESULT_KEEP_MS), keptAt(NOW + 2 * RESULT_KEEP_MS)]).toEqual([stored?.clientWrites, undefined]);
   });
 });

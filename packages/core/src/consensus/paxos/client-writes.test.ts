@@ -86,3 +86,22 @@ it('keeps the sums of many fields, and those of the newest writes if there is no
     ...counters.slice(1),
   ]);
 });
+
+it('applies a write without a ticket however old it seems, and forgets no other write for it', () => {
+  const oneShot = { ...FIRST, hasTicket: false };
+  expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).resultOf(oneShot)).toBeUndefined();
+  expect(storing(others(oneShot)).resultOf(RETRY)).toBeUndefined();
+});
+
+it('keeps the ticket of a lane whose later write has none', () => {
+  const oneShot = { ...FIRST, hasTicket: false };
+  expect(storing([FIRST, { ...oneShot, sequence: 6 }, ...others(oneShot)]).resultOf(RETRY)).toBe('superseded');
+});
+
+it('keeps results with and without each optional part', () => {
+  const plain = { ...RESULT, kind: 'repeated', expiresAtMs: null, existed: false, counter: undefined } as const;
+  const results = [{ ...plain, writer: null }, RESULT, plain, { ...plain, writer: 'eu-1.a' as StoreId }];
+  const stored = storing([]);
+  for (const [lane, result] of results.entries()) stored.add({ ...FIRST, lane }, result);
+  expect(decodeClientWrites(stored.encode()).writes.map(({ result }) => result)).toEqual(results);
+});

@@ -72,3 +72,18 @@ describe('a watcher of one partition', () => {
     expect(cursorActionFor(checkpoint, { ...inUs, ids: [US, 'eu-1.b' as StoreId, AP] }, focus).kind).toBe('reset');
   });
 });
+
+it.each<[string, View]>([
+  ['it has no offset in a source', { ...inUs, sources: [US, EU] }],
+  ['its sources may have had other keys meanwhile', { ...inUs, staysFromEpoch: 9 }],
+])('a watcher with the same assignment moves if %s', (_why, view) => {
+  expect(cursorActionFor(checkpoint, view).kind).toBe('moves');
+});
+
+it.each([
+  ['present', [US, EU, AP]],
+  ['left', [US, EU]],
+] as const)('a cursor keeps a store that the node does not list only until it has left (%s)', (standing, ids) => {
+  const view: View = { ...inUs, ids: [US, EU], standingOf: (id) => (id === AP ? standing : 'present') };
+  expect(cursorActionFor(checkpoint, view)).toMatchObject({ checkpoint: { ids } });
+});

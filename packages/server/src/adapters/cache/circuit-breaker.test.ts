@@ -99,3 +99,25 @@ describe('a circuit breaker', () => {
     expect(probedAtMs).toEqual([]);
   });
 });
+
+it('one short stall in a busy window does not open a breaker', () => {
+  const { breaker } = bed();
+  for (let count = 0; count < 100; count++) breaker.succeeded();
+  fail(breaker, FAILURES_TO_OPEN);
+  expect(breaker.isClosed).toBe(true);
+});
+
+it('frequent failures between successes open a breaker, but are an outage only while probes fail', async () => {
+  const state = bed();
+  const { breaker, pass } = state;
+  for (let count = 0; count < FAILURES_TO_OPEN; count++) {
+    breaker.succeeded();
+    breaker.failed();
+  }
+  expect([breaker.isClosed, breaker.isOutage]).toEqual([false, false]);
+  await pass(2 * PROBE_AFTER_MS);
+  expect(breaker.isOutage).toBe(true);
+  state.isResponding = true;
+  await pass(2 * PROBE_AFTER_MS);
+  expect([breaker.isClosed, breaker.isOutage]).toEqual([true, false]);
+});

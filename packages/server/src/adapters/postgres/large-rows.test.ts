@@ -64,3 +64,30 @@ it('drops a copy when its row is small, huge or gone', () => {
   rows.recall(['absent' as RecordKey]).complete(STATE, []);
   expect(keys.filter((key) => has(rows, key))).toEqual(['unchanged']);
 });
+
+const LARGE = { key: 'a' as RecordKey, sequence: 1 as Sequence, record: Buffer.alloc(LARGE_RECORD_BYTES) };
+
+it.each([false, true])('keeps the rows of statements in flight unless it was cleared meanwhile (%s)', (isCleared) => {
+  const rows = new LargeRows();
+  const recalled = rows.recall([]);
+  if (isCleared) rows.clear();
+  recalled.complete(STATE, [[Buffer.from('read'), 1, LARGE.record]]);
+  recalled.onCommit(STATE, { rows: [LARGE], removed: [] } as unknown as CommitChanges);
+  expect([has(rows, 'read'), has(rows, 'a')]).toEqual([!isCleared, !isCleared]);
+});
+
+it('drops only the copies that differ from the rows of a scan', () => {
+  const rows = new LargeRows();
+  for (const key of ['a', 'corrupted']) commit(rows, key, LARGE.record);
+  const others = ['uncached', 'corrupted'].map((key) => ({ ...LARGE, key: key as RecordKey, record: Buffer.of(1) }));
+  rows.compareWith([LARGE, ...others]);
+  expect([has(rows, 'a'), has(rows, 'corrupted')]).toEqual([true, false]);
+});
+
+it('fills in an omitted record only from the copy with its key and sequence', () => {
+  const rows = new LargeRows();
+  for (const key of ['a', 'b']) commit(rows, key, Buffer.alloc(LARGE_RECORD_BYTES, key));
+  const { complete } = rows.recall(['a', 'b'] as RecordKey[]);
+  expect(complete(STATE, [[Buffer.from('b'), 1, null]]).get('b' as RecordKey)?.record[0]).toBe('b'.charCodeAt(0));
+  expect(() => complete(STATE, [[Buffer.from('b'), 2, null]])).toThrow('omits only');
+});

@@ -356,3 +356,27 @@ describe('a read', () => {
     expect(server.got(SQL.dead.addFound).map(([keys]) => keys)).toEqual([texts('a'), texts('b')]);
   });
 });
+
+describe('a connection that may lead to a former primary', () => {
+  it('is not believed if it lacks the latest transaction', async () => {
+    const { server, transact, database } = await open();
+    server.on(SQL.readState, stateAt(4), stateAt(5));
+    expect(await transact(() => undefined)).toMatchObject({ version: 5 });
+    server.on(SQL.readState, stateAt(4), stateAt(5));
+    expect(await database.readState(LATEST)).toMatchObject({ version: 5 });
+  });
+
+  it('is replaced after a timeout, but not after a conflict or a decision that throws', async () => {
+    const { server, transact, write } = await open();
+    const opened = () => server.got('pg_backend_pid').length;
+    await write();
+    const before = opened();
+    await expect(transact(() => JSON.parse('') as undefined)).rejects.toThrow(SyntaxError);
+    server.on(SQL.lock, { error: '40001' }, []);
+    await write();
+    expect(opened()).toBe(before);
+    server.on(SQL.lock, { error: '55P03' }, []);
+    await write();
+    expect(opened()).toBe(before + 1);
+  });
+});

@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { manualClock, stub } from '../../node/store/context.testing.ts';
 import { systemClock } from '../system/system-clock.ts';
 import type { Connections } from './connections.ts';
 import { Presence } from './presence.ts';
@@ -39,4 +40,18 @@ it.each([
   };
   const check = new Presence({ connections, reads, clock }, STAGING).rejectOtherClusters();
   expect(await check.then(() => 'starts', String)).toMatch(outcome);
+});
+
+it('a node starts at once in an unused database, and checks its row once a second', async () => {
+  const [clock, borrow, run] = [manualClock(), vi.fn(), vi.fn(async (): Promise<number[][]> => [])];
+  const connections = stub<Connections>({ settings: { host: 'db', schema: 'meridian' }, borrow });
+  const presence = new Presence({ connections, reads: stub<PostgresReads>({ run }), clock }, STAGING);
+  await presence.rejectOtherClusters();
+  await presence.renewIfDue();
+  expect(presence.renewIfDue()).toBeUndefined();
+  clock.nowMs = 1_000;
+  run.mockClear().mockResolvedValue([[1]]);
+  await presence.renewIfDue();
+  expect(run).toHaveBeenCalledOnce();
+  expect(borrow, 'only the missing row is written').toHaveBeenCalledOnce();
 });

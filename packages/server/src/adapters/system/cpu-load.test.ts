@@ -52,3 +52,15 @@ it('sees the work of the real event loop', async () => {
   expect(load.stats()?.cores).toBe(availableParallelism());
   expect(load.stats()?.busyShare).toBeGreaterThan(0.5);
 });
+
+it.each([
+  [undefined, 9_000],
+  [9_000, undefined],
+])('tells no load if the idle time was %s and is %s', (before, now) => {
+  const counters = { cores: 2, loopMs: 0, processMs: 0, idleMs: before };
+  const load = new CpuLoad({ ...systemClock, timer: () => () => {} }, () => counters);
+  load.start();
+  load.start();
+  counters.idleMs = now;
+  expect(load.stats()).toBeNull();
+});
