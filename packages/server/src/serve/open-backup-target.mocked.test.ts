@@ -150,6 +150,21 @@ it('marks its own backup again if the marker is gone, and no other', async () =>
   expect(objects.has(BACKUP_MARKER)).toBe(true);
 });
 
+it.each([`clusters/2/${BACKUP_MARKER}`, 'writers/eu.1/1-a-0-0-1-0-0'])(
+  'marks its own backup again although it has %s',
+  async (name) => {
+    objects.set(name, Buffer.from('{"format":1,"cluster":"shop","store":"us.2"}'));
+    objects.set(`stores/eu.1/${SEGMENT}`, Buffer.from(''));
+    await open({ target: TARGET });
+    expect(objects.has(BACKUP_MARKER)).toBe(true);
+  },
+);
+
+it('does not take over the unused location of another cluster whose marker names no store', async () => {
+  objects.set(BACKUP_MARKER, Buffer.from('{"format":1,"cluster":"bank"}'));
+  await expect(open({ target: TARGET }, true, true)).rejects.toThrow('has backups of the cluster "bank"');
+});
+
 it('rejects a directory that this node does not share with the one that began the backup', async () => {
   await expect(open({ target: TARGET }, false)).rejects.toThrow('All nodes must share this location.');
   await open({ target: TARGET });

@@ -1,10 +1,12 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { expect, it } from 'vitest';
-import { WELL } from '../cluster/grade.ts';
+import { describe, expect, it } from 'vitest';
+import { SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Views } from './views.ts';
 
 const ALL = { text: '', isPrefix: true };
+const ONE_KEY = { text: 'key', isPrefix: false };
+const OWN = ['us.a' as StoreId];
 
 /** The views of a node in the region us. Each region has one store, and eu is nearer than ap. */
 function inThreeRegions() {
@@ -14,30 +16,46 @@ function inThreeRegions() {
     new Set<string>(),
   ];
   const stores = ['ap', 'eu', 'us'].map((name) => ({ name, store: name, region: name }));
+  const facts = {
+    replicas: ['ap', 'eu', 'us'],
+    hasRegionOfSeveralStores: true,
+    isUpgraded: true,
+    isChanging: false,
+    links: WELL,
+    eu: { grade: WELL, state: 'up', upAtMs: -10_000 },
+  };
   const views = new Views(
     stub({
       clock,
       status,
       self: { store: 'us', region: 'us' },
       store: { id: 'us.a' },
-      hashes: { text: () => 0n },
+      hashes: { text: (text) => BigInt(text.charCodeAt(0)) },
+      upgrade: { isOn: () => facts.isUpgraded },
       catalog: {
-        get: (name) => (name === 'shop' ? { placement: 'all' } : undefined),
+        get: (name) => (name === 'shop' ? { name, placement: 'all' } : undefined),
         restorable: () => [],
-        replicasAt: () => stores,
+        replicasAt: () => stores.filter(({ name }) => facts.replicas.includes(name)),
+        partitionIn: () => 7,
+        get hasRegionOfSeveralStores() {
+          return facts.hasRegionOfSeveralStores;
+        },
+        get change() {
+          return facts.isChanging ? {} : undefined;
+        },
         layout: { isRetired: () => false },
       },
       placement: { allStores: () => stores, layout: { regions: stores }, regionOfStore: (name) => name },
       peers: {
-        own: { links: WELL },
-        ofStore: (name) => ({ storeId: `${name}.a`, isBootstrapped: true }),
+        own: facts,
+        ofStore: (name) => ({ storeId: `${name}.a`, isBootstrapped: true, ...(name === 'eu' && facts.eu) }),
         isStoreServing: (name) => !down.has(name),
-        pastGradeOf: () => WELL,
+        pastGradeOf: ({ storeId }) => (storeId === 'eu.a' ? facts.eu.grade : WELL),
         rttMs: (region) => (region === 'eu' ? 80 : 200),
       },
     }),
   );
-  return { clock, status, down, views, source: () => views.of('shop', ALL).view.sources.join() };
+  return { clock, status, facts, down, views, source: () => views.of('shop', ALL).view.sources.join() };
 }
 
 it('passes over a store for three seconds once it has given no page for one', () => {
@@ -68,4 +86,108 @@ it('waits a moment for its own store, and then stays with another region while t
   down.add('eu').add('ap');
   expect(source).toThrow('stored only on ap, eu, us');
   expect(() => views.of('other', ALL)).toThrow(expect.objectContaining({ code: 'NAMESPACE_NOT_FOUND' }));
+});
+
+describe('a node whose own store is no replica', () => {
+  it.each([
+    ['a slow store in the nearest region', SLOW, WELL, 'eu.a'],
+    ['no very slow store', VERY_SLOW, WELL, 'ap.a'],
+    ['a very slow store if its own links are slow', VERY_SLOW, SLOW, 'eu.a'],
+  ])('reads %s', (_what, grade, links, expected) => {
+    const { facts, source } = inThreeRegions();
+    Object.assign(facts, { replicas: ['ap', 'eu'], links, eu: { grade } });
+    expect(source()).toBe(expected);
+  });
+
+  it.each([{ state: 'verifying' }, { upAtMs: 0 }])('does not move to a store that is just returning: %j', (peer) => {
+    const [reading, moving] = [inThreeRegions(), inThreeRegions()];
+    for (const { facts } of [reading, moving]) Object.assign(facts.eu, peer);
+    reading.facts.replicas = ['ap', 'eu'];
+    expect([reading.source(), reading.source(), moving.source()]).toEqual(['eu.a', 'eu.a', 'us.a']);
+    moving.down.add('ap');
+    moving.source();
+    moving.down.clear();
+    moving.facts.replicas = ['ap', 'eu'];
+    expect(moving.source()).toBe('ap.a');
+  });
+});
+
+describe('the view for a single key', () => {
+  it.each([
+    [ALL, {}],
+    [ONE_KEY, { hasRegionOfSeveralStores: false }],
+    [ONE_KEY, { isUpgraded: false }],
+  ])('is not used for %j with %j', (scope, changes) => {
+    const { facts, views } = inThreeRegions();
+    Object.assign(facts, changes);
+    expect(views.of('shop', scope).focus).toBeUndefined();
+  });
+
+  it.each([
+    [false, ['ap'], ['eu', 'us']],
+    [true, [], undefined],
+  ])('ignores absent stores without its key, except in a layout change (%s)', (isChanging, unrelated, replicas) => {
+    const { facts, down, views } = inThreeRegions();
+    Object.assign(facts, { replicas: ['eu', 'us'], isChanging });
+    down.add('ap').add('eu');
+    const { view, focus } = views.of('shop', ONE_KEY);
+    expect([view.unrelated, focus?.replicas]).toEqual([unrelated, replicas]);
+  });
+
+  it('outlasts a change of grades, but not a change of the absent stores', () => {
+    const { facts, down, views } = inThreeRegions();
+    const [{ view }, { view: whole }] = [views.of('shop', ONE_KEY), views.of('shop', ALL)];
+    facts.eu.grade = SLOW;
+    expect(views.isCurrent(view)).toBe(true);
+    down.add('ap');
+    expect([views.isCurrent(view), views.isCurrent(whole)]).toEqual([false, true]);
+  });
+
+  it('is no longer current once no replica can be read', () => {
+    const { status, views } = inThreeRegions();
+    const { view } = views.of('shop', ONE_KEY);
+    status.mayVote = false;
+    expect(views.isCurrent(view)).toBe(false);
+  });
+});
+
+describe('a detour', () => {
+  it('is current until the stores have been calm for 15 seconds, and possible for two minutes', () => {
+    const { clock, facts, down, views } = inThreeRegions();
+    const { view } = views.avoiding('shop', ALL, OWN);
+    const at = (nowMs: number) => {
+      clock.nowMs = nowMs;
+      return [views.isCurrent(view), views.detoursIn('shop')?.isCalm];
+    };
+    expect(at(14_999)).toEqual([true, false]);
+    expect(at(15_000)).toEqual([false, true]);
+    facts.eu.grade = SLOW;
+    expect(at(119_999)).toEqual([false, true]);
+    expect(at(120_000)).toEqual([false, undefined]);
+    down.add('ap');
+    expect(at(120_000)).toEqual([false, false]);
+    facts.isChanging = true;
+    expect(at(120_000)).toEqual([false, undefined]);
+  });
+
+  it.each([
+    ['is slow', { eu: { grade: SLOW } }, ['eu.a']],
+    ['is very slow', { eu: { grade: VERY_SLOW } }, undefined],
+    ['is no longer a replica', { replicas: ['ap', 'us'] }, undefined],
+  ])('keeps a former source, or not, that %s', (_what, changes, sources) => {
+    const { facts, views } = inThreeRegions();
+    const { view } = views.avoiding('shop', ONE_KEY, OWN);
+    Object.assign(facts, changes);
+    expect(views.keeping(view, ONE_KEY)?.view.sources).toEqual(sources);
+  });
+
+  it('for a single key ignores the same stores as the nearest view, and accepts no cursor of all partitions', () => {
+    const { facts, down, views } = inThreeRegions();
+    facts.replicas = ['eu', 'us'];
+    down.add('ap');
+    const { view, focus } = views.avoiding('shop', ONE_KEY, OWN);
+    expect(view).toMatchObject({ assigned: ['eu.a'], unrelated: ['ap'] });
+    expect(focus).toEqual({ replicas: ['eu', 'us'], wholeAssignment: undefined });
+    expect(views.avoiding('shop', ALL, OWN).focus).toBeUndefined();
+  });
 });

@@ -69,6 +69,7 @@ describe('the point from which a watcher can go on at another store', () => {
     { freshAtMs: 0 },
     { ...strong, freshAtMs: UNFLAGGED_MS },
     { ...strong, own: { registers: true } },
+    { own: { records: true } },
     { unstreamed: { records: true } },
     { isOwnBootstrapped: false },
     { isBootstrapped: false },

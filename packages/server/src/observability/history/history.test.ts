@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { stub } from '../../node/store/context.testing.ts';
 import type { CacheReads } from '../../ports/machine.ts';
 import { metricsSummary } from '../metrics-summary.ts';
 import { OperationTimes } from '../operation-times.ts';
 import type { WatchedMetrics } from './facts.ts';
-import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX, History } from './history.ts';
+import { cacheReadsIn, HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX, History } from './history.ts';
 
 const peer = (reachable: boolean, lagMs = 0, version: string | null = '0.4.0') => ({
   peers: [{ node: 'eu-1', region: 'eu', reachable, lagMs, version }],
@@ -210,4 +211,16 @@ describe('the metrics summary', () => {
     pass(0, { namespaces: [counted, { keys: 1, bytes: 5 }] });
     expect(summary()).toMatchObject({ keys: 3, dataBytes: 35 });
   });
+});
+
+it.each([
+  [
+    { reads: 2, hits: 1 },
+    { reads: 7, hits: 3 },
+    { reads: 5, hits: 2 },
+  ],
+  [undefined, { reads: 7, hits: 3 }, undefined],
+  [{ reads: 2, hits: 1 }, undefined, undefined],
+])('counts cache reads only between two readings that have a cache: %j, %j', (before, now, expected) => {
+  expect(cacheReadsIn(stub({ before: { cache: before }, now: { cache: now } }))).toEqual(expected);
 });

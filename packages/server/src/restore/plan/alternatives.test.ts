@@ -114,3 +114,21 @@ it.each([
     planOrAdvise(source, { kind: 'namespace', namespace: 'shop' }, { cluster: undefined, observer: observerOf() }),
   ).rejects.toMatchObject({ rejection: { kind }, alternatives: [{ kind: 'later', atMs: hour(3) + 1 }] });
 });
+
+it.each([
+  ['reads its last copy', { id: 'us.old', atMs: 40 }, false, ['without-new-disks', 'earlier']],
+  ['reads an earlier copy of it', { id: 'us.old', atMs: 30 }, false, []],
+  ['reads another disk', { id: 'us.new', atMs: 40 }, false, []],
+  ['is rejected', { id: 'us.old', atMs: 40 }, true, []],
+])('advises a way to the writes of a replaced disk, or none, if that %s', async (_when, point, isRejected, kinds) => {
+  const [source, warnings] = [stub<BackupSource>({ nowMs: NOW_MS }), [] as Warning[]];
+  const doubts = [{ reason: 'replaced-disk', stores: new Set(['us.old' as StoreId]), copiedAtMs: 40 }];
+  await readOrAdvise(source, observerOf(warnings), async (one, observer) => {
+    if (one === source) await observer.warn(stub({ kind: 'left-out', doubts, leads: { earlierMs: [20] } }));
+    const close = async () => {
+      if (isRejected) throw rejection([]);
+    };
+    return { rows: stub<MergedRows>({ point: [point], close }) };
+  });
+  expect(warnings).toMatchObject([{ ways: kinds.map((kind) => ({ kind })) }]);
+});

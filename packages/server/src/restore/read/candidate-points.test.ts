@@ -1,7 +1,8 @@
+import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
 import { stub } from '../../node/store/context.testing.ts';
-import { sampledTimes } from './candidate-points.ts';
+import { candidatesFrom, sampledTimes } from './candidate-points.ts';
 
 const MINUTE_MS = 60_000;
 
@@ -14,4 +15,14 @@ it.each([
     [-500, 0, 500].map((ms) => stub<Segment>({ atMs: endMs + ms, isEnd: ms <= 0 })),
   );
   expect(sampledTimes(segments)).toEqual(minutes.map((minute) => minute * MINUTE_MS));
+});
+
+it.each([
+  ['replaced-disk', ['us.c']],
+  ['older-copy', []],
+])('proposes to omit only the later disks of a store whose disk was replaced (%s)', (reason, expected) => {
+  const segments = ['us.a', 'us.b', 'us.c', 'eu.a'].map((store, atMs) => stub<Segment>({ store, atMs }));
+  const rows = { copies: [], point: [], atMs: 9 };
+  const { newDisks } = candidatesFrom(stub(rows), [stub({ reason, stores: new Set(['us.b' as StoreId]) })], segments);
+  expect(newDisks).toEqual(expected);
 });

@@ -12,7 +12,7 @@ const KEY = recordKey(SHOP, 'key');
 const SENDER = 'eu-1' as NodeName;
 
 /** Has eu-1 tell of a namespace that lies only in eu, and returns what eu-2 and us-1 know then. */
-async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusNotices) => void) {
+async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusNotices) => void, ofPeer = {}) {
   const context = {
     clock,
     self: { node: SENDER },
@@ -23,7 +23,14 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
     },
     peers: {
       all: () =>
-        ['eu', 'us'].map((region, node) => ({ region, node, storeName: region, isUp: true, reportedGrades: {} })),
+        ['eu', 'us'].map((region, node) => ({
+          region,
+          node,
+          storeName: region,
+          isUp: true,
+          reportedGrades: {},
+          ...(region === 'eu' && ofPeer),
+        })),
       get: () => ({ region: 'eu' }),
     },
     links: { send: (node: number, notice: Decided): void => others[node]?.receive(notice) },
@@ -64,3 +71,16 @@ it('tells the outcomes of its attempts, and its distance, only to the stores of 
     expect(peer.notices.distanceMs(SHOP, SENDER)).toBe(30);
     expect(statuses.map(other.statusCache.of)).toEqual([undefined, undefined]);
   }));
+
+it.each([
+  ['all nodes if a key is hot', true, {}, ['committed', 'committed']],
+  ['all nodes while one runs release 0.9', false, { versions: { program: '0.9.1' } }, ['committed', 'committed']],
+  ['only the replicas from release 0.10 on', false, { versions: { program: '0.10.0' } }, ['committed', undefined]],
+  ['no node that is down', false, { versions: { program: '0.9.1' }, isUp: false }, [undefined, undefined]],
+])('tells an outcome to %s', (_whom, isHot, ofPeer, expected) =>
+  onStore(async (alone) => {
+    const others = await afterTelling(alone, (notices) => notices.announce([KEY], 'id', 'committed', isHot), ofPeer);
+    expect(others.map(({ statusCache }) => statusCache.of('id'))).toEqual(expected);
+    if (!expected[1]) expect(others[1].notices.distanceMs(SHOP, SENDER)).toBeUndefined();
+  }),
+);

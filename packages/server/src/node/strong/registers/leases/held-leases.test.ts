@@ -14,6 +14,7 @@ const REPLY_MS = 100;
 /** The store us-1, which eu-1 grants each lease that it asks for. The namespace has no replica in ap. */
 function readerOn({ clock, store, time }: StoreAlone) {
   const facts = {
+    id: SHOP,
     view: 'first',
     number: 'a' as string | null,
     localReads: ['us'],
@@ -26,7 +27,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
     store,
     self: { region: 'us' },
     status: statusWith(() => facts),
-    catalog: { all: () => [{ id: SHOP, placement: { us: 1, eu: 1 }, localReads: facts.localReads }] },
+    catalog: { all: () => [{ id: facts.id, placement: { us: 1, eu: 1 }, localReads: facts.localReads }] },
     peers: {
       own: { disk: facts },
       sharesStore: () => false,
@@ -118,4 +119,19 @@ it('asks for none after an hour without reads, until the next read', () =>
     expect(await afterTick()).toEqual([]);
     held.onRead(recordKey(SHOP, 'key'));
     expect(await afterTick()).toHaveLength(1);
+  }));
+
+it('holds no lease that was denied', () =>
+  onStore(async (alone) => {
+    const { facts, afterTick } = readerOn(alone);
+    facts.number = null;
+    expect(await afterTick()).toEqual([]);
+  }));
+
+it('gives up the lease of a namespace that no longer reads locally, while another still does', () =>
+  onStore(async (alone) => {
+    const { facts, afterTick } = readerOn(alone);
+    await afterTick();
+    facts.id = 'other.1' as NamespaceId;
+    expect(await afterTick()).toEqual([]);
   }));

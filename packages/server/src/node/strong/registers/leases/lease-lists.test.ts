@@ -1,5 +1,5 @@
 import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
-import type { LeaseCall, LeaseList, RenewLeasesCall } from '@meridian/core/protocol/calls';
+import { type LeaseCall, type LeaseList, RENEW_LEASES, type RenewLeasesCall } from '@meridian/core/protocol/calls';
 import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
@@ -104,4 +104,17 @@ it('forgets a list after a minute without renewals, and then gets it again', asy
     replies.push((await ask(listOf(['a']))).length);
   }
   expect(replies).toEqual([2, 2, 0, 2]);
+});
+
+it('follows a list that only gains a namespace', async () => {
+  const { ask } = pair();
+  await ask(listOf(['a']));
+  expect(await ask(listOf(['a', 'b']))).toEqual(['home', 'a', 'b']);
+});
+
+it('renews no lease for a call that names another list than the last one', async () => {
+  const { lists, ask } = pair();
+  await ask(listOf(['a']));
+  expect(await lists.onRenew('eu-1' as NodeName, [RENEW_LEASES, 'other', null, null])).toEqual([null, []]);
+  expect(await ask(listOf(['a']))).toEqual(['home', 'a']);
 });

@@ -7,7 +7,7 @@ import type { ReplicaSet } from './replica-set.ts';
 const STORES = ['us', 'eu', 'ap'];
 
 /** Three replicas in three regions, of which some are away. */
-function failure(away: readonly string[], answered: readonly string[]): string {
+function failure(away: readonly string[], answered: readonly string[], more = {}): string {
   const replicas = {
     quorum: majorityOf(STORES.length),
     size: STORES.length,
@@ -19,7 +19,8 @@ function failure(away: readonly string[], answered: readonly string[]): string {
       })),
   } as unknown as ReplicaSet;
   const names = answered as readonly StoreName[];
-  const error = operationFailure({ replicas, answered: names, isRead: true, isDoubtful: false, isWritableHere: true });
+  const usual = { replicas, answered: names, isRead: true, isDoubtful: false, isWritableHere: true };
+  const error = operationFailure({ ...usual, ...more });
   return `${error.code}: ${error.message}`;
 }
 
@@ -31,4 +32,16 @@ it('a failed operation blames replicas that are away, too little time, or other 
     'QUORUM_UNAVAILABLE: Enough replicas can be reached, but only 1 of 2 responded before the request timed out. Nothing was read. Try again later, or allow more time.',
   );
   expect(failure(['ap'], ['us', 'eu'])).toMatch(/^RATE_LIMITED: The request timed out because of contention/);
+});
+
+it('a change that may have been applied has an unknown outcome', () => {
+  expect(failure([], ['us'], { isRead: false, isDoubtful: true })).toMatch(/^OUTCOME_UNKNOWN/);
+});
+
+it.each([
+  [{ isRead: false, isWritableHere: false }, true],
+  [{ isRead: false, isWritableHere: true }, false],
+  [{ isRead: true, isWritableHere: false }, false],
+])('only a failed write blames a store that rejects writes: %j', (operation, isBlamed) => {
+  expect(failure([], ['us'], operation).includes('The store of this node rejects writes.')).toBe(isBlamed);
 });
