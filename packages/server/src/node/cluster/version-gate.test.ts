@@ -27,3 +27,8 @@ it('hides a node of the last release until it is admitted, and forgets it when i
   wire.onPartialMessage?.(OLD);
   expect([gate.isUp(OLD), heard.mock.calls]).toEqual([true, [[OLD, PROTOCOL_VERSION_MIN + 1], [OLD]]]);
 });
+
+it('reports a node that is not connected as down, and a message to it as not sent', () => {
+  const gate = new VersionGate(stub({ isUp: () => false, send: () => false }), SILENT_LOG);
+  expect([gate.isUp(OLD), gate.send(OLD, [HELLO] as unknown as Message)]).toEqual([false, false]);
+});

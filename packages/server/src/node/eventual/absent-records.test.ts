@@ -1,8 +1,9 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { ABSENT } from '@meridian/core/protocol/calls';
+import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { RemovedSummaries, untracedRemovalMs } from '../store/metadata/removed-summaries.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
@@ -56,3 +57,31 @@ it.each([
     expect([!(await store.get(key)), untracedRemovalMs(store) > 0]).toEqual([isRemoved, isRemoved]);
   }),
 );
+
+it.each([
+  [['lacks it', 'lacks it'], true],
+  [['lacks it', 'has it'], false],
+  [['has it', 'lacks it'], false],
+  [['has lost rows'], false],
+  [['has lost rows', 'lacks it'], true],
+  [['is bootstrapping', 'lacks it'], true],
+  [['is no replica', 'lacks it'], true],
+])('after a copy from stores of which each %j, a value is removed: %s', async (sources, isRemoved) => {
+  const update = vi.fn().mockResolvedValue(new Set());
+  const call = async (source: string) => [
+    source,
+    source === 'is bootstrapping' ? [] : vectorEntries(vector({ 'eu.a': 1 })),
+    [source === 'lacks it' || source === 'has lost rows'],
+  ];
+  const absent = new AbsentRecords(
+    stub({
+      calls: { call: call as never },
+      localStore: { update },
+      storeChunks: { onRemoved: () => {} },
+      incompleteStores: { has: (id) => id === 'has lost rows' },
+      catalog: { replicas: () => sources.flatMap((store) => (store === 'is no replica' ? [] : { store })) },
+    }),
+  );
+  await absent.removeCopied(stub(sources.map((name) => ({ node: name, storeName: name }))), [key], stub({}));
+  expect(update.mock.calls.length > 0).toBe(isRemoved);
+});

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Deadline } from '../runtime/deadline.ts';
 import { stub } from '../store/context.testing.ts';
-import { onStore } from '../store/store.testing.ts';
+import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { DivertedWrites } from './diverted-writes.ts';
 
 const BEHIND = { applied: 4, isServing: true, storeId: 'eu.a', laterMs: 9_000 };
@@ -29,5 +29,55 @@ it.each<[string, Partial<typeof BEHIND>, number, boolean]>([
     expect(time.nowMs).toBe(waitedMs);
     await time.sleep(laterMs);
     expect(diverted.areMissing).toBe(areMissing);
+  }),
+);
+
+/** A node that has diverted the write 5, of which its database has nothing yet. */
+function afterDiverting({ clock }: StoreAlone, isStoreStalled: boolean) {
+  const facts = { isStoreStalled, applied: 0, isServing: true };
+  const diverted = new DivertedWrites(
+    stub({
+      clock,
+      status: facts,
+      store: { shared: {} },
+      appliedSequences: { appliedOf: () => facts.applied },
+      peers: { isStoreServing: () => facts.isServing, ofStore: () => ({ storeId: 'eu.a' }) },
+    }),
+  );
+  const divert = (sequence: number) => diverted.record(stub({ served: { store: 'eu.a' }, sequence }));
+  divert(5);
+  return { facts, diverted, divert };
+}
+
+it.each([true, false])('remembers whether a stall began the diversion (%s), until the writes arrive', (isStalled) =>
+  onStore(async (alone) => {
+    const { facts, diverted, divert } = afterDiverting(alone, isStalled);
+    facts.isStoreStalled = false;
+    divert(6);
+    expect(diverted.areMissingAfterStall).toBe(isStalled);
+    facts.applied = 6;
+    expect(diverted.areMissingAfterStall).toBe(false);
+  }),
+);
+
+it('does not give up on diverted writes while the database is stalled', () =>
+  onStore(async (alone) => {
+    const { diverted } = afterDiverting(alone, true);
+    await diverted.wait(new Deadline(alone.clock, 9_000));
+    await alone.time.sleep(20_000);
+    expect(diverted.areMissing).toBe(true);
+  }));
+
+it.each([
+  ['ends when the earlier writes have arrived', { applied: 5 }, undefined],
+  ['ends when their store is down', { isServing: false }, undefined],
+  ['fails at the deadline', {}, 'STORE_UNAVAILABLE'],
+])('the wait for diverted writes %s', (_name, change, expected) =>
+  onStore(async (alone) => {
+    const { facts, diverted, divert } = afterDiverting(alone, true);
+    const waiting = diverted.untilArrived(new Deadline(alone.clock, 100)).catch(({ code }) => code);
+    divert(6);
+    Object.assign(facts, change);
+    expect(await waiting).toBe(expected);
   }),
 );

@@ -62,3 +62,33 @@ it.each([
   reports.onTick();
   expect(reports.of('eu' as StoreName, replicas.map((store) => ({ store })) as never)?.pastMs).toBe(pastMs);
 });
+
+it('a report that counted while one store was down does not count for its keys once another is down instead', () => {
+  const peerOf = (name: string) => ({
+    storeName: name,
+    storeId: `${name}.a`,
+    sequence: 0,
+    applied: vector({ 'ap.a': 3 }),
+    promisedPastMs: 9,
+    isBootstrapped: true,
+  });
+  let down = 'ap';
+  const reports = new ClaimReports(
+    stub({
+      catalog: { layout: { isRetiredAndAway: () => false } },
+      peers: {
+        otherStores: () => [['eu'], ['ap'], ['sa'], ['unseen']],
+        ofStore: (name) => (name === 'unseen' ? undefined : peerOf(name)),
+        isStoreLive: (name) => name !== down,
+      },
+      appliedSequences: { allClaims: () => vector({ 'ap.a': 2 }) },
+    }),
+    stub({ comparedAt: () => undefined, pendingStores: () => [] }),
+  );
+  const pastMsFor = (store: string) => reports.of('eu' as StoreName, stub([{ store }]))?.pastMs;
+  reports.onTick();
+  expect(pastMsFor('sa')).toBe(9);
+  down = 'sa';
+  reports.onTick();
+  expect(pastMsFor('ap')).toBeUndefined();
+});

@@ -1,4 +1,6 @@
-import { plainKeyOf } from '@meridian/core/base/ids';
+import { namespaceIdOf, plainKeyOf } from '@meridian/core/base/ids';
+import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
 import { REGISTER, REMOVED } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
@@ -13,6 +15,11 @@ import {
   until,
 } from '../../../../../test/simulation/scenarios/staging.testing.ts';
 import { onCluster } from '../cluster.testing.ts';
+import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { putRow, storedKey, stub } from '../store/context.testing.ts';
+import { raisedFloor } from '../store/metadata/register-floors.ts';
+import { onStore } from '../store/store.testing.ts';
+import { learnRemovals } from './removed-elsewhere.ts';
 
 describe('the last step of a bootstrap', () => {
   it('removes no value that a shared store has accepted since another of its nodes finished the bootstrap', () =>
@@ -55,3 +62,50 @@ describe('the last step of a bootstrap', () => {
       removeSoon,
     ));
 });
+
+const VOUCHING = { currentUpTo: 0, hasClaims: true, isIncomplete: false };
+
+it.each<[string, Partial<typeof VOUCHING>, boolean]>([
+  ['removes a strong key that the other replicas lack', {}, false],
+  ['keeps it if the store only copies its data again', { currentUpTo: 1_000 }, true],
+  ['keeps it if they cannot vouch for their data', { hasClaims: false }, true],
+  ['keeps it if they have lost rows', { isIncomplete: true }, true],
+])('a bootstrap %s', (_name, given, isKept) =>
+  onStore(async ({ store, clock }) => {
+    const { currentUpTo, hasClaims, isIncomplete } = { ...VOUCHING, ...given };
+    const key = storedKey('lock');
+    const id = namespaceIdOf(key);
+    await putRow(store, key, chosenRow(key, ballot(1), value(1)).bytes);
+    await store.update([], (view) => ({
+      writes: [],
+      notes: new Map(raisedFloor(view, id, { round: 2, version: 2 })),
+      result: undefined,
+    }));
+    await learnRemovals(
+      stub({
+        store,
+        clusterClock: clock,
+        bootstrap: { currentUpTo, isBootstrapped: () => false },
+        incompleteStores: { has: () => isIncomplete },
+        lostKeys: { isWithoutReplica: () => false },
+        localStore: { removedRegisters: { forget: () => {} } },
+        storeChunks: { onRemoved: () => {} },
+        calls: { call: async () => ['eu.a', hasClaims ? [['eu.a', 1]] : [], [true]] },
+        peers: {
+          otherStores: () => [['eu'], ['ap']],
+          isStoreServing: () => true,
+          ofStore: () => ({ isBootstrapped: true, sequence: 0 }),
+        },
+        catalog: {
+          held: () => [{ id, mode: 'strong' }],
+          isHeldBy: () => true,
+          layout: { wasRetired: () => false },
+          replicas: () => [{ store: 'us' }, { store: 'eu' }, { store: 'ap' }],
+          quorum: () => majorityOf(3),
+        },
+      }),
+      () => true,
+    );
+    expect((await store.get(key)) !== undefined).toBe(isKept);
+  }),
+);

@@ -1,7 +1,10 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import type { KeyWriteResult } from '../service/key-values.ts';
+import { manualClock, storedKey, stub } from '../store/context.testing.ts';
 import { isAccept, isChosenNotice, isReadResult } from '../strong/registers/register-messages.testing.ts';
 import {
   acceptedAtUsOnly,
@@ -11,6 +14,7 @@ import {
   onStrongCluster,
   strongOptions,
 } from '../strong/registers/strong-cluster.testing.ts';
+import { StrongKeyValues } from './strong-key-values.ts';
 
 describe('a key in a strong namespace', () => {
   it('can be created, replaced and deleted from any region, and the next request sees it', () =>
@@ -150,3 +154,31 @@ it('a proposer that remembers a small value does not keep the large request that
     const reply = await keyValues.edit('exact', 'key', { kind: 'increment', by: 1 }, optionsOf());
     expect(reply.counter).toBe('2');
   }));
+
+it.each([
+  ['key-reused', {}, 'IDEMPOTENCY_KEY_REUSED'],
+  ['too-many-requests', {}, 'RATE_LIMITED'],
+  ['superseded', {}, 'INVALID_PARAMETER'],
+  ['forgotten', {}, 'OUTCOME_UNKNOWN'],
+  ['condition-failed', { isRefused: true }, 'STORE_FULL'],
+  ['repeated', { isRefused: true }, 'no error'],
+  ['changed', { isRefused: true, writeId: { client: 'c' } }, 'no error'],
+  ['condition-failed', { isRefused: true, writeId: { client: 'c' } }, 'STORE_FULL'],
+])(
+  'a write with the verdict %s and %j ends with %s',
+  async (kind, given: { isRefused?: boolean; writeId?: object }, code) => {
+    const verdict = { kind, writer: null, version: 1, seen: EMPTY_VECTOR };
+    const keyValues = new StrongKeyValues(
+      stub({ clusterClock: manualClock(), upgrade: { isOn: () => true }, hashes: { text: () => 1n } }),
+      stub({ changes: { change: async () => ({ verdict, served: {} }) } }),
+      stub({}),
+    );
+    const written = keyValues.write(
+      stub({ id: 'n.1', name: 'n', mode: 'strong' }),
+      stub({ key: storedKey('k'), mutation: { kind: 'delete' }, session: EMPTY_VECTOR }),
+      stub({ refusal: given.isRefused ? new MeridianError('STORE_FULL', '') : undefined }),
+      stub({ writeId: given.writeId, deadline: {} }),
+    );
+    expect(await codeOf(written)).toBe(code);
+  },
+);

@@ -9,6 +9,7 @@ import { definitionKey } from '@meridian/core/cluster/definitions/namespace-defi
 import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import { expect, it } from 'vitest';
+import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import { layoutOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
@@ -37,3 +38,9 @@ it.each([
     expect(store.id !== id).toBe(leaves);
   }),
 );
+
+it('a store keeps the recorded name of its cluster until its peers confirm another', () =>
+  onStore(async ({ store }) => {
+    for (const file of [FORMER, { ...FORMER, cluster: 'renamed' }]) await leaveFormerCluster(store, NODE, file);
+    expect(store.metadataEntry(CLUSTER_ENTRY)).toBe(FORMER.cluster);
+  }));

@@ -25,3 +25,32 @@ it.each<[string, LayoutDefinition, string[][]]>([
   await fileChecks(stub({ catalog, hashes, placement, losses, log: SILENT_LOG })).recordStrandedKeys();
   expect(learn.mock.calls.map(([[loss]]) => loss.stores)).toEqual(lostStores);
 });
+
+const ONLY_US = layoutOf({ us: 1 });
+
+/** The checks of a cluster file, for a store of the cluster `recorded` in which only eu-1 holds a namespace. */
+function checksOf(file: typeof BEFORE, recorded: string | undefined) {
+  const namespace = namespaceOf('shop', { ...DEFAULT_DEFINITION, placement: { eu: 1 } });
+  const catalog = { layout: { latest: AGREED, isRetiredAndAway: () => false }, held: () => [namespace] };
+  const losses = { describe: () => ({}), learn: vi.fn() };
+  const [placement, store] = [new PlacementTable(file, hashes.text), { metadataEntry: () => recorded }];
+  return { ...fileChecks(stub({ catalog, hashes, placement, losses, store, log: SILENT_LOG })), learn: losses.learn };
+}
+
+it.each([
+  ['omits the only replica', 1, ONLY_US, ONLY_US.cluster],
+  ['omits it, for a store that has recorded no cluster,', 1, ONLY_US, undefined],
+  ['omits it, and renames a cluster of several nodes,', 1, layoutOf({ us: 2 }), 'former'],
+  ['opens a copy as a single node', 0, ONLY_US, 'former'],
+  ['only adds a store', 0, AFTER, AFTER.cluster],
+])('a cluster file that %s records %i losses', async (_name, count, file, recorded) => {
+  const checks = checksOf(file, recorded);
+  expect(() => checks.rejectStrandingFile()).not.toThrow();
+  await checks.recordStrandedKeys();
+  expect(checks.learn).toHaveBeenCalledTimes(count);
+});
+
+it("rejects a cluster file that renames a namespace's only region", () => {
+  const regions = BEFORE.regions.map((region) => ({ ...region, name: region.name.replace('eu', 'europe') as never }));
+  expect(() => checksOf({ ...BEFORE, regions }, undefined).rejectStrandingFile()).toThrow('without replicas: shop');
+});

@@ -67,3 +67,21 @@ describe('a purge', () => {
       expect([...disk.durableKeys()]).toEqual([]);
     }));
 });
+
+it('a purge waits while writes must still be copied from its namespace', () =>
+  onStore(async ({ store, clock, time, disk }) => {
+    const needed = new Set([GONE]);
+    const purge = new Purge({ store, clock, log: SILENT_LOG }, (id) => needed.has(id));
+    for (const id of [GONE, NEXT]) await putRow(store, recordKey(id, 'a'), new Uint8Array(1));
+    for (const id of [GONE, NEXT]) purge.add(id);
+    await time.sleep(1_000);
+    purge.job.onTick();
+    await time.sleep(1_000);
+    await expect(purge.removeAll(GONE)).rejects.toMatchObject({ code: 'REPLICA_UNAVAILABLE' });
+    expect([...disk.durableKeys()]).toEqual([recordKey(GONE, 'a')]);
+    expect(purge.job.status()).toMatchObject({ failures: 0, backlog: 0 });
+    needed.clear();
+    purge.job.onTick();
+    await time.sleep(1_000);
+    expect([...disk.durableKeys()]).toEqual([]);
+  }));

@@ -2,9 +2,11 @@ import { MERGE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { GONE, portableRecord as record } from '../admin/portable-record.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { stub } from '../store/context.testing.ts';
+import { compareInBootstrap } from './compare-stores.ts';
 
 /** Gives one store writes of a lost store, which no other store has. */
 async function leaveWith(cluster: TestCluster, node: string, added: readonly string[]): Promise<void> {
@@ -133,4 +135,27 @@ describe('a comparison of stores', () => {
       expect(seen.size).toBeLessThan(40);
     }),
   );
+});
+
+const COMPARED = { isBootstrapped: true, isLive: true, isConclusive: true, mayHaveMissedDeletes: true };
+
+it.each<[string, Partial<typeof COMPARED>, string[]]>([
+  ['owes no comparison to a store that it has compared', {}, []],
+  ['owes one to a store that is still bootstrapping', { isBootstrapped: false }, ['eu']],
+  ['owes one to a store that is down', { isLive: false }, ['eu']],
+  ['owes one to a store that could not vouch for its data', { isConclusive: false }, ['eu']],
+  ['owes none if it has missed no delete', { isLive: false, mayHaveMissedDeletes: false }, []],
+])('a store that ends its bootstrap %s', async (_name, given, owed) => {
+  const { isBootstrapped, isLive, isConclusive, mayHaveMissedDeletes } = { ...COMPARED, ...given };
+  const add = vi.fn();
+  await compareInBootstrap(
+    stub({
+      missedDeletes: { add },
+      bootstrap: { mayHaveMissedDeletes },
+      appliedSequences: { allClaims: () => new Map() },
+      peers: { otherStores: () => [['eu']], ofStore: () => ({ isBootstrapped }), isLive: () => isLive },
+    }),
+    stub({ compareEventualWith: async () => isConclusive }),
+  );
+  expect(add.mock.calls.map(([stores]) => stores)).toEqual(owed.map((store) => [store]));
 });

@@ -7,6 +7,7 @@ import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import { WELL } from '../../cluster/grade.ts';
 import { layoutOf, optionsOf } from '../../cluster.testing.ts';
 import type { Level } from '../../service/request.ts';
+import { stub } from '../../store/context.testing.ts';
 import { storesToAsk } from './listed-stores.ts';
 
 const layout = layoutOf({ us: 3, eu: 1, ap: 1 });
@@ -45,4 +46,45 @@ it('asks the nearest replicas of each partition, and an incomplete store only as
 it('needs a majority for every key at level quorum', () => {
   expect(askedWith('quorum', ['us-1'])).toEqual(['us-2', 'us-3', 'eu-1']);
   expect(() => askedWith('quorum', ['us-1', 'us-2'])).toThrow(expect.objectContaining({ code: 'QUORUM_UNAVAILABLE' }));
+});
+
+const AT_US_1 = { isReadable: true, isBootstrapped: true, isChanging: false, notServing: '', failed: '' };
+
+it.each<[string, Level, Partial<typeof AT_US_1>, string[]]>([
+  ['asks its own store', 'eventual', {}, ['us-1']],
+  ['avoids its own store if that is unreadable', 'eventual', { isReadable: false }, ['eu-1']],
+  [
+    'prefers a store that is not serving to its own incomplete one',
+    'eventual',
+    { isReadable: false, isBootstrapped: false, notServing: 'eu-1', failed: 'ap-1' },
+    ['eu-1'],
+  ],
+  ['avoids a peer that is not serving', 'eventual', { failed: 'us-1', notServing: 'eu-1' }, ['ap-1']],
+  [
+    'asks the healthy stores of the region during a layout change',
+    'eventual',
+    { isChanging: true, notServing: 'us-3' },
+    ['us-1', 'us-2'],
+  ],
+  ['asks only replicas', 'quorum', {}, ['us-1', 'eu-1', 'ap-1']],
+  ['does not count its own store while that is bootstrapping', 'quorum', { isBootstrapped: false }, ['eu-1', 'ap-1']],
+])('a replica %s', (_name, level, given, expected) => {
+  const { isReadable, isBootstrapped, isChanging, notServing, failed } = { ...AT_US_1, ...given };
+  const replicas = ['us', 'eu', 'ap'].map((region) => ({ region, store: `${region}-1` }));
+  const context = {
+    self: { region: 'us', store: 'us-1' },
+    placement: table,
+    status: { isStoreReadable: isReadable },
+    bootstrap: { isBootstrapped: () => isBootstrapped },
+    catalog: { change: isChanging ? {} : undefined, replicaListsIn: () => [replicas], quorum: () => majorityOf(3) },
+    peers: {
+      own: { links: WELL },
+      rttMs: (region: string) => (region === 'eu' ? 100 : 200),
+      pastGradeOf: () => WELL,
+      isStoreLive: () => true,
+      ofStore: (store: string) => ({ isServing: store !== notServing, isBootstrapped: true }),
+    },
+  };
+  const namespace = { placement: { us: 1, eu: 1, ap: 1 } } as unknown as Namespace;
+  expect(storesToAsk(stub(context), { namespace }, optionsOf({ level }), new Set([failed as never]))).toEqual(expected);
 });

@@ -48,3 +48,21 @@ it('bounds a page, and lets it count only if the store has counted throughout', 
 it('does not call a failed store slow', async () => {
   await expect(pageOf('all', { fails: true })).rejects.toThrow('could not be read');
 });
+
+it.each([
+  ['refers to its neighbour, and keeps its tombstones', true, {}, { kind: 'all', referrals: ['us-2'] }],
+  ['refers to no store once it has caught up', false, {}, { kind: 'without deleted' }],
+  ['refers to no store for a dropped namespace', true, 'dropped', { kind: 'without deleted' }],
+  ['refers to no store for an unknown namespace', true, undefined, { kind: 'without deleted' }],
+])('a store that has missed writes %s', async (_name, isBehind, namespace, expected) => {
+  const lists = [
+    ['us-1', 'us-2'],
+    ['us-3', 'us-4'],
+  ].map((stores) => stores.map((store) => ({ store, region: 'us' })));
+  const catalog = { byId: () => namespace, replicaListsIn: () => lists };
+  const pages = new LocalPages(
+    stub({ catalog, catchUp: { isBehind }, self: { store: 'us-1', region: 'us' } }),
+    stub({}),
+  );
+  expect(await pages.withReferrals(RANGE, 'without deleted', async (kind) => ({ kind }) as never)).toEqual(expected);
+});

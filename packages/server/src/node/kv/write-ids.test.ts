@@ -1,0 +1,42 @@
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { expect, it } from 'vitest';
+import type { RequestOptions } from '../service/request.ts';
+import { manualClock, stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { checkTicket, clientWriteOf, ticketFor } from './write-ids.ts';
+
+const STRONG = stub<Namespace>({ id: 'n.1', mode: 'strong' });
+const nodeAt = (nowMs: number, isUpgraded = true) =>
+  stub<NodeContext>({
+    clusterClock: manualClock(nowMs),
+    upgrade: { isOn: () => isUpgraded },
+    hashes: { text: () => 1n },
+  });
+
+it('issues tickets only for strong namespaces, and only once the upgrade is finished', () => {
+  expect(ticketFor(nodeAt(0), { ...STRONG, mode: 'eventual' })).toBeUndefined();
+  expect(ticketFor(nodeAt(0, false), STRONG)).toBeUndefined();
+});
+
+it.each([
+  ['is a minute old', true, 60_000, {}],
+  ['is older', false, 60_001, {}],
+  ['is five seconds ahead', true, -5_000, {}],
+  ['is further ahead', false, -5_001, {}],
+  ['is from before a data loss', false, 0, { versionBase: 9 }],
+])('a ticket that %s is valid: %s', (_name, isValid, nowMs, changes) => {
+  const check = () => checkTicket(nodeAt(nowMs), { ...STRONG, ...changes }, ticketFor(nodeAt(0), STRONG)!);
+  if (isValid) expect(check).not.toThrow();
+  else expect(check).toThrow('has expired');
+});
+
+it.each([
+  ['a write with an id', true, {}, true],
+  ['a write without one', false, { writeId: undefined }, true],
+  ['a write of a batch', false, { batchPart: 0 }, true],
+  ['a write with an idempotency key', false, { conditions: { idempotencyKey: 'i' } }, true],
+  ['a write during an upgrade', false, {}, false],
+])('a strong key remembers the id of %s: %s', (_name, expected, given, isUpgraded) => {
+  const options = stub<RequestOptions>({ writeId: { client: 'c', lane: 0 }, ...given });
+  expect(clientWriteOf(nodeAt(0, isUpgraded), options) !== undefined).toBe(expected);
+});

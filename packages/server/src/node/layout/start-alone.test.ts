@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest';
+import { stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { startAlone } from './start-alone.ts';
+
+it.each([
+  ['with an empty store stops waiting', { state: 'empty-alone' }, {}, ['skipped', true]],
+  ['whose cluster is unconfirmed confirms it', {}, { isUnconfirmed: true }, ['confirmed', true]],
+  ['that is running changes nothing', { mayRead: true }, {}, [false]],
+  [
+    'with a store of another cluster stays out',
+    {},
+    { isUnconfirmed: true, isOutvoted: true },
+    [expect.stringContaining('cluster x')],
+  ],
+  [
+    'that waits for something else says so',
+    { rejection: 'it is fenced' },
+    {},
+    [expect.stringContaining('it is fenced')],
+  ],
+])('asked to start alone, a node %s', async (_name, given, membership, expected) => {
+  const status = { mayRead: false, ...given };
+  const events: unknown[] = [];
+  const starting = (event: string) => async () => {
+    events.push(event);
+    status.mayRead = true;
+  };
+  const context = stub<NodeContext>({
+    status,
+    self: { node: 'us-1' },
+    emptyStart: { skip: starting('skipped') },
+    membership: { isUnconfirmed: false, ...membership, confirm: starting('confirmed'), bothClusters: () => 'x' },
+  });
+  events.push(
+    await startAlone(context).then(
+      ({ wasWaiting }) => wasWaiting,
+      ({ message }) => message,
+    ),
+  );
+  expect(events).toEqual(expected);
+});
