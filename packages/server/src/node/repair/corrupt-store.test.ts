@@ -210,3 +210,24 @@ it.each([
   corrupt.job.onTick();
   expect([restarts, metrics.filesCorrupt]).toEqual([expected, 1]);
 });
+
+it.each([
+  ['salvaged', true, false, 1],
+  ['filling', false, false, 1],
+  ['filling', true, false, 0],
+  ['filled', false, false, 0],
+  ['filled', true, true, 1],
+])(
+  'a restarted store in the stage %s (bootstrapped: %s, lacks keys: %s) reports %i corrupt files',
+  async (stage, isBootstrapped, hasAny, expected) => {
+    const metrics = { filesCorrupt: 0 };
+    const context = stub<ConstructorParameters<typeof CorruptStore>[0]>({
+      bootstrap: { isBootstrapped: () => isBootstrapped, begin: async () => {} },
+      lostKeys: { salvage: { stage, files: ['a'] }, hasAny },
+      metrics,
+      store: { setMetadataEntry: async () => {} },
+    });
+    await new CorruptStore(context, () => {}, 0).beginBootstrap();
+    expect(metrics.filesCorrupt).toBe(expected);
+  },
+);

@@ -95,3 +95,65 @@ describe('a store that is being bootstrapped', () => {
     expect(lossesOf(situation)).rejects.toThrow('have not reported yet'),
   );
 });
+
+describe('a store whose only other copy of some keys may be incomplete', () => {
+  const REFILL = {
+    currentUpTo: 5 as number | undefined,
+    incomplete: ['us.a'],
+    holders: ['us', 'eu'],
+    retired: ['eu'],
+    live: [] as string[],
+    isEuBootstrapped: true,
+  };
+  const newDisk = { currentUpTo: undefined, retired: [], incomplete: ['eu.a'] };
+
+  it.each<[string, Partial<typeof REFILL>, string[] | undefined]>([
+    ['it is refilled while the other replica is retired', {}, ['us', 'eu']],
+    ['the retired replica is running', { live: ['eu'] }, undefined],
+    ['the other replica is only down', { retired: [] }, undefined],
+    ['a third replica has the keys', { holders: ['us', 'eu', 'ap'] }, undefined],
+    ['the keys never had another replica', { holders: ['us'] }, undefined],
+    ['it is empty and the other replica is incomplete', newDisk, ['us', 'eu']],
+    ['the other is being refilled', { ...newDisk, incomplete: ['eu.old'], isEuBootstrapped: false }, ['us', 'eu']],
+    ['the other has been refilled', { ...newDisk, incomplete: ['eu.old'] }, undefined],
+    [
+      'the other is bootstrapping, but lost no rows',
+      { ...newDisk, incomplete: [], isEuBootstrapped: false },
+      undefined,
+    ],
+    ['the incomplete store is not a replica', { ...newDisk, incomplete: ['ap.a'], retired: ['eu'] }, undefined],
+  ])('decides whether keys are lost if %s', async (_name, situation, stores) => {
+    const { currentUpTo, incomplete, holders, retired, live, isEuBootstrapped } = { ...REFILL, ...situation };
+    const add = vi.fn();
+    const peerOf = (storeName: string) => ({
+      storeName,
+      storeId: `${storeName}.a`,
+      isBootstrapped: storeName !== 'eu' || isEuBootstrapped,
+    });
+    await recordLostMajority(
+      stub<NodeContext>({
+        self: { store: 'us' },
+        store: { id: 'us.new' },
+        incompleteStores: { ids: () => incomplete, has: (id) => incomplete.includes(id ?? '') },
+        losses: { add, save: async () => {} },
+        appliedSequences: { claims: () => vector({}) },
+        lostKeys: {},
+        bootstrap: { isBootstrapped: () => false, isNeverBootstrapped: currentUpTo === undefined, currentUpTo },
+        peers: {
+          all: () => [],
+          otherStores: () => [['eu'], ['ap']],
+          ofStore: peerOf,
+          isStoreLive: (name) => live.includes(name),
+        },
+        catalog: {
+          held: () => [{ id: 'carts' }],
+          quorum: () => ({}),
+          replicas: () => replicasOn('us', 'eu', 'ap', 'sa'),
+          replicasAt: () => replicasOn(...holders),
+          layout: { isRetiredAndAway: (name) => retired.includes(name) },
+        },
+      }),
+    );
+    expect(add.mock.calls).toEqual(stores ? [[stores, ['carts']]] : []);
+  });
+});

@@ -1,9 +1,9 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { DeferredClaims } from '../store/freshness/deferred-claims.ts';
-import { ClaimDeferral } from './claim-deferral.ts';
+import { ClaimDeferral, DEFERRED_MS_MAX } from './claim-deferral.ts';
 
 const ORIGIN = 'eu-1.a' as StoreId;
 const MERGED = 5 as Sequence;
@@ -32,4 +32,66 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
   const batch = [REPLICATION_BATCH, ORIGIN, 'us-1.a', MERGED, 9, true, []] as unknown as ReplicationBatch;
   expect(deferral.tryDefer(batch, MERGED)).toBe(isDeferred);
   expect(deferredClaims.positionOf(ORIGIN)?.applied).toBe(isDeferred ? 9 : MERGED);
+});
+
+function deferring(store = {}) {
+  const positions = new Map([[ORIGIN, { cursor: MERGED, applied: MERGED, isFilled: true }]]);
+  const [clock, origin] = [manualClock(), { storeId: ORIGIN as string, isQuiet: false }];
+  const update = vi.fn(() => Promise.reject(new Error('the disk has failed')));
+  const deferral = new ClaimDeferral(
+    stub({
+      bootstrap: { isBootstrapped: () => true },
+      catalog: { hasRegionOfSeveralStores: true, layout: {} },
+      clock,
+      localStore: { deferredClaims: new DeferredClaims({ positions }), update },
+      peers: { nodesOf: () => [origin], ofStore: () => origin, isQuiet: () => origin.isQuiet },
+      store,
+    }),
+  );
+  const tryDefer = ({ rows = [] as unknown[], isWhole = true, mergedTo = MERGED as number } = {}) =>
+    deferral.tryDefer(
+      [REPLICATION_BATCH, ORIGIN, 'us-1.a', MERGED, 9, isWhole, rows] as unknown as ReplicationBatch,
+      mergedTo as Sequence,
+    );
+  return { deferral, tryDefer, clock, origin, update };
+}
+
+it.each([
+  ['has rows', { rows: [[]] }, {}],
+  ['does not reach the end of the index', { isWhole: false }, {}],
+  ['does not follow what was merged', { mergedTo: 7 }, {}],
+  ['arrives at a shared store', {}, { shared: {} }],
+])('a batch that %s is committed', (_name, batch, store) => {
+  expect(deferring(store).tryDefer(batch)).toBe(false);
+});
+
+it.each([
+  ['waits while it is recent', DEFERRED_MS_MAX - 1, {}, 0],
+  ['is saved after some time', DEFERRED_MS_MAX, {}, 1],
+  ['is saved when its origin falls quiet', 0, { isQuiet: true }, 1],
+  ['is saved when its origin has a new id', 0, { storeId: 'eu-1.b' }, 1],
+])('a deferred claim %s', (_name, nowMs, change, commits) => {
+  const { deferral, tryDefer, clock, origin, update } = deferring();
+  tryDefer();
+  clock.nowMs = nowMs;
+  Object.assign(origin, change);
+  deferral.onTick();
+  deferral.onTick();
+  expect(update).toHaveBeenCalledTimes(commits);
+});
+
+it('saves a deferred claim when its origin goes down, and pauses before it retries', async () => {
+  const { deferral, tryDefer, clock, origin, update } = deferring();
+  deferral.save();
+  tryDefer();
+  deferral.onDown(stub({ storeId: 'ap-1.a' }));
+  expect(update).not.toHaveBeenCalled();
+  deferral.onDown(stub({ storeId: ORIGIN }));
+  await new Promise(setImmediate);
+  origin.isQuiet = true;
+  deferral.onTick();
+  expect(update).toHaveBeenCalledOnce();
+  clock.nowMs = DEFERRED_MS_MAX;
+  deferral.onTick();
+  expect(update).toHaveBeenCalledTimes(2);
 });

@@ -9,7 +9,7 @@ import {
   UNFOLLOW,
 } from '@meridian/core/protocol/messages';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { ChangesPage, StoredRow } from '../../ports/store.ts';
 import { CACHE_LIMITS, LINK_LIMITS } from '../runtime/limits.ts';
@@ -55,14 +55,15 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       return { cancel: () => false };
     },
   };
-  const catalog = { isHeldBy: () => true, layout: { isRetired: () => false } };
+  const catalog = { isHeldBy: () => true, layout: { isRetired: () => false, isChanging: false } };
+  const peers = new Map();
   const sender = new StreamSender(
     {
       store,
       catalog,
       links,
       cacheLimits: CACHE_LIMITS,
-      peers: new Map(),
+      peers,
       placement: { regionOfStore: () => undefined },
       clock: new ProcessClock(time, 0),
       clusterClock: { wallMs: () => 1 },
@@ -85,7 +86,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
   };
   const follow = (): void =>
     sender.onFollow(US, 'us-1' as StoreName, [FOLLOW, ORIGIN, FOLLOWER, 0 as Sequence, 0 as Sequence, false, 1]);
-  return { store, links, sender, batches, run, follow };
+  return { store, links, catalog, peers, sender, batches, run, follow };
 }
 
 describe('sending from a store that other nodes write to', () => {
@@ -197,5 +198,41 @@ describe('a follower that ends a stream', () => {
     sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
     await run(1_000);
     expect(batches.map(([, , , , upTo]) => upTo).at(-1)).toBe(sentUpTo);
+  });
+});
+
+describe('a follower that has not acknowledged anything', () => {
+  it('has received its claim once the batch has arrived, and is not waited for while it is down', async () => {
+    const { sender, links, run, follow } = shipping(1, [row(1)]);
+    const [transfer, requestConfirmation] = [{ isMoving: true }, vi.fn()];
+    Object.assign(links, { transfer: () => transfer, requestConfirmation });
+    follow();
+    await run(1);
+    sender.onTick();
+    await run(1);
+    const hasReceived = (sequence: number) => sender.sendClaims(sequence as Sequence);
+    expect([hasReceived(0), hasReceived(1)]).toEqual([true, false]);
+    expect(requestConfirmation.mock.calls).toEqual([[US]]);
+    transfer.isMoving = false;
+    expect([hasReceived(1), hasReceived(2)]).toEqual([true, false]);
+    links.isUp = () => false;
+    expect(hasReceived(2)).toBe(true);
+  });
+
+  it('holds back the delivered sequence, as does a layout change', async () => {
+    const { sender, catalog, peers, run, follow } = shipping(1, [row(1)]);
+    const otherStores: unknown[] = [];
+    Object.assign(peers, { otherStores: () => otherStores });
+    expect(sender.deliveredTo()).toBe(1);
+    catalog.layout.isChanging = true;
+    expect(sender.deliveredTo()).toBe(0);
+    catalog.layout.isChanging = false;
+    otherStores.push(['us-1', [{ node: US }]]);
+    expect(sender.deliveredTo()).toBe(0);
+    follow();
+    await run(1);
+    sender.onTick();
+    await run(1);
+    expect(sender.deliveredTo()).toBe(0);
   });
 });

@@ -6,8 +6,8 @@ import { manualClock, stub } from './context.testing.ts';
 import type { NodeContext } from './context.ts';
 import { abandonUnusedTimeline, followTimelineIn, timelineFields } from './shared-timelines.ts';
 
-function node({ number = 2, isUnused = true, connectedAtMs = 0, learnedAtMs = 50, isLive = true }) {
-  const timeline = { system: 'a', number, seenAtMs: 0 };
+function node({ system = 'a', number = 2, isUnused = true, connectedAtMs = 0, learnedAtMs = 50, isLive = true }) {
+  const timeline = { system, number, seenAtMs: 0 };
   const [abandon, followTimeline] = [vi.fn(), vi.fn()];
   const unusedTimeline = isUnused ? { timeline, connectedAtMs, learnedAtMs, abandon } : undefined;
   const peer = {};
@@ -25,6 +25,7 @@ it.each([
   ['both nodes confirm', {}, {}, { returns: 1, follows: 0 }],
   ['the other withdraws its confirmation', {}, { isUnused: false }, { returns: 0, follows: 1 }],
   ['the other means another timeline', {}, { number: 3 }, { returns: 0, follows: 1 }],
+  ['the other means another database', {}, { system: 'b' }, { returns: 0, follows: 1 }],
   ['the other is gone', { isLive: false }, {}, { returns: 0, follows: 0 }],
   ['the other has restarted', {}, RESTARTED, { returns: 0, follows: 0 }],
   ['this one has restarted', RESTARTED, {}, { returns: 0, follows: 0 }],
@@ -34,4 +35,16 @@ it.each([
     followTimelineIn(context, 'us-2' as NodeName, withExtras<Pong>([PONG, 0], timelineFields(sender.context)));
   abandonUnusedTimeline(context);
   expect({ returns: abandon.mock.calls.length, follows: followTimeline.mock.calls.length }).toEqual(outcome);
+});
+
+it('a node that has used its timeline follows a newer one, and never returns', () => {
+  const { context, followTimeline } = node({ isUnused: false });
+  followTimelineIn(context, 'us-2' as NodeName, [PONG, 0] as unknown as Pong);
+  followTimelineIn(
+    context,
+    'us-2' as NodeName,
+    withExtras<Pong>([PONG, 0], timelineFields(node({ number: 3 }).context)),
+  );
+  expect(followTimeline.mock.calls).toEqual([[{ system: 'a', number: 3, seenAtMs: 0 }]]);
+  expect(() => abandonUnusedTimeline(stub({ peers: { sharingStore: () => [] }, store: {} }))).not.toThrow();
 });

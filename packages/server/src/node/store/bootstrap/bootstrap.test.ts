@@ -1,4 +1,11 @@
-import { type NodeName, type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import {
+  type NodeName,
+  type RecordKey,
+  recordKey,
+  type Sequence,
+  type StoreId,
+  type StoreName,
+} from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { type Layout, type LayoutRegion, layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
@@ -6,7 +13,7 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { HELLO, type Message, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
 import type { SimulatedDisk } from '../../../../../../test/simulation/ports/simulated-store.ts';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
@@ -14,6 +21,7 @@ import type { Log } from '../../../ports/log.ts';
 import { Peers } from '../../cluster/peers.ts';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { stub } from '../context.testing.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
 import { Bootstrap } from './bootstrap.ts';
 
@@ -547,4 +555,72 @@ describe('a store that is bootstrapped again', () => {
       await cluster.settle();
       expect(cluster.node('ap-1').metrics().isFilled).toBe(true);
     }));
+});
+
+describe('a store beside four others', () => {
+  const USUAL = { entries: {} as Record<string, string>, change: undefined as object | undefined, epoch: 0, since: 1 };
+  const REFILLING = { [BOOTSTRAPPED_ENTRY]: FILLING_ANEW, 'refill-after': '7' };
+
+  /** It shares its keys only with eu and ap, and ap is retired. */
+  function bootstrapWith(situation: Partial<typeof USUAL>, store: object = {}) {
+    const { entries, change, epoch, since } = { ...USUAL, ...situation };
+    const stores = [{ name: 'us', joined: since }, { name: 'eu' }];
+    return new Bootstrap(
+      stub({
+        store: { id: 'us.a', metadataEntry: (name: string) => entries[name], ...store },
+        peers: { count: 4, all: () => [], isBackWithNewDisk: (name: string) => name === 'back' },
+        placement: { layout: { regions: [{ stores, formerStores: [] }] } },
+        catalog: {
+          change,
+          layout: { epoch, isRetiredAndAway: (name: string) => name === 'ap' },
+          replicaListsOf: () => [[{ store: 'us' }, { store: 'eu' }, { store: 'ap' }]],
+          decidingLayouts: () => [{ sources: ['eu', 'ap', 'sa', 'back'], replicaCounts: [3] }],
+        },
+      }),
+      'layout',
+    );
+  }
+
+  it.each<[string, string, Partial<typeof USUAL>, boolean]>([
+    ['sa', 'it replaces a lost disk', {}, true],
+    ['sa', 'it replaces a lost disk of a store that joined online', { since: 2, epoch: 1 }, true],
+    ['sa', 'a changed cluster file has added it', { since: 2 }, false],
+    ['sa', 'keys are moving', { change: {} }, false],
+    ['sa', 'it had data before', { entries: { [BOOTSTRAPPED_ENTRY]: FILLING_ANEW } }, false],
+    ['eu', 'it replaces a lost disk', {}, false],
+    ['ap', 'it replaces a lost disk', {}, false],
+    ['ap', 'it is being refilled', { entries: REFILLING }, true],
+    ['eu', 'it is being refilled', { entries: REFILLING }, false],
+    ['back', 'that store has returned with a new disk', { change: {} }, true],
+  ])('decides whether its bootstrap may end without %s if %s', (unread, _name, situation, mayFinish) => {
+    expect(bootstrapWith(situation).mayFinishWithout([unread as StoreName])).toBe(mayFinish);
+  });
+
+  it.each([
+    ['is being refilled', REFILLING, 7, false],
+    ['has been refilled', { ...REFILLING, [BOOTSTRAPPED_ENTRY]: 'layout' }, undefined, false],
+    ['is bootstrapping for another reason', { ...REFILLING, 'refill-after': '' }, undefined, true],
+  ])('knows after a restart whether it may have missed deletes if it %s', (_name, entries, currentUpTo, mayHave) => {
+    const bootstrap = bootstrapWith({ entries });
+    expect([bootstrap.currentUpTo, bootstrap.mayHaveMissedDeletes]).toEqual([currentUpTo, mayHave]);
+  });
+
+  it('keeps its rows in a refill whose start could not be saved yet', async () => {
+    const bootstrap = bootstrapWith({}, { setMetadataEntry: () => Promise.reject(new Error('no room')) });
+    await expect(bootstrap.begin('a refill', undefined, 7 as Sequence)).rejects.toThrow('no room');
+    expect([bootstrap.currentUpTo, bootstrap.mayHaveMissedDeletes]).toEqual([7, false]);
+  });
+
+  it.each([
+    [{}, 1],
+    [{ shared: undefined }, 0],
+    [{ isNew: false }, 0],
+    [{ sequence: 0 }, 0],
+  ])('looks for deleted records only in a database with records but no metadata: %j', async (store, restarts) => {
+    const bootstrap = bootstrapWith({}, { shared: {}, isNew: true, sequence: 3, ...store });
+    const begin = vi.spyOn(bootstrap, 'begin').mockResolvedValue();
+    vi.spyOn(bootstrap, 'check').mockResolvedValue();
+    await bootstrap.start();
+    expect(begin).toHaveBeenCalledTimes(restarts);
+  });
 });

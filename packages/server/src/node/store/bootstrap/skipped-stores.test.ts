@@ -1,5 +1,5 @@
-import type { StoreName } from '@meridian/core/base/ids';
-import { expect, it } from 'vitest';
+import type { Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { expect, it, vi } from 'vitest';
 import type { Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { stub } from '../context.testing.ts';
@@ -38,4 +38,14 @@ it('does not excuse missing writes once the skipped store has reported none', ()
   const skipped = afterSkipping([UNRELATED]);
   skipped.forget(UNRELATED);
   expect(skipped.areUnrelated).toBe(false);
+});
+
+it.each([
+  [UNRELATED, ['us-1.old']],
+  [REPLICA, []],
+])('after skipping %s, inherits the claims about %j', async (name, inherited) => {
+  const update = vi.fn();
+  const claims = new Map(['us-1.old', 'us-1.new', 'eu-1.a'].map((id) => [id as StoreId, 5 as Sequence]));
+  await afterSkipping([name], { store: { update } }).inherit(claims);
+  expect([...update.mock.lastCall![1]({ position: () => undefined }).positions.keys()]).toEqual(inherited);
 });

@@ -4,6 +4,7 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { SETTLED } from '@meridian/core/replication/quorums/session';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import { portableRecord as record } from '../../admin/portable-record.testing.ts';
@@ -18,6 +19,7 @@ import {
   valuesOf,
 } from '../../cluster.testing.ts';
 import { Catalog } from '../catalog/catalog.ts';
+import { manualClock, stub } from '../context.testing.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
 import { AppliedSequences } from './applied-sequences.ts';
 import { DeferredClaims } from './deferred-claims.ts';
@@ -206,4 +208,46 @@ describe('a session with writes that were lost with a disk', () => {
         }
       }
     }));
+});
+
+describe('a session that names writes which this store lacks', () => {
+  const USUAL = { isIntact: true, hasAllOfRetired: false, retired: [] as string[], silent: [] as string[] };
+
+  it.each<[string, string, Partial<typeof USUAL>, boolean]>([
+    ['is served if all stores have reported them lost', 'eu-1.old', {}, true],
+    ['waits for the report of every store', 'eu-1.old', { silent: ['ap-1'] }, false],
+    ['needs no report of a retired store', 'eu-1.old', { silent: ['ap-1'], retired: ['ap-1'] }, true],
+    ['waits for the report of their retired writer', 'eu-1.old', { silent: ['eu-1'], retired: ['eu-1'] }, false],
+    ['is served once what a retired store left is exchanged', 'eu-1.a', { hasAllOfRetired: true }, true],
+    ["waits if they have the store's current id", 'us-1.a', {}, false],
+    ['is served by an intact store if they are settled', SETTLED, {}, true],
+    ['waits for settled writes while the store is not intact', SETTLED, { isIntact: false }, false],
+  ])('%s', (_name, id, situation, isServed) => {
+    const { isIntact, hasAllOfRetired, retired, silent } = { ...USUAL, ...situation };
+    const peers = ['eu-1', 'ap-1'].map((storeName) => ({
+      storeName,
+      storeId: `${storeName}.a`,
+      applied: token(),
+      reportedAtMs: silent.includes(storeName) ? 0 : 1,
+    }));
+    const appliedSequences = new AppliedSequences(
+      stub({ id: 'us-1.a', sequence: 0 }),
+      stub({
+        holders: () => [{ store: 'us-1' }, { store: 'eu-1' }],
+        layout: { isRetiredAndAway: (name: string) => retired.includes(name) },
+      }),
+      stub({ all: () => peers, nodesOf: (name: string) => peers.filter(({ storeName }) => storeName === name) }),
+      manualClock(),
+      {
+        deferredClaims: new DeferredClaims({ positions: new Map() }),
+        hasAllOfLostStores: () => true,
+        hasAllOfRetired: () => hasAllOfRetired,
+        isIntact: () => isIntact,
+      },
+    );
+    const session = token([id as StoreId, 1]);
+    expect(appliedSequences.isCovered(key, session)).toBe(isServed);
+    // A cached copy may predate the writes that survived.
+    expect(appliedSequences.isCachedCopyFreshEnough(token(), key, session)).toBe(isServed && id === SETTLED);
+  });
 });

@@ -2,6 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 import { PING_MS, UNFLAGGED_MS } from '../../runtime/limits.ts';
 import type { NamespaceChange } from '../../service/namespaces.ts';
+import { manualClock, storedKey, stub } from '../context.testing.ts';
+import type { NodeContext } from '../context.ts';
+import { rowStalenessMsIn } from './staleness.ts';
 
 /** The most that a healthy cluster states: a ping, and the report that follows it. */
 const USUAL_MS = 2 * PING_MS + 300;
@@ -53,4 +56,29 @@ describe('the staleness that a result states', () => {
         (await cluster.put(node, 'key', 'value', { in: 'far' })).head.receipt.stalenessMs;
       expect([await stated('eu-1'), await stated('us-1')]).toEqual([0, null]);
     }));
+});
+
+it.each([
+  ['only the replicas of its key', {}, 100],
+  ['all stores while keys are moving', { change: {} }, 900],
+  ['all stores during a bootstrap', { isBootstrapped: false }, 900],
+  ['all stores in a strong namespace', { mode: 'strong' }, 900 + UNFLAGGED_MS],
+  ['all stores if each region has one', { hasRegionOfSeveralStores: false }, 900],
+])('the staleness of a row counts %s', (_name, situation, expected) => {
+  const given = { mode: 'eventual', isBootstrapped: true, hasRegionOfSeveralStores: true, ...situation };
+  const nodesAt = (freshAtMs: number) => [{ region: 'eu', freshAtMs, registersFreshAtMs: freshAtMs }];
+  const nodes: Record<string, object[]> = { us: [{ region: 'us' }], 'eu-1': nodesAt(900), 'eu-2': nodesAt(100) };
+  const context = stub<NodeContext>({
+    bootstrap: { isBootstrapped: () => given.isBootstrapped },
+    catalog: { ...given, replicas: () => [{ store: 'us' }, { store: 'eu-1' }, { store: 'without-nodes' }] },
+    clock: manualClock(1_000),
+    peers: {
+      nodesOf: (name) => nodes[name] ?? [],
+      otherStores: () => Object.entries(nodes).slice(1),
+      sharesStore: ({ region }) => region === 'us',
+      sharingStore: () => [],
+    },
+    sleeps: { sleptSinceMs: () => 0 },
+  });
+  expect(rowStalenessMsIn(context, stub({ mode: given.mode, placement: 'all' }), storedKey('cart'))).toBe(expected);
 });

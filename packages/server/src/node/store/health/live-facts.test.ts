@@ -28,3 +28,35 @@ it('has a stand-in if most stores serve, or a live node of its own database', ()
     factsOf({ store: { shared: {} }, peers: { sharingStore: () => [{ isServing }], isLive: () => isLive } }).hasStandIn;
   expect([sharing(true, true), sharing(true, false), sharing(false, true)]).toEqual([true, false, false]);
 });
+
+it.each([
+  ['the only database', {}, [], 'answering', true],
+  ['one of two databases', {}, [['eu']], 'stalled', false],
+  ['the only embedded store', undefined, [], 'stalled', false],
+])('knows whether to withdraw if %s stalls', (_name, shared, others, store, hasStandIn) => {
+  const peers = { otherStores: () => others, sharingStore: () => [{ isServing: true }], isLive: () => true };
+  const facts = factsOf({ store: { shared }, localStore: { isStalled: true }, peers });
+  expect([facts.store, facts.hasStandIn]).toEqual([store, hasStandIn]);
+});
+
+it.each([
+  ['is complete', {}, true],
+  ['is bootstrapping', { isBootstrapped: false }, false],
+  ['is not serving', { isServing: false }, false],
+  ['is incomplete, with a later name', { isIncomplete: true }, false],
+  ['is incomplete, with an earlier name', { isIncomplete: true, name: 'ap' }, true],
+])('knows whether a store that %s can serve instead', (_name, situation, expected) => {
+  const peer = { name: 'us', isBootstrapped: true, isServing: true, isIncomplete: false, ...situation };
+  const facts = factsOf({
+    incompleteStores: { has: () => peer.isIncomplete },
+    peers: { otherStores: () => [[peer.name]], ofStore: () => peer, isStoreServing: () => peer.isServing },
+    self: { store: 'eu' },
+  });
+  expect(facts.hasReadyPeerStore).toBe(expected);
+});
+
+it.each([true, false])('is rejected if it is on the empty one of two databases: %s', (isOnEmptySide) => {
+  expect(
+    factsOf({ splitStore: { isOnEmptySide }, bootstrap: { isNeverBootstrapped: false } }).isRejectedWhileEmpty,
+  ).toBe(isOnEmptySide);
+});

@@ -51,3 +51,41 @@ it.each([
   });
   expect(problemsOf(sources)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)));
 });
+
+type Phrases = 'rejection' | 'problem' | 'otherPrimary' | 'cacheProblem' | 'incomplete' | 'state';
+
+it.each<[Partial<Record<Phrases, string> & { troubles: string[]; isLive: boolean }>, string | undefined]>([
+  [{ troubles: ['incomplete'] }, 'refill us-1'],
+  [{ troubles: ['no-database'], rejection: 'wrong password' }, 'wrong password'],
+  [{ troubles: ['incomplete'], rejection: 'wrong password' }, 'refill us-1'],
+  [{ troubles: ['other-cluster'], rejection: 'wrong password' }, 'one and another'],
+  [{ problem: 'two databases' }, 'two databases'],
+  [{ otherPrimary: 'two primaries' }, 'two primaries'],
+  [{ cacheProblem: 'no cache' }, 'no cache'],
+  [{ incomplete: 'eu-1.a' }, 'refill eu-1'],
+  [{ incomplete: 'eu-1.old' }, undefined],
+  [{ incomplete: 'eu-1.a', isLive: false }, undefined],
+  [{ incomplete: 'eu-1.a', state: 'incomplete' }, undefined],
+  [{ incomplete: 'eu-1.a', state: 'majority-lost' }, undefined],
+])('a node of a shared store with %j reports %j', (changes, phrase) => {
+  const given = { troubles: [], incomplete: '', cacheProblem: '', isLive: true, state: 'ready', ...changes };
+  const sources = stub<ProblemSources>({
+    incompleteStores: { ids: () => [given.incomplete], has: (id) => id === given.incomplete },
+    membership: { problems: () => [], bothClusters: () => 'one and another' },
+    splitStore: given,
+    adapterProblems: () => [],
+    cacheProblem: () => given.cacheProblem,
+    clusterClock: { ownAheadMs: () => 0 },
+    metrics: HEALTHY,
+    peers: {
+      all: () => [].values(),
+      otherStores: () => [['eu-1']],
+      ofStore: () => ({ storeId: 'eu-1.a', state: given.state }),
+      isLive: () => given.isLive,
+      own: { disk: {}, links: WELL, processor: {} },
+    },
+    status: given,
+    store: { id: 'us-1.a', shared: given },
+  });
+  expect(problemsOf(sources)).toEqual(phrase ? [expect.stringContaining(phrase)] : []);
+});

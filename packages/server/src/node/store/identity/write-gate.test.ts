@@ -57,3 +57,13 @@ describe('the write gate', () => {
     expect(await settled(gate.wait())).toBe('SHUTTING_DOWN');
   });
 });
+
+it('the write gate is held for a refill only while nothing else holds it', () => {
+  const gate = new WriteGate();
+  const steps = [() => gate.hold(true), () => gate.open(), () => gate.hold(), () => gate.hold(true)];
+  const states = steps.map((step) => {
+    step();
+    return gate.isHeldForRefill;
+  });
+  expect(states).toEqual([true, false, false, false]);
+});
