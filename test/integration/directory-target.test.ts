@@ -52,7 +52,7 @@ it('says that permissions are missing', async () => {
   mkdirSync(directory, { mode: 0o555 });
   // File permissions do not apply to root with these capabilities.
   const asUser = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : ['env'];
-  const message = `BackupTargetError: Cannot use the backup directory ${directory}: this user lacks permission.`;
+  const message = `BackupTargetError: Cannot use the backup directory ${directory}: permission denied; give the user that runs Meridian access to it.`;
   expect(await run(`console.log(await write('a', 1_000));`, asUser)).toEqual([message]);
 });
 

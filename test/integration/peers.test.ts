@@ -164,7 +164,9 @@ describe('a connection to the peer port', () => {
     expectRejected('unknown-node', /this cluster has no node "aa-9"/, notProved({ node: 'aa-9' })));
 
   it('is closed after a while if it sends nothing', () =>
-    expectRejected('timeout', new RegExp(`no proof within ${SILENCE_MS} ms`), () => Promise.resolve()));
+    expectRejected('timeout', new RegExp(`the peer did not authenticate within ${SILENCE_MS} ms`), () =>
+      Promise.resolve(),
+    ));
 
   it('is closed if it sends garbage after the handshake', () =>
     expectRejected(

@@ -452,7 +452,7 @@ export class ClusterClient {
   ): Promise<Api.BackupStatus> {
     const accepted = writing(
       ['publicKey', 'takeOver'],
-      [/key|encrypt|recipient/, 'A backup is encrypted with `publicKey`.'],
+      [/key|encrypt|recipient/, 'To encrypt a backup, pass the option `publicKey`.'],
     );
     const { publicKey, takeOver } = optionsOf('startBackup', options, accepted);
     const response = await this.#requests.ask(

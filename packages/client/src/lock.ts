@@ -178,7 +178,11 @@ class Lock {
         hasResponded ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
         if (!isTransient(error) || !hasResponded || waitedMs() >= waitMs) throw error;
         failingForMs ??= stopwatch();
-        if (failingForMs() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
+        if (failingForMs() >= SILENT_MS_MAX)
+          this.#warn(
+            'cannot be taken because the requests to acquire it keep failing. The client is still retrying',
+            error,
+          );
         await pause(RETRY_MS * (1 + Math.random()), signal);
       }
     }

@@ -35,6 +35,9 @@ export function authorizationOf(token: Token): string | (() => Promise<string>) 
 /** Validates the token here, because `fetch` would quote an invalid token in its error. */
 function bearer(token: string): string {
   const text = typeof token === 'string' ? token.trim() : '';
-  if (!isBearerToken(text)) throw new TypeError('The option `token` is not the text of one token.');
+  if (!isBearerToken(text))
+    throw new TypeError(
+      'The option `token` is not the text of one token. Pass a single API token or JWT as a string, without "Bearer" or spaces.',
+    );
   return `Bearer ${text}`;
 }

@@ -58,7 +58,10 @@ function contextOf(
   } catch (error) {
     if (error instanceof TypeError) throw error;
     const [option, problem] = clientIdentity
-      ? ['clientCertificate', 'Its key may be of another certificate, or need a passphrase']
+      ? [
+          'clientCertificate',
+          'Its key may be of another certificate, or need a passphrase. Pass the unencrypted private key that matches this certificate',
+        ]
       : ['ca', 'It may be corrupt'];
     throw new TypeError(`\`${option}\` cannot be used. ${problem}. (${(error as Error).message})`, { cause: error });
   }

@@ -40,7 +40,7 @@ export class Run {
       if (this.#pendingReads > 0 && !this.#isReadOnly)
         throw refusal(
           'tx',
-          'The function of this transaction has ended before one of its reads. It must `await` everything that uses `tx`.',
+          'The transaction callback has ended before one of its reads completed. The callback must `await` everything that uses `tx`.',
         );
       return { result };
     } catch (error) {
@@ -117,7 +117,7 @@ export class Run {
     if (!write || write.op === 'put' || write.op === 'delete') return write;
     throw refusal(
       'key',
-      `${JSON.stringify(key)} cannot be read after its \`${write.op}\`, which only the commit computes. Read it first, or \`put\` the new value.`,
+      `${JSON.stringify(key)} cannot be read after its \`${write.op}\` in the same transaction, because the result is computed only at commit. Read the key first, or \`put\` the new value.`,
     );
   }
 
@@ -137,7 +137,10 @@ export class Run {
 
   #checkOpen(): void {
     if (this.#hasEnded)
-      throw refusal('tx', 'The function of this transaction has ended. It must `await` everything that uses `tx`.');
+      throw refusal(
+        'tx',
+        '`tx` cannot be used after the transaction callback has ended. The callback must `await` everything that uses `tx`.',
+      );
   }
 }
 

@@ -177,7 +177,7 @@ export class ByteReader {
 
   uint8(): number {
     const value = this.#bytes[this.#at++];
-    if (value === undefined) throw new MalformedBytes('the bytes end too early');
+    if (value === undefined) throw new MalformedBytes('the encoded data is truncated');
     return value;
   }
 
@@ -216,7 +216,7 @@ export class ByteReader {
   shortText(): string {
     const length = this.uint8();
     const end = this.#at + length;
-    if (end > this.#bytes.length) throw new MalformedBytes('the bytes end too early');
+    if (end > this.#bytes.length) throw new MalformedBytes('the encoded data is truncated');
     const text = internText(this.#bytes, this.#at, length);
     this.#at = end;
     return text;
@@ -226,7 +226,7 @@ export class ByteReader {
   skipText(): number {
     const length = this.uint8();
     const end = this.#at + length;
-    if (end > this.#bytes.length) throw new MalformedBytes('the bytes end too early');
+    if (end > this.#bytes.length) throw new MalformedBytes('the encoded data is truncated');
     const bytes = this.#bytes;
     for (let at = this.#at; at < end; at++) {
       if (!isPrintable(bytes[at] as number))
@@ -240,7 +240,7 @@ export class ByteReader {
   hashText(): number {
     const length = this.uint8();
     const end = this.#at + length;
-    if (end > this.#bytes.length) throw new MalformedBytes('the bytes end too early');
+    if (end > this.#bytes.length) throw new MalformedBytes('the encoded data is truncated');
     const bytes = this.#bytes;
     let hash = 0;
     for (let at = this.#at; at < end; at++) {

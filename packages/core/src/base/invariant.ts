@@ -12,5 +12,6 @@ export class BrokenInvariant extends Error {
  * @throws BrokenInvariant
  */
 export function invariant(holds: boolean, rule: string): asserts holds {
-  if (!holds) throw new BrokenInvariant(`An invariant is broken: ${rule}.`);
+  if (!holds)
+    throw new BrokenInvariant(`An invariant is broken: ${rule}. This is a bug in Meridian. Please report it.`);
 }

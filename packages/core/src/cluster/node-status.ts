@@ -203,7 +203,7 @@ const RULES = {
     isReady: true,
     subject: 'cluster',
     reason:
-      'acknowledged writes may be lost with most or all of their replicas{}, and requests for those strong keys are rejected; to continue: meridian layout accept-loss',
+      'acknowledged writes may be lost because most or all of their replicas were lost{}, and requests for those strong keys are rejected; to continue: meridian layout accept-loss',
   },
   // The node keeps voting. Otherwise one store that is wrongly considered incomplete could cost a key its majority.
   incomplete: {
@@ -250,7 +250,7 @@ const RULES = {
     forbids: ['write', 'replicate', 'vote'],
     isReady: (facts) => facts.isNewIdOnDemand || facts.isRefillStarting,
     subject: 'node',
-    reason: 'it has yet to check with its peers whether its disk is out of date, or to store a new id',
+    reason: 'it must first check with its peers that its disk is not stale, or save a new store id',
   },
   starting: {
     when: (facts) => facts.isStarting,

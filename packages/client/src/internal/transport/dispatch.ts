@@ -77,7 +77,7 @@ class Handler implements Exchange {
 
   onResponseStart(_controller: unknown, status: number, fields: Fields): void {
     if (status < 200) return;
-    if (status > 599) this.onError(new RangeError(`${status} is not a status of HTTP`));
+    if (status > 599) this.onError(new RangeError(`${status} is not a valid HTTP status code`));
     this.#status = status;
     this.#headers = new ResponseHeaders(fields);
     this.#onHead(Number(fields['content-length'] ?? 0));

@@ -173,12 +173,13 @@ export function encodeRegister(state: RegisterState): Uint8Array {
 
 function kindOf({ accepted, committed, isHearsay, missed }: RegisterState): number {
   if (missed && (accepted || isHearsay || missed.round === 0))
-    writer.reject('a value is missed only where none is accepted');
+    writer.reject('invalid Paxos state: a missed value needs a ballot, and cannot coexist with an accepted value');
   if (missed) return NOTHING_ACCEPTED_BUT_MISSED;
   if (accepted && !committed) return isHearsay ? HEARSAY : ACCEPTED;
   if (accepted && committed && compareBallots(committed.ballot, accepted.ballot) < 0)
     return isHearsay ? HEARSAY_ABOVE_COMMITTED : ACCEPTED_ABOVE_COMMITTED;
-  if (isHearsay) writer.reject('hearsay needs an accepted value that is not known to be chosen');
+  if (isHearsay)
+    writer.reject('invalid Paxos state: the hearsay flag is set, but there is no uncommitted accepted value');
   return accepted ? ACCEPTED_AND_COMMITTED : NOTHING_ACCEPTED;
 }
 

@@ -56,7 +56,7 @@ const writer = new ByteWriter();
 export function subtotalIn({ body }: Sibling): Subtotal {
   const reader = readerOf(body);
   const subtotal = { start: reader.varint() as Sequence, total: readAmount(reader) };
-  if (!reader.isAtEnd) throw new MalformedBytes('a part of a counter has further bytes');
+  if (!reader.isAtEnd) throw new MalformedBytes('an encoded counter part has unexpected trailing bytes');
   return subtotal;
 }
 
@@ -94,7 +94,7 @@ export function renewedIn({ body }: Sibling): readonly Dot[] {
   const renewed: Dot[] = [];
   for (let left = reader.count(); left > 0; left--)
     renewed.push({ store: reader.shortText() as StoreId, sequence: reader.varint() as Sequence });
-  if (!reader.isAtEnd) throw new MalformedBytes('a TTL has further bytes');
+  if (!reader.isAtEnd) throw new MalformedBytes('an encoded TTL has unexpected trailing bytes');
   return renewed;
 }
 

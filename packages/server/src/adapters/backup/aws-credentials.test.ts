@@ -91,12 +91,12 @@ it('runs the command again before its credentials expire', { tags: 'ci' }, async
 
 it('never shows what a failed command printed', { tags: 'ci' }, async () => {
   const messages = [
-    ['fail', 'The credentials command failed (code 3).'],
-    [SECRET, 'The credentials command did not print JSON with "Version": 1.'],
-    [{ ...response, Version: 2 }, 'The credentials command did not print JSON with "Version": 1.'],
+    ['fail', 'The credentialsCommand of the backup target failed (code 3).'],
+    [SECRET, 'The credentialsCommand of the backup target did not print JSON with "Version": 1.'],
+    [{ ...response, Version: 2 }, 'The credentialsCommand of the backup target did not print JSON with "Version": 1.'],
     [
       { ...response, SecretAccessKey: `${SECRET}\n` },
-      'The credentials command has no usable access key and secret key.',
+      'The credentialsCommand of the backup target has no usable access key and secret key.',
     ],
   ] as const;
   for (const [printed, message] of messages) {
@@ -109,7 +109,7 @@ it('never shows what a failed command printed', { tags: 'ci' }, async () => {
     ['', 'ERR_INVALID_ARG_VALUE'],
   ] as const)
     await expect(awsCredentials({ credentialsCommand }, {})()).rejects.toMatchObject({
-      message: `The credentials command failed (code ${code}).`,
+      message: `The credentialsCommand of the backup target failed (code ${code}).`,
     });
 });
 

@@ -105,9 +105,17 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
     try {
       const output = parseJsonObject(await outputOf(program, args));
       if (output.Version !== 1)
-        throw new BackupTargetError('INVALID', 'The credentials command did not print JSON with "Version": 1.');
+        throw new BackupTargetError(
+          'INVALID',
+          'The credentialsCommand of the backup target did not print JSON with "Version": 1.',
+        );
       const { AccessKeyId, SecretAccessKey, SessionToken, Expiration } = output;
-      const credentials = validCredentials('The credentials command', AccessKeyId, SecretAccessKey, SessionToken);
+      const credentials = validCredentials(
+        'The credentialsCommand of the backup target',
+        AccessKeyId,
+        SecretAccessKey,
+        SessionToken,
+      );
       const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
       untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + CACHED_MS_MAX);
       return credentials;
@@ -129,7 +137,7 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
     // Only the error code is shown, because the rest of the error contains the output and the arguments, which may be secret.
     const { killed, code } = error as ExecFileException;
     const reason = killed ? `timed out after ${COMMAND_MS_MAX / 1_000} seconds` : `code ${code}`;
-    throw new BackupTargetError('INVALID', `The credentials command failed (${reason}).`);
+    throw new BackupTargetError('INVALID', `The credentialsCommand of the backup target failed (${reason}).`);
   }
 }
 

@@ -22,8 +22,8 @@ const SETGID = 0o2000;
 const PROBLEMS: Readonly<Record<string, readonly [BackupTargetProblem, string]>> = {
   ENOSPC: ['FULL', 'its disk is full'],
   EDQUOT: ['FULL', 'its quota is used up'],
-  EACCES: ['DENIED', 'this user lacks permission'],
-  EPERM: ['DENIED', 'this user lacks permission'],
+  EACCES: ['DENIED', 'permission denied; give the user that runs Meridian access to it'],
+  EPERM: ['DENIED', 'permission denied; give the user that runs Meridian access to it'],
   EROFS: ['DENIED', 'its disk is read-only'],
   ENOTDIR: ['INVALID', 'there is a file where a directory should be'],
   EEXIST: ['INVALID', 'there is a file where a directory should be'],

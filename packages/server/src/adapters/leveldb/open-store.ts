@@ -494,7 +494,9 @@ async function createOrMigrate(
   } catch (error) {
     await log.close();
     throw failedOpening(
-      lmdbStore ? `the store at ${path} cannot be moved to LevelDB` : `no store can be made at ${path}`,
+      lmdbStore
+        ? `the store at ${path} cannot be migrated from LMDB to LevelDB`
+        : `failed to create a new store in the directory ${path}`,
       error,
     );
   }

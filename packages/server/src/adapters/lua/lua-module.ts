@@ -115,7 +115,8 @@ export class LuaModule {
 
   /** Creates a new Lua state. */
   start(): void {
-    if (this.#exports.init() !== 0) throw new Error('Lua did not start.');
+    if (this.#exports.init() !== 0)
+      throw new Error('The Lua interpreter failed to initialize, so the script was not run.');
   }
 
   /** Takes a snapshot of all state of Lua and of the C runtime. */
@@ -155,7 +156,7 @@ export class LuaModule {
     if (tag === TAGS.nothing) return [];
     if (tag === TAGS.text) return this.#readText(at + 1);
     if (tag === TAGS.list) return this.#readTexts(at + 1, 1);
-    throw new Error(`Lua has failed outside of the script: ${this.#readText(at + 1)}`);
+    throw new Error(`Internal error in the Lua interpreter, not in the script: ${this.#readText(at + 1)}`);
   }
 
   /** Reads a count, and then that many length-prefixed strings. `gap` bytes are skipped in front of each length. */

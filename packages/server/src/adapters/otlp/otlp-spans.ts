@@ -60,7 +60,7 @@ export class OtlpSpans implements SpanSink {
     const count = 1 + request.waits.length;
     // The library's own queue limit would drop only some of a request's spans, and only after the work of creating them.
     if (this.#unsent + count > UNSENT_SPANS_MAX) {
-      this.#reportLostSpans(count, 'too many spans wait for it');
+      this.#reportLostSpans(count, 'the queue of unsent spans is full');
       return;
     }
     this.#unsent += count;

@@ -64,7 +64,7 @@ class DecisionFailure extends Error {
   override readonly name = 'DecisionFailure';
 
   constructor(cause: unknown) {
-    super('the decision failed', { cause });
+    super('Meridian failed while computing the writes of a database transaction', { cause });
   }
 }
 
@@ -218,7 +218,10 @@ export class PostgresTransactions {
     // Citus needs the `pin` statement before the lock. Behind a pooler, a connection outlives a restart of the server,
     // so Citus may have been loaded since this session was opened. Failing here retries with a new session.
     if (session.safeguards && !isPinned && isCitus(begun[1]))
-      throw new PostgresFailure('lost', 'the server has loaded Citus');
+      throw new PostgresFailure(
+        'lost',
+        'the server has loaded Citus since this connection was opened, so a new connection is needed',
+      );
     return begun;
   }
 

@@ -91,7 +91,7 @@ export class Inbound {
       bulk: () => link?.awaits(purpose as Purpose),
       relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.other as NodeName),
     }[purpose?.kind ?? 'main']();
-    if (!isWanted) connection.close('it is not wanted');
+    if (!isWanted) connection.close('this node does not need this connection, or does not allow its route');
     else if (!existing || isSameProcess || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
     else
       existing.checkLiveness((isAlive) => {

@@ -50,7 +50,7 @@ export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
  * @throws MalformedBytes if the bytes are not a message. The error contains none of the bytes.
  */
 export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwned: boolean): Message {
-  if (!isPlainMessage(bytes, from, to)) throw new MalformedBytes('a frame without a plain list of values');
+  if (!isPlainMessage(bytes, from, to)) throw new MalformedBytes('a frame is not a MessagePack array of plain values');
   let value: unknown;
   try {
     span.start = from;

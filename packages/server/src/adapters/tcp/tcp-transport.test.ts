@@ -87,7 +87,7 @@ describe('the tcp transport', () => {
       await until(() => silent.isClosed && dribbling.isClosed);
       clearInterval(dribble);
       expect(b.transport.metrics().rejected.timeout).toBe(2);
-      expect(b.log.warnings()[0]).toMatch(/no proof within 300 ms/);
+      expect(b.log.warnings()[0]).toMatch(/the peer did not authenticate within 300 ms/);
     });
 
     it('closes the oldest of too many connections, so that a peer can still connect', async () => {
@@ -398,7 +398,7 @@ describe('the tcp transport', () => {
     await until(() => count > 6);
     expect(a.log.lines.map((line) => line.replace(/ \{.*/, ''))).toEqual([
       'info peer cannot be reached: closed by the peer',
-      'info peer cannot be reached: no proof within 50 ms',
+      'info peer cannot be reached: the peer did not authenticate within 50 ms',
     ]);
     // No incoming connection was rejected.
     expect(a.transport.metrics().rejected.timeout).toBe(0);

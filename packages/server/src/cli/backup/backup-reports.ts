@@ -69,11 +69,11 @@ export function warningText(warning: Warning): string {
     case 'store-undone':
       return `The store ${warning.store} was last copied before most disks were rolled back to snapshots, so it is left out. An earlier --at gives what the cluster had before that.`;
     case 'disks-lost':
-      return `The cluster lost writes with ${warning.stores.join(', ')}. Those writes are restored from the last backup of each lost disk, unless the key was written since. To ignore a disk, pass its id to --without-store.`;
+      return `The cluster lost writes when it lost ${warning.stores.join(', ')}. Those writes are restored from the last backup of each lost disk, unless the key was written since. To ignore a disk, pass its id to --without-store.`;
     case 'disk-locked':
       return `The last copy of the replaced disk ${warning.store} needs another --key-file. Any writes that only this disk had are left out.`;
     case 'writers-denied':
-      return 'These credentials may not list writers/ in the backup, so second writers, such as clones, are not detected.';
+      return 'These credentials lack permission to list writers/ in the backup, so a second machine that wrote as the same store, such as a clone, cannot be detected.';
     case 'writers-excluded':
       return `The data of ${warning.writers.join(', ')} is omitted, because of an earlier "meridian backup exclude".`;
     case 'went-on':
@@ -118,7 +118,7 @@ export function warningText(warning: Warning): string {
 }
 
 function risksText(namespace: string, doubts: readonly RestoreRisk[]): string {
-  return `The backup of ${namespace} is in doubt. ${doubts.map(riskText).join(' ')}`;
+  return `The backup of ${namespace} may be incomplete or inconsistent. ${doubts.map(riskText).join(' ')}`;
 }
 
 function keysText({ keys, examples }: RestoreRisk): string {
@@ -128,9 +128,9 @@ function keysText({ keys, examples }: RestoreRisk): string {
 function leftOutText(risk: RestoreRisk): string {
   const [stores, keys] = [[...risk.stores].join(', '), keysText(risk)];
   if (risk.reason === 'written-since-loss')
-    return `The cluster lost the last writes of ${keys} with ${stores}, and clients continued without them.`;
+    return `The cluster lost the last writes of ${keys} when it lost ${stores}, and clients continued without them.`;
   if (risk.reason === 'no-cut-before-loss')
-    return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has them in no snapshot of transactions.`;
+    return `The cluster lost the last writes of ${keys} when it lost ${stores}, and no transaction-consistent snapshot in the backup has them.`;
   if (risk.cutAtMs === undefined) return riskText(risk);
   return `To avoid partial transactions, it is restored as it was at ${new Date(risk.cutAtMs).toISOString()}, before the loss of ${stores}.${risk.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
@@ -145,7 +145,7 @@ function riskText(risk: RestoreRisk): string {
     case 'replaced-disk':
       return `Only the backup of ${stores} has writes of ${keys}: the disk was replaced before it had replicated them.`;
     case 'lost-disk-damaged':
-      return `The cluster lost writes with ${stores}, whose last copy is corrupt.`;
+      return `The cluster lost writes when it lost ${stores}, whose last backup is corrupt.`;
     case 'written-since-loss':
       return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed.`;
     case 'overwritten-since-loss':
@@ -163,7 +163,7 @@ function riskText(risk: RestoreRisk): string {
     case 'no-cut':
       return 'It may contain a partial transaction.';
     case 'cut-behind':
-      return `${keys} had changed since its stores were last copied together.`;
+      return `${keys} changed after the backup's last consistent snapshot of this namespace.`;
   }
 }
 
@@ -252,7 +252,7 @@ function rejectionFailure(
     case 'no-such-placement':
       return new CommandFailure(
         EXIT.usage,
-        `The placement does not fit: this cluster has ${plural(rejection.stores, 'store')} in ${rejection.region}.`,
+        `The placement needs more stores than exist: this cluster has ${plural(rejection.stores, 'store')} in ${rejection.region}. Choose other regions or fewer replicas with --placement.`,
       );
     case 'not-in-backup':
       return new CommandFailure(

@@ -7,7 +7,7 @@ const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [
   ['missing', 'missing in the backup'],
   ['extra', 'only in the backup'],
   ['different', 'with another value in the backup'],
-  ['undecided', 'with a difference that the stores cannot explain'],
+  ['undecided', 'with a difference whose cause could not be determined'],
   ['perhapsDeleted', 'only in the backup, and perhaps deleted since'],
 ];
 

@@ -27,12 +27,13 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
     const periods = periodsOf(at);
     const byName = Map.groupBy(periods, ({ name }) => name);
     for (const period of periods) {
-      if (period.left <= period.joined) return `The store ${period.name} must leave in a later version than it joined.`;
+      if (period.left <= period.joined)
+        return `The store ${period.name} must leave in a later version than it joined: in "formerStores", its "left" must be greater than its "joined".`;
       const overlapping = byName
         .get(period.name)
         ?.filter(({ joined, left }) => period.joined < left && joined < period.left);
       if (overlapping && overlapping.length > 1)
-        return `${at.name} has the store ${period.name} twice in one version. Its "joined" must say when it rejoined.`;
+        return `The region ${at.name} has the store ${period.name} twice in the same layout version. Set its "joined" to the version in which it rejoined.`;
     }
   }
   return undefined;

@@ -48,7 +48,8 @@ export class SegmentReader {
     const bytes = Buffer.alloc(length);
     for (let read = 0; read < length; ) {
       const count = readSync(this.#fd, bytes, read, length - read, at + read);
-      if (count === 0) throw new Error(`a log of ${this.#bytes} bytes ends at ${at + read}`);
+      if (count === 0)
+        throw new Error(`a commit log file is truncated: it ends at byte ${at + read} of ${this.#bytes}`);
       read += count;
     }
     return bytes;

@@ -42,7 +42,7 @@ export class LevelByteReader {
   /** Skips `length` bytes, and returns the offset at which they start. */
   skip(length: number): number {
     this.#at += length;
-    if (this.#at > this.#bytes.length) throw new RangeError('the bytes end too early');
+    if (this.#at > this.#bytes.length) throw new RangeError('the encoded data is truncated');
     return this.#at - length;
   }
 }

@@ -190,7 +190,7 @@ describe('the handshake', () => {
   it('rejects a dialer that wants another node, or that should not connect itself', () => {
     expect(converse(self('a'), 'c', self('b')).atDialer).toBe('wrong-node: "b" responded instead of "c"');
     expect(converse(self('c'), 'b', self('b')).atListener).toBe(
-      'wrong-direction: "c" has the larger name, so it must not connect',
+      'wrong-direction: "c" must not connect: of two nodes, the one whose name sorts first opens the connection',
     );
     expect(converse(self('b'), 'b', self('b')).atListener).toMatch(/^wrong-direction: /);
   });

@@ -182,7 +182,11 @@ function admit(
   // does that while it is connected. So if a connection under its name exists, two nodes have that name.
   const former = self.connectedAt?.(peer);
   if (former !== undefined) return secondNode(self, peer, former);
-  return rejectionWithReply(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);
+  return rejectionWithReply(
+    self,
+    'wrong-direction',
+    `${quoted(peer)} must not connect: of two nodes, the one whose name sorts first opens the connection`,
+  );
 }
 
 /** The rejection for an authenticated node while another node with the same name is connected from the address `former`. */
@@ -206,7 +210,7 @@ export function versionQueryHandshake(
       if (frame?.kind === 'hello' && frame.cluster === self.cluster) onVersions(frame.versions);
       if (frame?.kind === 'refusal' && frame.code === REJECTION_CODES.version)
         onVersions({ oldest: frame.version, newest: frame.version });
-      return failed('version', 'it was only asked for its versions');
+      return failed('version', 'the connection was opened only to ask for protocol versions');
     },
   };
 }
@@ -256,7 +260,7 @@ const REJECTED: Readonly<Record<RejectionReason, string>> = {
   secret: 'this node does not know its secret',
   'unknown-node': 'its cluster file has no node of this name',
   'wrong-node': 'it is not the node that was expected at this address',
-  'wrong-direction': 'it has the smaller name, so it must connect itself',
+  'wrong-direction': 'it opens the connection itself, because its name sorts first',
   tls: 'it requires TLS, which is off at this node',
   'second-node': 'another node of the same name as this one is connected to it',
 };
