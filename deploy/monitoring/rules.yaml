@@ -35,7 +35,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.node }} knows that acknowledged writes may be lost with a majority of their replicas"
+          summary: "{{ $labels.node }} reports that a majority of replicas lost their data, so acknowledged writes may be lost"
       - alert: MeridianRegionAway
         # Leaves out what nodes say of their own region: one of them can be down while the region answers.
         expr: |
@@ -52,7 +52,7 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "large data does not cross a link to {{ $labels.peer_region }}"
+          summary: "large messages do not get through a network link to {{ $labels.peer_region }}: check the MTU and packet loss"
       - alert: MeridianDiskFullSoon
         expr: |
           meridian_store_free_bytes / (meridian_store_free_bytes + meridian_store_used_bytes) < 0.05
@@ -83,13 +83,13 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.peer }} is more than a minute behind"
+          summary: "replication to {{ $labels.peer }} is more than a minute behind"
       - alert: MeridianLinkFull
         expr: max by (peer_region) (meridian_link_full) == 1
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "a link to {{ $labels.peer_region }} is full"
+          summary: "a network link to {{ $labels.peer_region }} is saturated"
       - alert: MeridianLinkDetoured
         expr: max by (peer_region) (meridian_link_detour) == 1
         for: 5m
@@ -142,19 +142,19 @@ groups:
         expr: max by (target) (meridian_backup_late) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "the backup {{ $labels.target }} has missed a copy of a store"
+          summary: "the scheduled backup of a store to {{ $labels.target }} is overdue"
       - alert: MeridianNamespaceNotBackedUp
         expr: max by (namespace) (meridian_backup_uncovered) > 0
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "no backup includes {{ $labels.namespace }}"
+          summary: "no backup includes the namespace {{ $labels.namespace }}"
       - alert: MeridianRemovalHeldUp
         expr: time() - min by (store) (meridian_removal_waiting_since_seconds) > 6 * 3600
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "deleted data stays on the disks until {{ $labels.store }} is back"
+          summary: "deleted data cannot be removed from disk until the store {{ $labels.store }} is back"
       - alert: MeridianRemovalBehind
         expr: meridian_removal_lag_seconds > 300
         for: 15m
@@ -177,7 +177,7 @@ groups:
         expr: increase(meridian_records_damaged_total[1h]) > 0 or meridian_store_damaged_files > 0
         labels: { severity: ticket }
         annotations:
-          summary: "the disk of {{ $labels.node }} returns other bytes than were written"
+          summary: "the disk of {{ $labels.node }} has returned corrupt data"
       - alert: MeridianSecretRefused
         expr: increase(meridian_peer_rejections_total{reason="secret"}[15m]) > 0
         for: 5m

@@ -152,7 +152,7 @@ export class Metrics {
     });
     this.#readEach({
       name: 'backup_late',
-      help: '1 for each backup in the cluster file that has missed a copy of this store',
+      help: '1 for each backup in the cluster file that is overdue for this store',
       labels: ['target'],
       read: () => metrics().lateBackups.map((target) => ({ labels: { target }, value: 1 })),
     });
@@ -261,7 +261,7 @@ export class Metrics {
     this.#peerGauge('link_detour', '1 while a third node carries the connection', metrics, ({ link }) =>
       Number(link.via !== null),
     );
-    this.#peerGauge('link_failing', '1 while large data does not cross the link', metrics, ({ link }) =>
+    this.#peerGauge('link_failing', '1 while large messages do not get through the link', metrics, ({ link }) =>
       Number(link.isFailing),
     );
     this.#peerGauge(

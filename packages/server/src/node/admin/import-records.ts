@@ -119,11 +119,14 @@ export class RecordImport implements ImportService {
     for (const [store, sequence] of highestSequences) {
       const issued = await this.#lastSequenceOf(store, sequence, options);
       if (issued !== undefined && sequence > issued) {
-        throw invalidBody('A record contains a write that its store has not made. Check where the records come from.', {
-          store,
-          sequence,
-          issued,
-        });
+        throw invalidBody(
+          'An imported record has a higher sequence number than the store that it names has issued. Check where the records come from.',
+          {
+            store,
+            sequence,
+            issued,
+          },
+        );
       }
     }
   }

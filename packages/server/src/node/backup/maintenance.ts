@@ -58,7 +58,9 @@ export class BackupMaintenance {
   problems(): readonly string[] {
     if (this.#missing.length === 0) return [];
     const { name } = this.#schedule;
-    return [`it sees no files of ${this.#missing.join(', ')} in the backup ${name}, which all nodes must share`];
+    return [
+      `it sees no files of ${this.#missing.join(', ')} in the backup ${name}: check that all nodes write to the same shared location`,
+    ];
   }
 
   begin(target: BackupTarget): void {

@@ -64,7 +64,10 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
   await target.write(name, bytes);
   if (sameBytes(await target.read(name), bytes)) return true;
   await target.remove(name);
-  throw new BackupTargetError('DAMAGED', `The target has changed the object ${name} that was just written.`);
+  throw new BackupTargetError(
+    'DAMAGED',
+    `The backup object ${name} was corrupt when read back after writing. Check the storage of the backup target.`,
+  );
 }
 
 /**

@@ -129,7 +129,10 @@ it.each(['list', 'write'])('warns while it may not %s the log, and adds its entr
   await watch.check(target);
   await watch.enter(target, endOf(1));
   await watch.check(target);
-  expect([watch.warning, target.objects.size]).toEqual([expect.stringContaining(`may ${operation} writers/`), 0]);
+  expect([watch.warning, target.objects.size]).toEqual([
+    expect.stringContaining(`permission to ${operation} objects under writers/`),
+    0,
+  ]);
   target.denied = {};
   await watch.check(target);
   await watch.enter(target, endOf(1));

@@ -76,7 +76,7 @@ export class WriterWatch {
   get warning(): string | undefined {
     return (
       this.#denied &&
-      `second writers, such as clones, are not detected until its credentials may ${this.#denied} writers/ in the backup ${this.#targetName}`
+      `second writers to the backup ${this.#targetName}, such as clones of this node, are not detected: give this node's credentials permission to ${this.#denied} objects under writers/`
     );
   }
 

@@ -156,7 +156,7 @@ export class Upgrade implements UpgradeService {
     const waitingFor = this.#behind(version);
     const missing = waitingFor.length > 0 ? ` Missing: ${waitingFor.join(', ')}.` : '';
     const condition = this.#isEnabling(version)
-      ? `all nodes have met.${missing}`
+      ? `all nodes have connected to each other.${missing}`
       : 'the upgrade is finished: meridian upgrade finish.';
     throw new MeridianError('UPGRADE_NOT_READY', `${possible} once ${condition}`, { waitingFor });
   }

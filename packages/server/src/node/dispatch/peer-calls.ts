@@ -196,5 +196,10 @@ export class PeerCalls {
 
   /** A newer release may send call kinds that this release does not know. */
   readonly #rejectUnknown: CallHandler = () =>
-    Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));
+    Promise.reject(
+      new MeridianError(
+        'NOT_BUILT',
+        `${this.#context.self.node} does not know this call from another node, which may run a newer version. Upgrade all nodes to the same version.`,
+      ),
+    );
 }

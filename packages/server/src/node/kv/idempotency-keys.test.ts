@@ -91,7 +91,7 @@ describe('a change under an idempotency key', () => {
       await clients.put('us-1', 'key', 'paid 5', ORDER);
       const rejected = await clients.put('us-1', 'key', 'paid 5.00', ORDER).catch((error: MeridianError) => error);
       expect(rejected).toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' });
-      expect((rejected as MeridianError).message).toMatch(/earlier change .* was applied.* Read the key first/);
+      expect((rejected as MeridianError).message).toMatch(/earlier write .* already used.* Read the key before/);
       expect(ERRORS.IDEMPOTENCY_KEY_REUSED.retry).toBe('check');
     }));
 

@@ -36,7 +36,8 @@ export function checkTicket(context: Dependencies, namespace: Namespace, { timeM
 }
 
 export function outdatedWriteId(): MeridianError {
-  const detail = 'The id of this write has expired, so this request had no effect.';
+  const detail =
+    'The "write-id" of this request has expired, so this request had no effect. If it is a retry, read the key to see whether an earlier attempt was applied.';
   return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID });
 }
 

@@ -22,7 +22,7 @@ export async function reinstateOnlyStore(context: Dependencies, rollback: Loss):
   await store.renewId().catch(asMeridianError);
   log.warn(
     { event: 'loss.fenced_disk_restored', former, store: store.id },
-    'an operator has returned to a disk that was declared lost; the store continues from that disk under a new id',
+    'an operator put a disk that was declared lost back into service; the store continues from that disk under a new id',
   );
 }
 

@@ -55,7 +55,7 @@ export class Subscriptions {
     if (subscriber.groups.size >= ownSubscriptionsMax)
       throw new MeridianError(
         'RATE_LIMITED',
-        `A connection may have ${ownSubscriptionsMax} subscriptions. End some, or use another connection.`,
+        `A connection may have at most ${ownSubscriptionsMax} subscriptions. End some, or use another connection.`,
       );
     if (this.stats.subscriptions >= subscriptionsMax) this.#makeRoomFor(id, subscriber);
     const topics = this.#topics.get(id) ?? new Topics(id, name);

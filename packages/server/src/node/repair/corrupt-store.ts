@@ -44,7 +44,7 @@ export class CorruptStore {
     const { salvage } = lostKeys;
     if (salvage && this.#isUnrepaired) metrics.filesCorrupt = countOf(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
-    await bootstrap.begin('files of it were damaged');
+    await bootstrap.begin('some files of this store were corrupt');
     await this.#recordSalvage({ ...salvage, stage: 'filling' });
   }
 

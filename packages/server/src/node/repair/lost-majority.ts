@@ -146,7 +146,7 @@ async function untilReported({ clock }: Dependencies, awaited: () => readonly Pe
 function notKnownYet(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
-    'Some stores have not reported yet whether they have lost their data.',
+    'Some stores have not reported yet whether they have lost their data. Try again in a moment.',
   );
 }
 

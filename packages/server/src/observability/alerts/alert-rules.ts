@@ -68,7 +68,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: MINUTE,
     label: 'node',
-    summary: '{} knows that acknowledged writes may be lost with a majority of their replicas',
+    summary: '{} reports that a majority of replicas lost their data, so acknowledged writes may be lost',
     find: ofNode(({ node }) => node.openLosses > 0),
   },
   {
@@ -85,7 +85,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'page',
     forMs: 5 * MINUTE,
     label: 'peer_region',
-    summary: 'large data does not cross a link to {}',
+    summary: 'large messages do not get through a network link to {}: check the MTU and packet loss',
     find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.isFailing)),
   },
   {
@@ -128,7 +128,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 10 * MINUTE,
     label: 'peer',
-    summary: '{} is more than a minute behind',
+    summary: 'replication to {} is more than a minute behind',
     find: ({ node: { peers } }) =>
       peers.filter(({ reachable, lagMs }) => reachable && (lagMs ?? 0) > MINUTE).map(({ node }) => node),
   },
@@ -137,7 +137,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 15 * MINUTE,
     label: 'peer_region',
-    summary: 'a link to {} is full',
+    summary: 'a network link to {} is saturated',
     find: ({ node: { peers } }) => regionsOf(peers.filter(({ link }) => link.fullForMs > 0)),
   },
   {
@@ -212,7 +212,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 0,
     label: 'target',
-    summary: 'the backup {} has missed a copy of a store',
+    summary: 'the scheduled backup of a store to {} is overdue',
     find: ({ node }) => node.lateBackups,
   },
   {
@@ -220,7 +220,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 15 * MINUTE,
     label: 'namespace',
-    summary: 'no backup includes {}',
+    summary: 'no backup includes the namespace {}',
     find: ({ node }) => node.namespacesWithoutBackup,
   },
   {
@@ -228,7 +228,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 5 * MINUTE,
     label: 'store',
-    summary: 'deleted data stays on the disks until {} is back',
+    summary: 'deleted data cannot be removed from disk until the store {} is back',
     find: ({ node: { removal }, wallMs }) =>
       removal.waitingFor.filter(({ sinceMs }) => wallMs - sinceMs > 6 * HOUR).map(({ store }) => store),
   },
@@ -261,7 +261,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     severity: 'ticket',
     forMs: 0,
     label: 'node',
-    summary: 'the disk of {} returns other bytes than were written',
+    summary: 'the disk of {} has returned corrupt data',
     find: ofNode(({ node, hasRisen }) => node.filesCorrupt > 0 || hasRisen('recordsCorrupt', HOUR)),
   },
   {

@@ -45,7 +45,10 @@ export function watchedBy(topic: Topic, selected: number): WatchedKeys {
     return { database, scope: { text: isPrefix ? utf8StartOf(rest) : keyOf(rest), isPrefix } };
   }
   if (!EVENTS.some((event) => (topic.kind === 'pattern' ? event.startsWith(rest) : event === rest)))
-    throw unsupported('key events', 'Meridian publishes only the events set, del and expired. Every change is a set.');
+    throw unsupported(
+      'key events',
+      'Meridian publishes only the events set, del and expired. Subscribe to "set" for writes of any kind.',
+    );
   return { database, scope: { text: '', isPrefix: true } };
 }
 

@@ -108,7 +108,7 @@ class Subscriptions implements ChannelSink {
     if (known && known.count >= keySubscriptionsMax)
       throw rejection(
         'VALUE_TOO_LARGE',
-        `A connection may have ${keySubscriptionsMax} subscriptions to the events of the same keys.`,
+        `A connection may have at most ${keySubscriptionsMax} subscriptions to the events of the same keys. Unsubscribe from some first.`,
       );
     if (known) return known.add(topic);
     const events = new KeyEvents(this, database, () => this.#keyEvents.delete(id));

@@ -44,7 +44,7 @@ function publishing(kind: Channel['kind']): Command {
     if (isAboutKeys(channel))
       throw unsupported(
         'publish of key events',
-        'Only changes of keys are published to the channels of keyspace notifications.',
+        'Clients cannot publish to the channels of keyspace notifications. Use another channel.',
       );
     const body = Buffer.from(message, 'latin1');
     const run = (): number | Promise<number> => channels.publish(user, channel, body, options);

@@ -53,7 +53,10 @@ async function incrementCounter(space: Keyspace, key: string, by: number): Promi
   if (wasInteger && fits64Bits(sum)) return sum;
   // The node's counters have a larger range than Redis's, so the increment is undone.
   await space.edit(key, { kind: 'increment', by: -by }).catch(() => {
-    throw rejection('OUTCOME_UNKNOWN', 'The number does not fit 64 bits, and the increment could not be undone.');
+    throw rejection(
+      'OUTCOME_UNKNOWN',
+      'The number does not fit 64 bits, and the increment could not be undone. Read the key to check its value.',
+    );
   });
   throw new RedisError(
     wasInteger ? 'ERR increment or decrement would overflow' : 'ERR value is not an integer or out of range',

@@ -104,7 +104,7 @@ async function search(step: AtomicBatch): Promise<Reply> {
   }
   throw rejection(
     'VALUE_TOO_LARGE',
-    `A script is run again up to ${SEARCHES_MAX} times to find the keys that are not in KEYS. So their names must not change from run to run, as they do with TIME. Nothing was written.`,
+    `The script still used new keys outside KEYS after ${SEARCHES_MAX} runs to find them. Nothing was written. Pass its keys in KEYS, and do not build key names from changing values such as TIME.`,
   );
 }
 

@@ -30,7 +30,7 @@ const ATTEMPTS_MAX = 3;
 const CONTENDED = new RedisError('ERR There is too much contention on these keys.');
 const READ_NOT_EXECUTED = rejection(
   'REPLICA_UNAVAILABLE',
-  'The writes that were sent with this read got no reply. Nothing was read.',
+  'This read was batched with writes whose outcome is unknown. Nothing was read. Send the read again.',
 );
 
 class MustSplit extends RedisError {

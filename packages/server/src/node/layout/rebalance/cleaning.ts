@@ -79,7 +79,7 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
   if (!rows.every(({ key }) => peers.some(({ storeName }) => catalog.isHeldBy(storeName, key))))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
-      'All stores that should receive some keys were retired, so this store keeps them until one is back.',
+      'Some keys cannot be moved, because all their destination stores were retired. This store keeps the keys until one of those stores is back.',
     );
   const near = peers.filter(({ region }) => region === self.region);
   // Replicas in this region are always asked whether they have a row. If the row has such a replica, a replica in

@@ -48,7 +48,7 @@ function problemOfNodes(regions: readonly LayoutRegion[], present: readonly Layo
     );
     if (sharing) return `The nodes ${sharing.name} and ${node.name} have the same address.`;
     if (former && (former.store !== node.store || former.region !== node.region))
-      return `The node ${node.name} has the store ${former.store} in ${former.region}. Use another name for a node with another store.`;
+      return `The node ${node.name} has the store ${former.store} in ${former.region}. A node cannot change its store or region. Use another name for the new node.`;
   }
   return undefined;
 }

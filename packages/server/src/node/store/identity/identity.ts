@@ -311,7 +311,7 @@ export class StoreIdentity {
     const { bootstrap, log } = this.#context;
     if (!bootstrap.isBootstrapped() || this.#isRenewing || !this.#lacksWritesSeenBy(peer)) return;
     const refilled = bootstrap.begin(
-      'peers have seen more writes of an earlier id of this store than it holds',
+      'this store is missing writes that it made under an earlier id and that its peers have seen',
       'suspected',
     );
     refilled

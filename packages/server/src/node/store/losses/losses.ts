@@ -177,7 +177,7 @@ function lossesIn(entry: string | undefined): readonly Loss[] {
 function notAccepted({ stores }: Loss): MeridianError {
   return new MeridianError(
     'QUORUM_UNAVAILABLE',
-    `Acknowledged writes may have been lost with ${stores.join(', ')}. Nothing was done. An operator has to run "meridian layout accept-loss".`,
+    `Acknowledged writes may be lost, because these stores lost their data: ${stores.join(', ')}. Nothing was done. To continue, an operator has to run "meridian layout accept-loss".`,
     { stores },
   );
 }

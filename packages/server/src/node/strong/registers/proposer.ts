@@ -409,7 +409,8 @@ export class Proposer {
     const outcome = await this.#run(replicas, call, first);
     const { result, cache } = outcome.done;
     if (cache) this.#cache.put(key, cache);
-    if (result.kind !== 'change') throw new Error('a change ended with the result of a read');
+    if (result.kind !== 'change')
+      throw new Error("Internal error: a strong write returned a read's result. Please report this bug.");
     const chosen = outcome.done.chosen ?? outcome.chosenButNotHere ?? null;
     const { value, store, rounds, asked, answered: responded, hops } = this.#registerOutcomeOf(outcome);
     return result.verdicts.map((verdict) => ({
