@@ -58,7 +58,7 @@ it('adds a region to a demo whose layout never changed, and stays as it was if t
     await expect.poll(async () => (await clientAt(basePort).health()).status, { timeout: 30_000 }).not.toBe('ok');
     expect(await run(['demo', 'add-node'])).toMatchObject({
       code: 1,
-      text: expect.stringContaining('cannot take a node'),
+      text: expect.stringContaining('could not be added to the layout'),
     });
   } finally {
     process.kill(pid, 'SIGCONT');

@@ -87,7 +87,7 @@ describe('an import from a running Redis', () => {
     expect(await moved.mGet(['text', 'empty'])).toEqual(['grüß', '']);
     expect(await moved.incr('number')).toBe(42);
     const again = await importFrom(url, 'moved', '--skip-unmovable');
-    expect(again.stderr.join()).toMatch(/Meridian has already: 7 .*--replace/);
+    expect(again.stderr.join()).toMatch(/already exist in Meridian: 7 .*--replace/);
     expect(await moved.get('number')).toBe('42');
     expect((await importFrom(url, 'moved', '--skip-unmovable', '--replace')).code).toBe(0);
     expect(await moved.get('number')).toBe('41');

@@ -33,7 +33,10 @@ export function backupTargetsOf(
       throw errorAt(`${where}.region`, `there is no region ${target.region}`);
     const { credentials, credentialsFile, credentialsCommand } = target;
     if (credentials && (credentialsFile ?? credentialsCommand) !== undefined)
-      throw errorAt(`${where}.credentials`, 'leave out credentialsFile and credentialsCommand, or this field');
+      throw errorAt(
+        `${where}.credentials`,
+        'set credentials in one way only: leave out credentialsFile and credentialsCommand, or remove this field',
+      );
     return {
       ...target,
       ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(directory, credentialsFile) }),

@@ -36,8 +36,14 @@ limits:
   });
 
   it.each([
-    ['limits: { perToken: { perSecond: 5 } }', 'limits.perToken: only a cluster with the section access has tokens'],
-    ['limits: { roles: { a: { perSecond: 5 } } }', 'limits.roles: only a cluster with the section access has roles'],
+    [
+      'limits: { perToken: { perSecond: 5 } }',
+      'limits.perToken: limits per token need an access section in the cluster file',
+    ],
+    [
+      'limits: { roles: { a: { perSecond: 5 } } }',
+      'limits.roles: limits per role need an access section in the cluster file',
+    ],
     ['limits: { perAddress: { perSecond: 0 } }', 'limits.perAddress.perSecond'],
     ['limits: { perAddress: { burst: 5 } }', 'limits.perAddress'],
     ['limits: { perAddress: { perSecond: 5, burst: 0 } }', 'limits.perAddress.burst'],

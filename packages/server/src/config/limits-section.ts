@@ -13,9 +13,10 @@ export function rateLimitsOf(
   hasAccess: boolean,
   errorAt: ConfigErrorFactory,
 ): RateLimits {
-  if (!hasAccess && perToken) throw errorAt('limits.perToken', 'only a cluster with the section access has tokens');
+  if (!hasAccess && perToken)
+    throw errorAt('limits.perToken', 'limits per token need an access section in the cluster file');
   if (!hasAccess && Object.keys(roles).length > 0)
-    throw errorAt('limits.roles', 'only a cluster with the section access has roles');
+    throw errorAt('limits.roles', 'limits per role need an access section in the cluster file');
   return {
     perToken: perToken && rateOf(perToken),
     perAddress: perAddress && rateOf(perAddress),

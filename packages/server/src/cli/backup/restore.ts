@@ -236,7 +236,7 @@ function showRestored(
     ...(withLedger > 0 ? [ledgerText(withLedger)] : []),
     ...(changes.length > 0
       ? [
-          `Its settings have changed: ${changesText(changes)}. "meridian namespace create ${namespace} --update" sets others.`,
+          `Its settings have changed: ${changesText(changes)}. To change them, run "meridian namespace create ${namespace} --update".`,
         ]
       : []),
     ...(former

@@ -26,7 +26,7 @@ it.each([
   [{ caFile: 'missing' }, 'cannot be read (ENOENT)'],
   [{ caFile: 'key' }, 'contains no certificate'],
   [{ certificateFile: 'certificate' }, 'contains no private key'],
-  [{ certificateKeyFile: 'key' }, '--certificate-key-file needs it'],
+  [{ certificateKeyFile: 'key' }, 'required when --certificate-key-file is set'],
   [{ certificateFile: 'certificate', certificateKeyFile: 'other' }, 'belongs to another certificate'],
 ])('a command rejects %j', (flags, why) => {
   expect(() => read(flags)).toThrow(why);

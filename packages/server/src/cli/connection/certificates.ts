@@ -18,7 +18,7 @@ export function certificatesFor(
   const settings = readSettings(['caFile', 'certificateFile', 'certificateKeyFile'], { flags, env, folder: directory });
   const { caFile, certificateFile, certificateKeyFile = certificateFile } = settings;
   if (certificateFile === undefined && certificateKeyFile !== undefined)
-    throw new SettingError('--certificate-file', '--certificate-key-file needs it');
+    throw new SettingError('--certificate-file', 'required when --certificate-key-file is set');
   const read = (file: string, what: string, kind: string): string => pemOf(resolve(directory, file), what, kind);
   const ca = caFile === undefined ? {} : { ca: read(caFile, 'CA file', 'CERTIFICATE') };
   if (certificateFile === undefined || certificateKeyFile === undefined) return ca;

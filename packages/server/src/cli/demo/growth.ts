@@ -54,7 +54,7 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
   const planned = withAddedNode(demo.file, regionOf(demo.file, regionName));
   const { file, write } = claimCluster(clusterText(planned, settings, before), settings);
   const node = nodesOf(file).at(-1) as ClusterNode;
-  await checkPorts(addressesOf([node], settings), 0, () => `The demo needs it for ${node.name}.`);
+  await checkPorts(addressesOf([node], settings), 0, () => `Free that port: the demo needs it for ${node.name}.`);
   await checkOpenToFetch([node.http]);
   const [redis] = await redisAddresses(demo.redisListen, basePort, 1, portOf(node.http) - basePortOf(file));
   try {
@@ -126,7 +126,10 @@ async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number)
       return true;
     } catch (error) {
       if (performance.now() > deadlineMs)
-        throw new CommandFailure(EXIT.failed, `The layout cannot take a node now. ${(error as Error).message}`);
+        throw new CommandFailure(
+          EXIT.failed,
+          `The node could not be added to the layout. Try again later. ${(error as Error).message}`,
+        );
     }
   }
 }

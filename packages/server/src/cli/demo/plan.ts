@@ -188,7 +188,7 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
   if (oldPort !== basePort && existsSync(join(dataDir, FIXED_PORTS_FILE)))
     throw new SettingError(
       dataDir,
-      `has a changed layout, which fixes its ports; use --base-port ${oldPort}, or delete the data with --reset`,
+      `holds a demo whose layout was changed, so its ports can no longer change; use --base-port ${oldPort}, or delete the data with --reset`,
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);

@@ -14,5 +14,5 @@ it('replaces a port that is taken, unless the user has asked for it', async () =
   expect(chosen).toEqual([first, expect.stringMatching(/:\d+$/)]);
   expect(chosen).not.toContain(second);
   await expect(redisAddresses(first, port - 3_000, 2)).rejects.toThrow(`Another process uses port ${port + 1}.`);
-  await expect(redisAddresses(first, port - 3_000, 65_537 - port)).rejects.toThrow('ports from there on');
+  await expect(redisAddresses(first, port - 3_000, 65_537 - port)).rejects.toThrow('consecutive ports');
 });

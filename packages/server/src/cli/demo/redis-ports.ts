@@ -25,7 +25,10 @@ export async function redisAddresses(
   const colon = given.lastIndexOf(':');
   const first = Number(given.slice(colon + 1));
   if (first + from + nodeCount - 1 > PORT_MAX)
-    throw new SettingError('--redis-listen', `the demo needs ${from + nodeCount} ports from there on`);
+    throw new SettingError(
+      '--redis-listen',
+      `choose a lower port: the demo needs ${from + nodeCount} consecutive ports`,
+    );
   const addresses = offsets.map((at) => `${given.slice(0, colon)}:${first + at}`);
   await checkPorts(addresses, 0, () => 'Choose other ports with --redis-listen.');
   return addresses;

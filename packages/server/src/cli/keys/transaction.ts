@@ -69,7 +69,7 @@ function rowOf({ op, key }: GivenOperation, result: TransactionResult): readonly
 
 function resultText(op: string, { status, value, encoding, contentType }: TransactionResult): string {
   if (status === 404) return '(no value)';
-  if (status === 410) return '(too large to be kept for a repeat)';
+  if (status === 410) return '(the original result was too large to keep for retries)';
   if (encoding === 'base64') return `<${bytesText(Buffer.byteLength(String(value), 'base64'))} of ${contentType}>`;
   if (value !== undefined) return jsonText(value);
   if (op === 'check') return 'holds';

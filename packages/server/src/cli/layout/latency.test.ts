@@ -40,7 +40,7 @@ describe('a strong namespace in four regions', () => {
     const { out, err } = await node.run('namespace create shop --mode strong');
     expect(out).toBe('Created shop.\n');
     expect(err).toContain(TABLE);
-    expect(err).toContain(`The quickest three: ${COMMAND}\n`);
+    expect(err).toContain(`To use the three fastest regions: ${COMMAND}\n`);
     const moved = await node.run(COMMAND.replace('meridian ', ''));
     expect([moved.code, moved.err]).toEqual([0, expect.not.stringContaining('FIRST WRITE')]);
   });
@@ -65,7 +65,7 @@ describe('a strong namespace in four regions', () => {
       const { err } = await node.run('namespace create shop --mode strong');
       expect(err).toMatch(/^eu +at least 90 ms +at least 180 ms +90 ms +90 ms$/m);
       expect(err).toMatch(/^sa +unknown +unknown +at least 90 ms +at least 90 ms$/m);
-      expect(err).toContain(`The quickest three that are known: ${COMMAND}\n`);
+      expect(err).toContain(`To use the three fastest regions with known round trips: ${COMMAND}\n`);
     },
   );
 

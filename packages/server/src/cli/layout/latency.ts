@@ -115,13 +115,13 @@ export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latenc
   if (!quickest) return unknown;
   const losses =
     lossesSurvived > quickest.lossesSurvived
-      ? `This placement survives the loss of ${lossesSurvived} regions, and three survive the loss of only one.`
-      : 'This placement survives no more lost regions than three do.';
+      ? `This placement survives the loss of ${lossesSurvived} regions, while a three-region placement survives the loss of only one.`
+      : 'This placement survives no more lost regions than a three-region placement.';
   const name = namespaces.length === 1 ? namespaces[0] : 'NAME';
   return [
     ...unknown,
     `${losses} A region without a replica has no local eventual reads.`,
-    `The quickest three${isComplete ? '' : ' that are known'}: meridian namespace create ${name} --update --placement ${placementText(quickest.placement)}`,
+    `To use the three fastest regions${isComplete ? '' : ' with known round trips'}: meridian namespace create ${name} --update --placement ${placementText(quickest.placement)}`,
   ];
 }
 

@@ -35,7 +35,7 @@ describe('layout show', () => {
     layout.agreed = async () => ({ ...agreed, differingNodes: ['eu-1' as NodeName] });
     const changed = (await meridian(['layout', 'show'])).out;
     expect(changed).toMatch(/^us-east +us-east-2 +1 +1 +retired 2026-01-01 00:00 UTC$/m);
-    expect(changed).toContain('other stores in the cluster file of eu-1');
+    expect(changed).toContain('the stores in the cluster file of eu-1 differ from this layout');
     expect(JSON.parse((await meridian(['layout', 'show', '--json'])).out)).toMatchObject({ version: 2 });
   });
 });
@@ -101,7 +101,7 @@ regions:
   it('says what moves, how even the stores are, and what is at risk', async () => {
     const { out } = await plan(PLAN);
     expect(out).toBe(`Plan on layout 3. Keys and bytes are estimates from what us-1 holds.
-It does not know the size of a, b, c and 1 more, so they are left out.
+That store does not know the size of a, b, c and 1 more, so they are left out.
 
 FROM     TO       PARTITIONS  KEYS   BYTES
 us us-1  us us-2         512   500  50 KiB
@@ -187,7 +187,9 @@ describe('layout retire', () => {
   it('does not ask with --yes', async () => {
     const { code, out, err } = await meridian(['layout', 'retire', 'us-east-2', '--yes']);
     expect([code, err]).toEqual([0, '']);
-    expect(out).toBe('Retired the store us-east-2. The others remove deleted data without waiting for it.\n');
+    expect(out).toBe(
+      'Retired the store us-east-2. The other stores no longer wait for it before they remove tombstones.\n',
+    );
     expect((await meridian(['status'])).out).toContain('retired: us-east-2');
   });
 

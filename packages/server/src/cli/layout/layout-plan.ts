@@ -32,7 +32,7 @@ export function planLines(plan: LayoutPlan, survival: readonly Survival[], style
     `Plan on layout ${version}. Keys and bytes are estimates from what ${measuredAt} holds.`,
     ...(uncounted.length === 0
       ? []
-      : [`It does not know the size of ${namesText(uncounted, NAMES_MAX)}, so they are left out.`]),
+      : [`That store does not know the size of ${namesText(uncounted, NAMES_MAX)}, so they are left out.`]),
     '',
     ...moveLines(plan, style),
     '',

@@ -40,7 +40,7 @@ export async function show(flags: ClientFlags, dependencies: Dependencies): Prom
   if (layout.differingNodes.length > 0)
     await printLine(
       stdout,
-      `\n${out('red', `other stores in the cluster file of ${layout.differingNodes.join(', ')}`)}`,
+      `\n${out('red', `the stores in the cluster file of ${layout.differingNodes.join(', ')} differ from this layout`)}`,
     );
 }
 
@@ -84,7 +84,7 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
   const question = `Retire the store ${store}? Writes that only it has are missing until it comes back.`;
   await confirm(question, flags, dependencies);
   const layout = await clientOf(flags, dependencies).retireStore(store);
-  const line = `Retired the store ${store}. The others remove deleted data without waiting for it.`;
+  const line = `Retired the store ${store}. The other stores no longer wait for it before they remove tombstones.`;
   await printOutcome(line, layout, flags, dependencies);
 }
 

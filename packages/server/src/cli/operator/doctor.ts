@@ -44,7 +44,7 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
       check: 'files',
       verdict: 'wrong',
       text: file,
-      remedy: 'Correct it, so that the nodes can be compared with it.',
+      remedy: 'Correct this file, so that the running nodes can be compared with it.',
     });
   if (flags.testAlert) findings.push(await testAlert(client));
   const lines = flags.json

@@ -99,7 +99,9 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
           'Start it, or run this command where its HTTP port can be reached.',
         ),
       ),
-      ...(old.length > 0 ? [advice(`${namesOf(old)} cannot measure its machine`, 'Upgrade it.')] : []),
+      ...(old.length > 0
+        ? [advice(`${namesOf(old)} runs a release too old to report machine metrics`, 'Upgrade it.')]
+        : []),
       ...concernFindings,
     ],
     nodes.length === 1 ? 'the node responds' : `all ${nodes.length} respond`,
@@ -129,7 +131,7 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
   const slowestMs = Math.max(0, ...nodes.flatMap(({ health }) => health?.peers.map(({ rttMs }) => rttMs ?? 0) ?? []));
   const okText =
     nodes.length === 1
-      ? 'there are none'
+      ? 'a single node has no peer links'
       : `${responding.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
   return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], okText);
 }
@@ -155,7 +157,7 @@ function diskFindings({ nodes }: Examination): readonly CheckResult[] {
     [
       ...slow.map(({ name, value }) =>
         advice(
-          `a sync takes ${durationText(value)} at ${name}`,
+          `a disk sync takes ${durationText(value)} at ${name}`,
           'Every write waits for a disk sync. Put the store on an SSD of its own.',
         ),
       ),
@@ -163,7 +165,7 @@ function diskFindings({ nodes }: Examination): readonly CheckResult[] {
         wrong(`${name} has ${bytesText(value)} free`, 'Free some disk space, or add a store.'),
       ),
     ],
-    `a sync takes up to ${durationText(Math.max(...syncs.map(({ value }) => value)))}`,
+    `a disk sync takes up to ${durationText(Math.max(...syncs.map(({ value }) => value)))}`,
   );
 }
 
@@ -187,15 +189,15 @@ function openFileFindings({ nodes }: Examination): readonly CheckResult[] {
   const full = limits.flatMap(({ name, value }) => {
     const open = nodes.find((node) => node.name === name)?.machine?.openFiles ?? 0;
     return open > OPEN_FILES_SHARE_MAX * value
-      ? wrong(`${name} has ${countText(open)} of ${countText(value)} open`, remedy)
+      ? wrong(`${name} has ${countText(open)} of ${countText(value)} open files`, remedy)
       : [];
   });
   const low = [...Map.groupBy(limits, ({ value }) => value)].flatMap(([value, some]) =>
-    value < OPEN_FILES_MIN ? advice(`${namesOf(some)} may open only ${countText(value)}`, remedy) : [],
+    value < OPEN_FILES_MIN ? advice(`${namesOf(some)} may open only ${countText(value)} files`, remedy) : [],
   );
   return orElse(
     [...full, ...low],
-    `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more`,
+    `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more files`,
   );
 }
 
@@ -218,7 +220,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
   return orElse(
     [...plain, ...ending],
     days.length === 0
-      ? 'none are in use'
+      ? 'no certificates are in use'
       : `all are valid for another ${Math.min(...days.map(({ value }) => value))} days or more`,
   );
 }
@@ -296,7 +298,7 @@ function fileFindings({ nodes, folder: directory }: Examination): readonly Check
 function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
   const { regions } = agreed.layout;
-  const remedy = 'Give each node a "zone", spread them over three, and run "meridian layout apply".';
+  const remedy = 'Give each node a "zone", spread the nodes over three zones, and run "meridian layout apply".';
   const unknown = regions.filter(
     ({ name, stores }) =>
       stores.every(({ zone }) => zone === undefined) &&
@@ -338,7 +340,7 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
   // The cluster's own metadata, such as the layout, needs a majority of all stores. Check it like a strong namespace.
   const definitions = { name: "the cluster's definitions", mode: 'strong', placement };
   const remedy =
-    'Run three regions, or three zones of one with --placement REGION=3. None should have half of the stores.';
+    'Run three regions, or three zones in one region with --placement REGION=3. Each should have less than half of the stores.';
   return survivalOf(regions, [...namespaces, definitions]).map(({ line, isAvoidable }) =>
     isAvoidable ? advice(line, remedy) : ok(line),
   );

@@ -118,7 +118,11 @@ function worstBackupLines(
     const { restorableAtMs, lacking = [] } = targetSummaries?.find((one) => one.target === target) ?? {};
     const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
     const affected = lacking.length > 0 ? ` (this affects ${lacking.join(', ')})` : '';
-    if (atMs === 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}${affected}`);
+    if (atMs === 0)
+      return style(
+        'yellow',
+        `the time of the last backup to ${target} is unknown for ${unknown.join(', ')}${affected}`,
+      );
     const which = unknown.length > 0 ? `all stores but ${unknown.join(', ')}` : 'all stores';
     return style('dim', `${which} were backed up ${durationText(Math.max(0, nowMs - atMs))} ago to ${target}`);
   });

@@ -13,7 +13,7 @@ describe('meridian status', () => {
   it.each([
     ['all stores were backed up 3 d', 200, { stores: [copy('a', 1), copy('b', 3)], missing: [] }],
     [
-      'not known up to when main has c, b',
+      'last backup to main is unknown for c, b',
       200,
       { stores: [copy('a', 1), { store: 'b', target: null }], missing: ['c'] },
     ],
@@ -27,7 +27,7 @@ describe('meridian status', () => {
       },
     ],
     [
-      'not known up to when main has c (this affects far)',
+      'last backup to main is unknown for c (this affects far)',
       200,
       { stores: [copy('a', 1)], missing: ['c'], targets: [{ target: 'main', restorableAtMs: null, lacking: ['far'] }] },
     ],

@@ -25,7 +25,7 @@ const LIMITS_BY_COMMAND: Readonly<Record<string, string>> = {
   multi: 'at most 100 keys in a strong namespace; in an eventual one, isolated only within a region',
   subscribe: NOTIFICATION_LIMITS,
   psubscribe: NOTIFICATION_LIMITS,
-  watch: 'in an eventual namespace, it notices only what has reached the region',
+  watch: 'in an eventual namespace, WATCH detects only writes that have reached the local region',
 };
 
 /** Commands whose verdict depends on their sender or their arguments, neither of which the statistics show. */

@@ -79,7 +79,7 @@ const LISTEN_ELSEWHERE =
   'Correct it in the cluster file, or name addresses of this machine with --http-listen and --peer-listen';
 const LISTENING_PROBLEMS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process uses it',
-  EACCES: 'this user has no permission',
+  EACCES: 'permission denied. Use a port above 1023, or give the process CAP_NET_BIND_SERVICE',
   EADDRNOTAVAIL: `this machine has no such address. ${LISTEN_ELSEWHERE}`,
 };
 

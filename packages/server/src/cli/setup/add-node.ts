@@ -82,7 +82,7 @@ export async function addNode(
   if (flags.json)
     return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(directory, NAMES.cluster), nodes }));
   const lines = [
-    `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The file as it was is ${previousFileName}.`,
+    `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The previous version is saved as ${previousFileName}.`,
     '',
     ...startLines(nodes, all, flags.folder),
     '',

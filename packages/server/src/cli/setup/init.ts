@@ -30,10 +30,13 @@ export async function init(directoryArgument: string, flags: InitFlags, dependen
   const { json, ...flagsRequiringHost } = flags;
   // In `--host us=A eu=B`, the second machine lacks its own `--host`, and is parsed as the directory.
   if (flags.host && directoryArgument.includes('='))
-    throw new SettingError('--host', `each machine needs its own, also '${directoryArgument}'`);
+    throw new SettingError('--host', `each machine needs its own --host, so add one before '${directoryArgument}'`);
   if (flags.host) return initOnHosts(directoryArgument, flags, dependencies);
   if (Object.keys(flagsRequiringHost).length > 0)
-    throw new SettingError('--host', 'the other flags need it, once for each machine');
+    throw new SettingError(
+      '--host',
+      'required by the other flags that you gave; add --host REGION=HOST for each machine',
+    );
   const directory = resolve(dependencies.folder, directoryArgument);
   makeDirectory(directory, directoryArgument);
   const clusterFile = join(directory, CLUSTER_FILE);
@@ -101,7 +104,7 @@ async function initOnHosts(directoryArgument: string, flags: InitFlags, dependen
     'Then check it:',
     `  cd ${shellWord(directoryArgument)} && meridian doctor`,
     '',
-    `No node has ${secrets.join(', ')}. Keep a copy in a safe place.`,
+    `These files are not copied to any node: ${secrets.join(', ')}. Keep a copy in a safe place.`,
     'The .gitignore in that directory keeps all files with secrets out of git.',
     ...(flags.backup === undefined ? [] : [`Without ${NAMES.backupKey}, no backup can be read.`]),
     ...notes,

@@ -63,9 +63,9 @@ describe('meridian init --host', () => {
   });
 
   it.each([
-    ['--backup s3://shop', 'the other flags need it'],
+    ['--backup s3://shop', 'required by the other flags'],
     ['--host us=us.example eu=eu.example', 'each machine needs its own'],
-    ['--host us=us.example --backup-credentials aws', 'the other flags for backups need it'],
+    ['--host us=us.example --backup-credentials aws', 'required when --backup-endpoint or --backup-credentials is set'],
     ['--host us=us.example --nodes-per-host 65', 'from 1 to 64'],
     ['--host us=us.example --base-port 62001', 'from 1 to 62000'],
   ])('writes nothing for %s', async (flags, why) => {

@@ -103,7 +103,7 @@ function backupOf(
 ): object | undefined {
   if (url === undefined) {
     if ((endpoint ?? backupCredentials) !== undefined)
-      throw new SettingError('--backup', 'the other flags for backups need it');
+      throw new SettingError('--backup', 'required when --backup-endpoint or --backup-credentials is set');
     return undefined;
   }
   const machineRole = url.startsWith('s3://') ? { credentials: 'aws' } : {};

@@ -81,7 +81,7 @@ export async function render(read: ReadInDirectory, directories: readonly string
       ),
     ...file.backupTargets.flatMap(({ name, url }) => {
       const problem = unreachableByUnit(url);
-      return problem ? `The backup ${name} works only without install.sh: ${problem}.` : [];
+      return problem ? `Backups to ${name} will fail on nodes installed with install.sh: ${problem}.` : [];
     }),
   ];
   const changed = files.filter(({ path, text: wanted }) => read(path) !== wanted);

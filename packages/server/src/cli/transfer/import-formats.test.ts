@@ -227,7 +227,7 @@ describe('import of CSV', () => {
       { line: 6, row: ',1,', detail: expect.stringContaining('key is missing') },
       { line: 7, row: 'd,1,soon', detail: expect.stringContaining('"soon"') },
       { line: 8, row: 'e,"open,\nf,1,\ng,"1",', detail: expect.stringContaining('up to line 10') },
-      { line: 11, detail: expect.stringContaining('zero bytes') },
+      { line: 11, detail: expect.stringContaining('NUL bytes') },
       { line: 14, detail: expect.stringContaining(String.raw`Quotes in this row are escaped as \"`) },
     ]);
   });

@@ -26,7 +26,7 @@ const rowRejected = (status: number, code: string): Reply => ({ status: 200, bod
 describe('an import from a server', () => {
   it('overwrites keys only with --replace, and deletes none without --prune', async () => {
     await putOld('a', 'b');
-    expect(await importing()).toMatchObject(failure('Meridian has already: 1 ("a")'));
+    expect(await importing()).toMatchObject(failure('already exist in Meridian: 1 ("a")'));
     expect(await stored()).toEqual(['a=old', 'b=old']);
     const { code, out } = await importing('--replace --json');
     expect([code, JSON.parse(out)]).toMatchObject([

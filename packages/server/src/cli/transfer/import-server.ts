@@ -49,7 +49,7 @@ export async function importServer(
   dependencies: Dependencies,
 ): Promise<void> {
   const [, misplaced] = Object.entries(FILE_ONLY_FLAGS).find(([name]) => name in flags) ?? [];
-  if (misplaced) throw new SettingError(misplaced, 'is for files, and not for a server');
+  if (misplaced) throw new SettingError(misplaced, 'applies only to an import from a file, not from a server');
   const { valueBytesMax, namespace } = settingsFor(['valueBytesMax', 'namespace'], flags, dependencies);
   const rules = { prefix: flags.prefix ?? '', valueBytesMax };
   await withClient({ consistency: 'session', ...flags }, dependencies, async (client) => {
@@ -135,7 +135,7 @@ async function ensureNoExistingKeys(copying: CopyContext): Promise<void> {
   if (shared.count === 0) return;
   const advice =
     'Nothing was written. Use another --namespace, or a --prefix. If Meridian has no newer values of them, add --replace to overwrite them.';
-  throw new CommandFailure(EXIT.failed, `${shared.line('Meridian has already')}. ${advice}`);
+  throw new CommandFailure(EXIT.failed, `${shared.line('already exist in Meridian')}. ${advice}`);
 }
 
 interface Plan {

@@ -51,9 +51,9 @@ export async function importRows(
   if (flags.dryRun)
     throw new SettingError(
       '--dry-run',
-      'is for a server, and not for files; to try a file, import it into a new --namespace',
+      'applies only to an import from a server, not from a file; to try a file, import it into a new --namespace',
     );
-  if (misplaced) throw new SettingError(misplaced, 'is for a server, and not for files');
+  if (misplaced) throw new SettingError(misplaced, 'applies only to an import from a server, not from a file');
   const source = await sourceOf(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {

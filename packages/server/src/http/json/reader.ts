@@ -154,7 +154,9 @@ function readContainer(
 /** Enforces `partsMax`. Called before each member or item. */
 function count({ limited }: ReadContext): void {
   if (++limited.parts > limited.partsMax)
-    throw new PartError(`exceeds the ${limited.partsMax} fields and items that are allowed there together`);
+    throw new PartError(
+      `exceeds the ${limited.partsMax} fields and items that are allowed in total, including nested ones`,
+    );
 }
 
 function* readObject(

@@ -54,6 +54,6 @@ function rejectionOf(problem: Extract<Expanded, string>, coding: Coding, bytesMa
     return new MeridianError('VALUE_TOO_LARGE', `The body has more than ${bytesMax} bytes after decompression.`, {
       bytesMax,
     });
-  const form = coding === 'gzip' ? 'compressed with gzip' : 'one frame of zstd';
+  const form = coding === 'gzip' ? 'compressed with gzip' : 'a single zstd frame';
   return invalidBody(`The body is corrupt, or not ${form}, as its "Content-Encoding" says.`);
 }

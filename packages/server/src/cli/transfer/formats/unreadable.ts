@@ -14,7 +14,7 @@ const SHOWN_LENGTH = 40;
 export function unreadableText(text: string): string | undefined {
   if (text.includes(UNREADABLE))
     return `The row has bytes that are not valid text. Correct them, or name the encoding of the file, such as --encoding ${WESTERN}.`;
-  if (text.includes('\0')) return `The row has zero bytes. Remove them: tr -d '\\0' < FILE ${INTO_IMPORT}`;
+  if (text.includes('\0')) return `The row contains NUL bytes. Remove them: tr -d '\\0' < FILE ${INTO_IMPORT}`;
   return undefined;
 }
 
