@@ -17,3 +17,15 @@ it.each([true, false])('suggests no other node after a lost response (%s) or a t
   const error = new MeridianUnreachableError('http://us.example', 'no answer', { wasSent, isTimeout: !wasSent });
   expect(failureText(error, false)).not.toContain('--endpoint');
 });
+
+it.each([
+  [`/home/mrd_${'x'.repeat(43)}: there is no such token file`, '/home/mrd_...: there is no such token file'],
+  [
+    'http://app:p@ss@node:1 failed: http://app:p%40ss@node:1/kv/a',
+    'http://app:...@node:1 failed: http://app:...@node:1/kv/a',
+  ],
+  ['http://node:1/kv/ada@example.com failed', 'http://node:1/kv/ada@example.com failed'],
+])('prints no token or password: %s', (message, line) => {
+  expect(failureText(new Error(message), false)).toBe(`meridian: ${line}\n`);
+  expect(JSON.parse(failureText(new Error(message), true)).error).toBe(line);
+});

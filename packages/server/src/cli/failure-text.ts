@@ -1,12 +1,16 @@
 // Formats the error message of a failed command.
 
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { withoutTokens } from '@meridian/core/base/bearer-token';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
 /** The message with which nodes before 0.8.0 reject `localReads: home`. */
 const HOME_IS_UNKNOWN = '"localReads" must be one of none, all.';
+
+/** The password in a URL, with the scheme and the user before it. */
+const URL_PASSWORD = /(:\/\/[^\s/:]*:)[^\s/]*@/g;
 
 /** What a failed command writes to stderr: one line of text, or one of JSON. Empty if the error has no message. */
 export function failureText(error: unknown, isJson: boolean, hasClusterFile = false): string {
@@ -18,8 +22,12 @@ export function failureText(error: unknown, isJson: boolean, hasClusterFile = fa
   return `${escapeControls(text)}\n`;
 }
 
-/** The error in one line. */
+/** The error in one line, without the tokens and passwords of the arguments that it repeats. */
 export function errorLine(error: unknown): string {
+  return withoutTokens(firstLineOf(error)).replaceAll(URL_PASSWORD, '$1...@');
+}
+
+function firstLineOf(error: unknown): string {
   if (error instanceof MeridianRequestError) {
     const replicas = replicasText(error);
     const detail = replicas === '' ? error.detail : error.detail.replace(/\.$/, '');

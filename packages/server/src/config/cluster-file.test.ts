@@ -326,6 +326,10 @@ describe('a cluster file', () => {
     );
     expect(failureOf(() => parse('')).message).toContain('expected a mapping, found nothing');
   });
+
+  it('is not printed if it is the file of a secret instead', () => {
+    expect(failureOf(() => parse('s3cr3t\n')).message).toMatch(/: expected a mapping, found a text$/);
+  });
 });
 
 /** Each alias stands for nine of the one before. */

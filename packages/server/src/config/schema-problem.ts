@@ -32,7 +32,9 @@ export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem
   }
   if (failure.keyword === 'required')
     return { path: readablePath(`${at}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
-  return { path: readablePath(at), problem: wrongValue(failure, describeValue(valueAt(document, at))) };
+  // A file that holds only a text is probably a secret or a token, named by mistake.
+  const found = typeof document === 'string' ? 'a text' : describeValue(valueAt(document, at));
+  return { path: readablePath(at), problem: wrongValue(failure, found) };
 }
 
 function wrongValue(failure: Failure, found: string): string {

@@ -56,12 +56,15 @@ describe('a token that was created while the cluster runs', () => {
       expect(await codeOf(admin(cluster).access.revokeToken(token.id, optionsOf()))).toBe('TOKEN_NOT_FOUND');
     }));
 
-  it('is said to work still, with its id, to whoever tries to revoke it by its name', () =>
+  it('is said to work still, with its id, to whoever tries to revoke it by its name or secret', () =>
     onClosed(async (cluster) => {
       const { access } = admin(cluster);
       const { token, secret } = await access.createToken('shop', ['writer'], null, optionsOf());
       await expect(access.revokeToken('shop', optionsOf())).rejects.toThrow(
         new RegExp(`still works.*revoke ${token.id}`),
+      );
+      await expect(access.revokeToken(secret, optionsOf())).rejects.toThrow(
+        `Nothing was revoked: this is the secret of a token that still works. Revoke it by its id: "meridian token revoke ${token.id}".`,
       );
       expect(accepting(cluster, secret)).toEqual(NODES);
       await access.revokeToken(token.id, optionsOf());

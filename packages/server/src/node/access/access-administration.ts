@@ -136,11 +136,15 @@ export class AccessAdministration implements AccessService {
   }
 
   async revokeToken(id: string, options: RequestOptions): Promise<void> {
-    if (this.#rules?.tokens.some(({ name }) => name === id))
-      throw conflict(`The token "${id}" is in the cluster file. Remove it there, and restart the nodes one at a time.`);
+    const hash = this.#sha256(id);
+    const fixed = this.#rules?.tokens.find(({ name, sha256 }) => name === id || sha256 === hash);
+    if (fixed)
+      throw conflict(
+        `The token "${fixed.name}" is in the cluster file. Remove it there, and restart the nodes one at a time.`,
+      );
     await this.#change(options, (current) => {
       const tokens = current.tokens.filter((token) => token.id !== id);
-      if (tokens.length === current.tokens.length) throw tokenNotFound(id, this.#unexpiredTokens(current));
+      if (tokens.length === current.tokens.length) throw tokenNotFound(id, hash, this.#unexpiredTokens(current));
       return { ...current, tokens };
     });
   }
@@ -214,7 +218,13 @@ function conflict(detail: string): MeridianError {
 }
 
 /** Tokens are revoked by id, because several may share a name during rotation. */
-function tokenNotFound(given: string, live: readonly StoredToken[]): MeridianError {
+function tokenNotFound(given: string, hashOfGiven: string, live: readonly StoredToken[]): MeridianError {
+  const bySecret = live.find(({ sha256 }) => sha256 === hashOfGiven);
+  if (bySecret)
+    return new MeridianError(
+      'TOKEN_NOT_FOUND',
+      `Nothing was revoked: this is the secret of a token that still works. Revoke it by its id: "meridian token revoke ${bySecret.id}".`,
+    );
   const ids = live.filter(({ name }) => name === given).map(({ id }) => id);
   const description =
     ids.length === 1

@@ -61,3 +61,11 @@ describe('the log of rejections', () => {
     ]);
   });
 });
+
+it('does not log a token that was given instead of a name', () => {
+  const { lines, log } = open();
+  const token = `mrd_${'x'.repeat(43)}`;
+  log.logAction({ requestId: 'r' }, 'token admin', 'revoke token', token, 'failed');
+  log.rejected('token shop', { requestId: 's' }, { verb: 'read', namespace: `${'n'.repeat(30)}${token}` });
+  expect(lines).toMatchObject([{ target: 'mrd_...' }, { namespace: `${'n'.repeat(30)}mrd_...` }]);
+});

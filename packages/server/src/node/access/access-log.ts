@@ -1,3 +1,4 @@
+import { withoutTokens } from '@meridian/core/base/bearer-token';
 import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -116,7 +117,7 @@ export class AccessLog {
   }
 }
 
-/** Makes text from a client safe to log: truncates it, and replaces everything but visible ASCII characters. */
+/** Makes text from a client safe to log: masks tokens, truncates it, and replaces everything but visible ASCII characters. */
 export function sanitizeForLog<Text extends string | undefined>(text: Text): Text {
-  return text?.slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE, '?') as Text;
+  return (text && withoutTokens(text).slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE, '?')) as Text;
 }
