@@ -7,13 +7,17 @@ import { RestoreRejected, type RestoreRejection } from '../../restore/contract/r
 import { RestoreRisks } from '../../restore/merge/restore-risks.ts';
 import type { StoreCopy } from '../../restore/merge/store-copy.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { explainBackupErrors, printingObserver } from './backup-reports.ts';
+import { explainBackupErrors, printingObserver, warningText } from './backup-reports.ts';
 
 const rejecting = (rejection: RestoreRejection) => () =>
   explainBackupErrors('main', {})(new RestoreRejected(rejection));
 
 it.each<[RestoreRejection, number, string]>([
   [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'they had moved'],
+  [{ kind: 'not-in-backup', namespace: 'shop', found: ['a'] }, 3, 'at that time. It has a.'],
+  [{ kind: 'not-in-backup', namespace: 'shop', found: ['a'], isDropped: true }, 3, 'because it had been dropped'],
+  [{ kind: 'definition-missing', namespace: 'shop', stores: [] }, 1, 'No other time was found'],
+  [{ kind: 'no-such-writer', writer: 'x', found: ['a', 'b'] }, 2, 'The conflicting writers are a, b.'],
   [{ kind: 'access-in-doubt' }, 1, 'a revoked token'],
   [{ kind: 'never-held', namespace: 'shop', region: 'us' }, 3, 'in us, so it never held shop'],
   [{ kind: 'two-clusters', numbers: [1, 2] }, 4, 'clusters 1 and 2'],
@@ -44,4 +48,19 @@ it.each([true, false])('advises to stop clients only if they would lose writes o
     await printingObserver({}, { ...stub<Dependencies>({}), stderr }).warn(warning);
     expect(stderr.read().includes('Stop th')).toBe(loses);
   }
+});
+
+it.each([
+  [true, 'may partially undo one'],
+  [false, 'may be partially restored'],
+])('says how --prefix affects transactions, if all are later than the restore point: %s', (isOnlyLater, text) => {
+  expect(warningText({ kind: 'may-split', namespace: 'shop', isOnlyLater })).toContain(text);
+});
+
+it.each([
+  [0, { kind: 'earlier', atMs: 0 }, /loss of us-1\. If you .* "--at 1970/],
+  [1, { kind: 'without-lost-disks', stores: ['us-1.a'] }, /undoes the changes of 1 key .* "--without-store us-1.a"/],
+])('says whether an earlier snapshot undoes any of %i keys, and how to get them', (keys, way, text) => {
+  const doubts = [{ stores: ['us-1'], cutAtMs: 0, keys, examples: ['a'] }];
+  expect(warningText({ kind: 'left-out', namespace: 'shop', doubts, ways: [way] } as unknown as Warning)).toMatch(text);
 });

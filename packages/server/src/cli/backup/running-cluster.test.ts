@@ -1,9 +1,10 @@
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { MeridianClient } from '@meridian/client/client';
+import { MeridianRequestError } from '@meridian/client/errors';
 import { plainKeyOf } from '@meridian/core/base/ids';
 import { RESULT_KEEP_MS } from '@meridian/core/consensus/paxos/client-writes';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { listBackup } from '../../node/backup/listing.ts';
 import { type BackupRow, SegmentWriter, segmentRows } from '../../node/backup/segment.ts';
 import { REMOVED_LISTED_MS } from '../../node/runtime/limits.ts';
@@ -14,7 +15,7 @@ import { observerOf } from '../../restore/segments.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { ServedNode } from '../served-node.testing.ts';
 import { comparisonReport } from './comparison-report.ts';
-import { runningClusterOf } from './running-cluster.ts';
+import { listValues, runningClusterOf } from './running-cluster.ts';
 
 /** The last two are in another order as UTF-16. */
 const KEYS = ['a', 'b', 'c', 'd', '\uffee', '\u{1f600}'];
@@ -134,4 +135,13 @@ it('lists every page at a quorum, with all values of a key and the time of the l
   ];
   expect(await Readable.from(cluster.list('shop')).toArray()).toEqual([{ key: 'a', values, writtenMs: 2 }]);
   expect(node.requests[1]?.path).toContain('consistency=quorum');
+});
+
+it('limits a quick listing to its prefix and its signal, and does not retry it', async () => {
+  const listPage = vi.fn<MeridianClient['listPage']>().mockResolvedValue(stub({ items: [] }));
+  listPage.mockRejectedValueOnce(new MeridianRequestError(503, 'OVERLOADED', 'busy'));
+  const { signal } = new AbortController();
+  const listing = listValues({ listPage } as unknown as MeridianClient, 'shop', { prefix: 'cart/', signal });
+  await expect(listing.next()).rejects.toThrow('busy');
+  expect(listPage.mock.calls).toMatchObject([[{ prefix: 'cart/' }, undefined, { signal }]]);
 });

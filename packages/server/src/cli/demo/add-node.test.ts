@@ -5,7 +5,7 @@ import { lockFile } from '../../adapters/system/file-lock.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { directoryWith } from '../fixtures.testing.ts';
-import { readControl, serveControl } from './control.ts';
+import { type AddedNode, readControl, serveControl } from './control.ts';
 
 let directory: string;
 let asked: string[];
@@ -24,12 +24,12 @@ function lockedDirectory(name: string): string {
   return dataDir;
 }
 
-async function runningDemo(name: string, basePort: number): Promise<string> {
+async function runningDemo(name: string, basePort: number, more: Partial<AddedNode> = {}): Promise<string> {
   const dataDir = lockedDirectory(name);
   const control = await serveControl({ dataDir, basePort }, async (region) => {
     asked.push(`${name} ${region}`);
     if (region === 'mars') throw new CommandFailure(EXIT.usage, 'no such region');
-    return { node: 'a-2', url: 'http://a:2', endpoint: 'http://a:1', isSecure: false };
+    return { node: 'a-2', url: 'http://a:2', endpoint: 'http://a:1', isSecure: false, ...more };
   });
   onTestFinished(() => control.close());
   return dataDir;
@@ -57,6 +57,22 @@ describe('demo add-node', () => {
     expect((await addNode()).err).toContain('--base-port 7001 or --base-port 7101');
     await addNode('eu', '--base-port', '7001');
     expect(asked).toEqual(['postgres undefined', 'demo eu']);
+  });
+
+  it('does not use the only demo if another base port is named', async () => {
+    await runningDemo('demo', 7_001);
+    expect([(await addNode('--base-port', '7101')).err, asked]).toEqual([expect.stringContaining('port 7101'), []]);
+  });
+
+  it('suggests no curl to a secure demo, and no --endpoint at the default address', async () => {
+    await runningDemo('demo', 8_001, { isSecure: true, endpoint: 'http://127.0.0.1:8001' });
+    expect(await addNode()).toMatchObject({ out: expect.stringContaining('meridian layout plan\n'), err: '' });
+  });
+
+  it('tells a user at a terminal that it takes a while', async () => {
+    await runningDemo('demo', 7_001);
+    const { err } = await runCommand(['demo', 'add-node'], { folder: directory, isInteractive: true });
+    expect(err).toContain('up to a minute');
   });
 
   it("rejects flags of a start, and passes on the demo's rejection", async () => {

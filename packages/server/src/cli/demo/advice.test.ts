@@ -10,6 +10,9 @@ it.each([
   [NPM, 'run: npm start -- --base-port 8101'],
   [{}, 'add --base-port 8101'],
   [{ MAKELEVEL: '1' }, 'add --base-port 8101'],
+  [{ ...NPM, npm_package_name: 'shop' }, 'add --base-port 8101'],
+  [{ ...NPM, npm_lifecycle_event: 'test' }, 'add --base-port 8101'],
+  [{ ...MAKE, CACHE: 'redis' }, 'run: make run CACHE=redis FLAGS="--base-port 8101"'],
   [MAKE, 'run: make run FLAGS="--base-port 8101"'],
   [
     { ...MAKE, ENGINE: 'postgres', FLAGS: '--data-dir "a b"' },

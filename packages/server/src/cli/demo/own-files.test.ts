@@ -62,6 +62,34 @@ describe("a user's files in the directory of a demo", () => {
     expect(entries()).toEqual(['.gitignore', 'admin.token', 'cluster.secret']);
   });
 
+  it.each(['tls/ca.pem', 'admin.token', 'postgres.password', 'cache.conf'])(
+    'may be added as %s, if the demo needs no such file',
+    (name) => {
+      start();
+      write(name);
+      start();
+      resetDemo(dataDir);
+      expect(read(name)).toBe('mine');
+    },
+  );
+
+  it('include a provided secret, even if the demo has run with it', () => {
+    write('cluster.secret');
+    start();
+    start();
+    resetDemo(dataDir);
+    expect(read('cluster.secret')).toBe('mine');
+  });
+
+  it('include an empty tls directory, and a numbered name that is only as long as one of the demo', () => {
+    mkdirSync(join(dataDir, 'tls'));
+    write('notes-of-the-week-2');
+    start();
+    expect(read('.gitignore')).toContain('/.gitignore\n');
+    resetDemo(dataDir);
+    expect(entries()).toEqual(['.gitignore', 'notes-of-the-week-2', 'tls']);
+  });
+
   it("survive a reset if they were added later, with names like the demo's", () => {
     start();
     for (const name of ['us-east-1-damaged-notes.txt', 'us-east-1.postgres/dump.sql', 'us-east-1-damaged-2/a'])
@@ -113,6 +141,19 @@ describe('the directory of a demo of release 0.9.0', () => {
     expect(entries()).toEqual(['.gitignore', 'notes']);
   });
 
+  it('keeps a password and tokens in a reset, if the demo had neither PostgreSQL nor TLS', () => {
+    rmSync(join(dataDir, 'tls'), { recursive: true });
+    write('postgres.password');
+    resetDemo(dataDir);
+    expect(entries()).toEqual(['admin.token', 'notes', 'postgres.password', 'reader.token']);
+  });
+
+  it('is not reset while its cluster file is invalid, since nothing else names its files', () => {
+    appendFileSync(join(dataDir, 'cluster.yaml'), 'limits: [\n');
+    expect(() => resetDemo(dataDir)).toThrow('cluster.yaml');
+    expect(read('us-east-1/data')).toBe('mine');
+  });
+
   it('can be reset at once', () => {
     resetDemo(dataDir);
     expect(entries()).toEqual(['notes']);
@@ -120,6 +161,20 @@ describe('the directory of a demo of release 0.9.0', () => {
 });
 
 describe('the directory and engine of a start', () => {
+  it('are not those of earlier data with --reset', () => {
+    start({ engine: 'postgres' });
+    write('us-east-1.log');
+    expect(chooseDataDir(undefined, { dataDir, reset: true }, { folder: dataDir, env: {} }).engine).toBe('leveldb');
+  });
+
+  it.each([
+    [{ dataDir: '.meridian/demo' }, {}, '.meridian/demo'],
+    [{}, { MERIDIAN_DATA_DIR: 'mine' }, 'mine'],
+  ])('follow the flags %j and the variables %j for any engine', (flags, env, directory) => {
+    const chosen = chooseDataDir('postgres', flags, { folder: dataDir, env });
+    expect(chosen).toEqual({ dataDir: join(dataDir, directory), engine: 'postgres', isGiven: true });
+  });
+
   it.each<[held: Engine | undefined, wanted: Engine | undefined, directory: string, engine: Engine]>([
     [undefined, undefined, 'demo', 'leveldb'],
     [undefined, 'postgres', 'postgres', 'postgres'],

@@ -58,6 +58,29 @@ describe('the directory of a demo', () => {
     for (const name of secrets) expect(statSync(join(dataDir, name)).mode & 0o777).toBe(0o600);
   });
 
+  it('gets no tokens and no password unless it needs them', () => {
+    prepareDemo(settings());
+    expect(readdirSync(dataDir).sort()).toEqual(['.gitignore', 'cluster.secret', 'cluster.yaml', 'demo.files']);
+  });
+
+  it("does not overwrite a user's file with the settings of its cache", () => {
+    writeFileSync(join(dataDir, 'cache.conf'), 'mine');
+    expect(() => prepareDemo(settings({ engine: 'postgres', hasCache: true }))).toThrow('does not belong to a demo');
+  });
+
+  it('takes other ports until its layout has changed, and the same ports afterwards', () => {
+    afterDemo();
+    prepareDemo(settings({ basePort: 7_101 }));
+    pinPorts(dataDir);
+    expect(nodesOf(prepareDemo(settings({ basePort: 7_101 })))[0]?.http).toBe('127.0.0.1:7101');
+  });
+
+  it('is not reset if its cluster file has got another name, despite the heading', () => {
+    afterDemo();
+    writeFileSync(join(dataDir, 'cluster.yaml'), read('cluster.yaml').replace('cluster: demo', 'cluster: shop'));
+    expect(() => resetDemo(dataDir)).toThrow('does not belong to a demo');
+  });
+
   it('takes any settings while it has no data', () => {
     prepareDemo(settings({ engine: 'postgres' }));
     expect(prepareDemo(settings({ places: places.slice(1) })).regions).toHaveLength(1);
@@ -147,6 +170,7 @@ describe('meridian demo leaves the data alone', () => {
     ['--nodes-per-region 6', 'holds data for --nodes-per-region 1'],
     ['--reset --nodes-per-region 7', 'from 1 to 6'],
     ['--reset --cache redis', 'only PostgreSQL has a cache'],
+    ['--reset --engine sqlite', 'expected leveldb or postgres'],
     ['--reset --cache memcached', 'expected redis or off'],
     ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],

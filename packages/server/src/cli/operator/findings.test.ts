@@ -60,6 +60,17 @@ it('blames no link for a node that is down, and no secret that the directory lac
   expect(complaintsAbout({ health: { peers: [{ node: 'us-3', reachable: false }] }, cluster })).toBe('');
 });
 
+it('does not advise the only store of a cluster to wait for peers', () => {
+  expect(complaintsAbout({ machine: { emptyNodesWait: false }, zones: ['a'] })).not.toContain('new disks');
+});
+
+it('judges new disks, but no idle cores, if the layout cannot be read', () => {
+  const machine = { emptyNodesWait: false, cpu: { cores: 16, idleCores: 15, busyShare: 1 } };
+  const complaints = complaintsAbout({ machine, cluster: { agreed: 'forbidden' } });
+  expect(complaints).toContain('new disks: advice');
+  expect(complaints).not.toMatch(/cpu/i);
+});
+
 it.each<[string, Change]>([
   ['nodes: wrong', { health: { problems: ['its disk is full'] } }],
   ['nodes: advice', { health: { upgrade: { isFinished: false, waitingFor: [] } } }],

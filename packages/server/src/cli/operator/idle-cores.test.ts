@@ -40,3 +40,7 @@ it('says nothing about a node that is not saturated', () => {
 it('blames uneven load if the machine has enough nodes', () => {
   expect(adviceOn([1, ...Array(9).fill(0)], 14, 'a')).toEqual([expect.stringContaining('has 10 nodes already')]);
 });
+
+it('asks for no zone if the one saturated node has one', () => {
+  expect(adviceOn([1], 3, 'a')).toEqual([expect.stringMatching(/^us-1 is saturated.* Add nodes to its machine/)]);
+});

@@ -33,3 +33,10 @@ it('counts many stores of one engine', () => {
   const nodes = ['a', 'b', 'c', 'd'].map((store) => ({ store, engine: 'leveldb' }));
   expect(storageLines(nodes)).toEqual(['engine leveldb: all 4 stores']);
 });
+
+it.each([
+  [['leveldb', 'leveldb', 'leveldb'], 'engine leveldb: 0, 1, 2'],
+  [['leveldb', 'leveldb', 'leveldb', 'leveldb', 'postgres'], 'engine leveldb: 0, 1, 2, 3'],
+])('names the stores if they are few, or have different engines: %j', (engines, line) => {
+  expect(storageLines(engines.map((engine, at) => ({ store: String(at), engine })))[0]).toBe(line);
+});
