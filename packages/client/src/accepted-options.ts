@@ -75,7 +75,7 @@ export const HINTS: Advice = [
 ];
 
 /** The accepted options of a call that modifies nothing. */
-function reading(names: readonly OptionName[], ...rejected: Advice): Accepted {
+function optionsForRead(names: readonly OptionName[], ...rejected: Advice): Accepted {
   return { names, isWrite: false, refused: [...rejected, KEY_SPACE, SCHEMA] };
 }
 
@@ -91,7 +91,7 @@ const write = { ...request, ...ttlFields, ...conditions, expiresAt: true, overla
 const mediaFields = { contentType: true, encoding: true } as const;
 const read = namesOf<Options.ReadOptions>({ ...request, maxStalenessMs: true });
 
-export const CLIENT = reading(
+export const CLIENT = optionsForRead(
   namesOf<Options.ClusterOptions>({
     endpoint: true,
     endpoints: true,
@@ -115,11 +115,12 @@ export const CLIENT = reading(
   [TTL, 'Pass `ttlSeconds` to each write, or set the `defaultTtl` of the namespace.'],
 );
 
-export const NO_OPTIONS = reading([]);
-export const RING = reading(['namespace']);
-export const LEDGER = reading(namesOf<Options.RequestOptions>(request));
-export const READ = reading(read);
-export const GET = reading([...read, 'schema']);
+export const NO_OPTIONS = optionsForRead([]);
+/** For `ring`, `rings` and `inspectKey`, the calls that show where keys are stored. */
+export const RING = optionsForRead(['namespace']);
+export const LEDGER = optionsForRead(namesOf<Options.RequestOptions>(request));
+export const READ = optionsForRead(read);
+export const GET = optionsForRead([...read, 'schema']);
 export const RANGE = namesOf<ListRange>({
   prefix: true,
   start: true,
@@ -133,16 +134,16 @@ export const RANGE = namesOf<ListRange>({
   cursor: true,
 });
 /** Other clients divide these options between two arguments in different ways, and call the page size `batchSize` or `count`. */
-export const LIST = reading([...RANGE, ...read, 'maxItems', 'batchSize', 'count'], FILTER);
+export const LIST = optionsForRead([...RANGE, ...read, 'maxItems', 'batchSize', 'count'], FILTER);
 /** Rejects every unknown option: if a misspelled bound were ignored, the caller would operate on unintended keys. */
-export const LIST_RANGE = reading(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
+export const LIST_RANGE = optionsForRead(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
 
 const watchFields = { namespace: true, signal: true, onError: true } as const;
 const UNKNOWN_SCOPE: Advice[number] = [
   /^(?:keys|start|end|rangeend|withprefix|recurse|recursive)$/,
   'It takes one `prefix` or one `key`.',
 ];
-export const WATCH = reading(
+export const WATCH = optionsForRead(
   ['prefix', 'key', ...namesOf<WatchOptions>({ ...watchFields, cursor: true, values: true, progressMs: true })],
   [
     /^(?:since|from|after|index|(?:start)?rev(?:ision)?|resume(?:after|token|from)?|lasteventid)$/,
@@ -151,7 +152,8 @@ export const WATCH = reading(
   UNKNOWN_SCOPE,
   FILTER,
 );
-export const MIRROR = reading(['prefix', 'key', ...namesOf<MirrorOptions>(watchFields)], UNKNOWN_SCOPE, FILTER);
+/** For `mirror`, which keeps an in-memory copy of the watched keys. */
+export const MIRROR = optionsForRead(['prefix', 'key', ...namesOf<MirrorOptions>(watchFields)], UNKNOWN_SCOPE, FILTER);
 export const LOCK = writing(
   namesOf<LockOptions>({ namespace: true, ttlSeconds: true, waitMs: true, signal: true }),
   [/^(?:wait|retr|acquire)|timeout(?:ms)?$/, 'Use `waitMs` to limit the wait for the lock.'],
@@ -187,6 +189,7 @@ export const UPDATE = writing(
   [/^(?:xx|ifexists|mustexist)$/, 'Use `create: false`.'],
   [/^keepttl$/, 'It keeps the TTL anyway.'],
 );
+/** For `touch`, and the base of the other partial updates: `merge` and `increment`. */
 export const EDIT = writing(
   namesOf<Options.RequestOptions & Pick<Options.WriteOptions, keyof typeof conditions>>({ ...request, ...conditions }),
   [TTL, 'The second argument of `touch` is the TTL.'],
@@ -228,6 +231,7 @@ export const TRANSACT = writing(
   [TTL, 'Pass `ttlSeconds` in each operation.'],
   [CONDITION, 'Pass `ifMatch` or `ifNoneMatch` in an operation.'],
 );
+// `transact`, above, takes a list of operations. `transaction`, below, takes a function that reads and writes.
 const READ_INSTEAD: Advice[number] = [CONDITION, 'Read the key with `tx.get`: the commit checks all that was read.'];
 export const TRANSACTION = writing(
   namesOf<Transactions.TransactionOptions>({ ...transactionFields, readOnly: true, retryForMs: true }),
@@ -237,7 +241,7 @@ export const TRANSACTION = writing(
 );
 
 /** The accepted options of a buffered write inside a transaction callback. */
-function buffering(names: readonly OptionName[]): Accepted {
+function optionsForBufferedWrite(names: readonly OptionName[]): Accepted {
   return writing(
     names,
     [/^(?:namespace|idempotencykey)$/, 'It applies to the whole transaction: pass it after the function.'],
@@ -245,13 +249,13 @@ function buffering(names: readonly OptionName[]): Accepted {
     READ_INSTEAD,
   );
 }
-export const TRANSACTION_PUT = buffering(
+export const TRANSACTION_PUT = optionsForBufferedWrite(
   namesOf<Transactions.TransactionPutOptions>({ ...ttlFields, ...mediaFields, expiresAt: true }),
 );
-export const TRANSACTION_DELETE = buffering([]);
-export const TRANSACTION_INCREMENT = buffering(
+export const TRANSACTION_DELETE = optionsForBufferedWrite([]);
+export const TRANSACTION_INCREMENT = optionsForBufferedWrite(
   namesOf<Transactions.TransactionIncrementOptions>({ ...ttlFields, min: true, max: true }),
 );
-export const TRANSACTION_MERGE = buffering(
+export const TRANSACTION_MERGE = optionsForBufferedWrite(
   namesOf<Transactions.TransactionMergeOptions>({ ...ttlFields, create: true }),
 );

@@ -30,6 +30,7 @@ function codeOf(response: HttpAnswer): unknown {
   }
 }
 
+/** The *head* of a response: the metadata in its headers. `receipt` is an optional report of how it was served. */
 export function headOf(response: HttpAnswer): AnswerHead {
   return fillHead({}, response);
 }
@@ -53,7 +54,9 @@ function fillHead<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHea
   return head;
 }
 
-/** The header metadata of a response about a value. A proxy may have removed the ETag; the empty default matches no version. */
+/**
+ * The header metadata of a response about a value. If a proxy removed the ETag, it is `""`, which matches no version.
+ */
 export function valueHeadOf(response: HttpAnswer): ValueHead {
   return fillHead({ context: '', etag: '""' }, response);
 }
@@ -63,7 +66,9 @@ export function isOfEventualNamespace({ etag = '""', version }: AnswerHead): boo
   return etag !== '""' && version === undefined;
 }
 
-/** ETags of strong namespaces have the form `"v<version>.<namespace generation>"`. */
+/**
+ * ETags of strong namespaces have the form `"v<version>.<generation>"`. Recreating a namespace raises its generation.
+ */
 function versionOf(etag: string | undefined): number | undefined {
   const version = /"v(\d+)\./.exec(etag ?? '')?.[1];
   return version === undefined ? undefined : Number(version);

@@ -23,22 +23,22 @@ import {
 import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
 
-/** The timing and retry settings of one request. */
+/** The timing and retry settings of one request. The first attempt uses its `slot`, and later ones get their own. */
 export interface Pace {
   /** The total time allowed for the request, excluding network time. */
   readonly timeoutMs: number;
   /** The hedging delay: after this long without a response, the request also goes to the next node, if a duplicate is harmless. */
   readonly patienceMs: number;
-  /** The in-flight slot that the request holds at its first node. */
+  /** The permit for one in-flight request, if the caller has already acquired it for the first node. */
   readonly slot?: Slot | undefined;
-  /** The client option of the same name. */
+  /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retryUnsent?: boolean | undefined;
 }
 
-type Receiver = Pick<HttpConnection, 'endpoint' | 'attempt'>;
+type TargetNode = Pick<HttpConnection, 'endpoint' | 'attempt'>;
 
 /** A response, and the node that sent it. */
-export interface Served<Node extends Receiver = HttpConnection> {
+export interface Served<Node extends TargetNode = HttpConnection> {
   readonly answer: HttpAnswer;
   readonly node: Node;
 }
@@ -49,7 +49,7 @@ interface TrackedAttempt extends Attempt {
 }
 
 /** Runs one request across nodes, by executing the steps that the retry policy (`internal/retry-policy.ts`) decides. */
-export class Attempts<Node extends Receiver = HttpConnection> {
+export class Attempts<Node extends TargetNode = HttpConnection> {
   readonly #nodes: readonly Node[];
   readonly #request: HttpRequest;
   readonly #call: Call;
@@ -57,13 +57,14 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #attempts: TrackedAttempt[] = [];
   /** Aborts the remaining attempts once the call ends. Not needed for a call that never has two attempts in flight. */
   readonly #abortController: AbortController | undefined;
-  #isOver = false;
+  #hasEnded = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** Resolves with `undefined` if no attempt has a final response. */
   #resolve: (attempt: TrackedAttempt | undefined) => void = () => {};
 
   constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
     const kind = kindOf(request);
+    // A `retryable` write is one that any node can deduplicate. Its hedging delay allows for uploading the body.
     const uploadMs = kind === 'retryable' ? (request.body?.length ?? 0) / BODY_BYTES_PER_MS : 0;
     this.#nodes = nodes;
     this.#request = request;
@@ -98,7 +99,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   }
 
   readonly #advance = (): void => {
-    if (this.#isOver) return;
+    if (this.#hasEnded) return;
     clearTimeout(this.#timer);
     const nowMs = performance.now();
     const step = nextStep(this.#call, this.#attempts, nowMs, this.#progressAt);
@@ -114,7 +115,9 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #progressAt = (node: number): KeyProgress | undefined =>
     this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
 
-  /** Records that the node completed a write to this key, which shows the key's other writes that it is not stuck. */
+  /**
+   * Records that the node completed a write to this key. Other writes to the key then know that the node is not stuck.
+   */
   #onKeyServed({ node }: TrackedAttempt, sentAtMs: number): void {
     const latestMs = Math.max(sentAtMs, this.#progressAt(node)?.sentAtMs ?? sentAtMs);
     const progress = { servedAtMs: performance.now(), sentAtMs: latestMs };
@@ -129,20 +132,21 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     const node = this.#nodes[attempt.node] as Node;
     const request = { ...this.#request, timeoutMs, isRetry, isLookup };
     let sentAtMs = nowMs;
-    const waitFrom = (sinceMs: number | undefined): void => {
+    const setWaitStart = (sinceMs: number | undefined): void => {
       attempt.waitsSinceMs = sinceMs;
       sentAtMs = sinceMs ?? sentAtMs;
       this.#advance();
     };
+    // The hedging delay runs from when the request leaves the client's queue until the response headers arrive.
     if (this.#abortController) {
       request.signal = this.#abortController.signal;
-      request.onSent = () => waitFrom(performance.now());
-      request.onHead = () => waitFrom(undefined);
+      request.onSent = () => setWaitStart(performance.now());
+      request.onHead = () => setWaitStart(undefined);
     }
     node.attempt(request, slot).then(
       (answer) => {
         // Discards the response if another node responded first, or the caller aborted.
-        if (this.#isOver) answer.stream?.cancel().catch(() => undefined);
+        if (this.#hasEnded) answer.stream?.cancel().catch(() => undefined);
         // This header marks a response from a strong namespace, where the writes to a key queue behind each other.
         if (answer.headers.has('meridian-ticket')) this.#onKeyServed(attempt, sentAtMs);
         attempt.answer = answer;
@@ -151,7 +155,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       (error: unknown) => {
         attempt.error = error;
         attempt.ending = endingOfError(error, this.#call.kind);
-        // A framework interrupted the call, so trying another node would not help.
+        // A framework such as Next.js threw from its own `fetch` instead of sending, so another node would not help.
         if (isFrameworkSignal(error)) this.#end(undefined);
         else this.#onEnded(attempt, attempt.ending);
       },
@@ -165,7 +169,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   }
 
   #end(attempt: TrackedAttempt | undefined): void {
-    this.#isOver = true;
+    this.#hasEnded = true;
     clearTimeout(this.#timer);
     // Aborts only if needed: an abort creates an exception, which costs as much as the rest of a call.
     if (this.#attempts.some(({ ending }) => ending === undefined)) this.#abortController?.abort();
@@ -178,16 +182,17 @@ export class Attempts<Node extends Receiver = HttpConnection> {
 
   /** Picks the failure that matters most to the caller: an unknown outcome first, then a response. */
   #failure(): Served<Node> {
-    const sent = this.#attempts.filter(({ isLookup }) => !isLookup);
-    const attemptsInDoubt = this.#call.kind === 'read' ? [] : sent.filter(({ ending }) => leavesDoubt(ending));
-    const relevant = attemptsInDoubt.length > 0 ? attemptsInDoubt : sent;
+    const nonLookupAttempts = this.#attempts.filter(({ isLookup }) => !isLookup);
+    const attemptsInDoubt =
+      this.#call.kind === 'read' ? [] : nonLookupAttempts.filter(({ ending }) => leavesDoubt(ending));
+    const reportedAttempts = attemptsInDoubt.length > 0 ? attemptsInDoubt : nonLookupAttempts;
     const denial = this.#denial();
-    const lastResponded = relevant.findLast(({ answer }) => answer);
+    const lastResponded = reportedAttempts.findLast(({ answer }) => answer);
     if (lastResponded) {
       const { answer, node } = this.#served(lastResponded);
       return { answer: denial ? { ...answer, denial } : answer, node };
     }
-    const error = allFailed([...new Map(relevant.map(({ node, error }) => [node, error])).values()]);
+    const error = allFailed([...new Map(reportedAttempts.map(({ node, error }) => [node, error])).values()]);
     if (!denial || !(error instanceof MeridianUnreachableError)) throw error;
     const { endpoint, reason, isTimeout, wasSent, cause } = error;
     const message = `The outcome of a write at ${endpoint} is unknown: ${reason}. ${denial}`;

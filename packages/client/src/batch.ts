@@ -1,3 +1,5 @@
+// Sends an explicit batch: a list of independent operations, each with its own result.
+
 import type { HttpAnswer } from './connection.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
 import { type Json, jsonArray, jsonObject } from './json-text.ts';
@@ -27,9 +29,9 @@ export async function sendBatch(
 ): Promise<readonly BatchResult[]> {
   const retryDeadlineMs = performance.now() + BATCH_WAIT_MS;
   // The endpoints that have not been tried yet, to which a retry is restricted.
-  let among: readonly string[] | undefined;
+  let untriedEndpoints: readonly string[] | undefined;
   const onServed = (untried: readonly string[]): void => {
-    among = untried;
+    untriedEndpoints = untried;
   };
   // A node rejects an invalid session per operation. Its response carries a session token if any operation ran.
   const rejectsSession = (response: HttpAnswer): boolean => {
@@ -41,25 +43,36 @@ export async function sendBatch(
   const send = async (texts: readonly Json[], waitMs: number): Promise<BatchResult[]> => {
     const body = jsonObject({ operations: jsonArray(texts) });
     const response = await requests.send(
-      { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed, refusesSession: rejectsSession },
+      {
+        ...request,
+        method: 'POST',
+        headers: JSON_BODY,
+        body,
+        waitMs,
+        among: untriedEndpoints,
+        onServed,
+        refusesSession: rejectsSession,
+      },
       options,
     );
     return requests.listIn<BatchResult>(requests.json(response), 'results').map(withText);
   };
   const results = await send(operations, BATCH_WAIT_MS);
-  while (among?.length && performance.now() < retryDeadlineMs) {
+  while (untriedEndpoints?.length && performance.now() < retryDeadlineMs) {
     const toRetry = operationsToRetry(operations, results);
     if (toRetry.length === 0) break;
     try {
-      const next = await send(
+      const retryResults = await send(
         toRetry.map(({ at }) => operations[at] as Json),
         retryDeadlineMs - performance.now(),
       );
-      if (next.length !== toRetry.length) throw foreign(requests.connection.endpoint);
-      for (const [index, { at }] of toRetry.entries()) results[at] = next[index] as BatchResult;
+      // `foreign` is the error for a response from a server that is not a Meridian node.
+      if (retryResults.length !== toRetry.length) throw foreign(requests.connection.endpoint);
+      for (const [index, { at }] of toRetry.entries()) results[at] = retryResults[index] as BatchResult;
     } catch (error) {
       options.signal?.throwIfAborted();
-      // The session has ended. This call returns results instead of throwing, so a later call must report that.
+      // The cluster rejected the session token, which ends the session. This call returns results instead of throwing,
+      // so it sets `isEndUntold`, which makes a later call report the end to the application.
       if (error instanceof MeridianRequestError && error.code === 'INVALID_SESSION')
         requests.session.isEndUntold = true;
       const isUnreadable = error instanceof MeridianRequestError && error.status < 300;
@@ -79,15 +92,16 @@ function operationsToRetry(
   operations: readonly string[],
   results: readonly BatchResult[],
 ): readonly IndexedOperation[] {
+  // `decided` means applied, or rejected for a reason that holds at every node.
   const outcomes = results.map(({ status, code = '' }) => (Number(status) < 500 ? 'decided' : outcomeOfCode(code)));
   if (results.length !== operations.length || outcomes.every((outcome) => outcome === 'decided')) return [];
-  const settledKeys = new Set<string>();
+  const keysNotToRetry = new Set<string>();
   const toRetry: IndexedOperation[] = [];
   for (let at = operations.length - 1; at >= 0; at--) {
     const { op, key } = JSON.parse(operations[at] as string) as BatchOperation;
-    const isHarmless = outcomes[at] === 'not-applied' || (outcomes[at] === 'unknown' && op === 'get');
-    if (isHarmless && !settledKeys.has(key)) toRetry.push({ at, op, key });
-    else settledKeys.add(key);
+    const isSafeToRetry = outcomes[at] === 'not-applied' || (outcomes[at] === 'unknown' && op === 'get');
+    if (isSafeToRetry && !keysNotToRetry.has(key)) toRetry.push({ at, op, key });
+    else keysNotToRetry.add(key);
   }
   return toRetry.reverse();
 }

@@ -8,7 +8,10 @@ import { randomHex } from './runtimes.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Copies an object in its stored form, with numbers at full precision. Returns `undefined` for a non-object. */
+/**
+ * Copies an object as it would be stored in JSON, with numbers at full precision. Returns `undefined` for a non-object.
+ * `digits` has the exact digits of the large integers that JavaScript rounded when the key was read.
+ */
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
@@ -38,13 +41,16 @@ export function changesBetween(before: Fields, after: Fields): FieldChanges {
   return { merge: JSON.stringify(merge).includes(removeWith) ? difference(before, after, null) : merge };
 }
 
-function difference(before: Fields, after: Fields, removal: string | null): Fields {
+function difference(before: Fields, after: Fields, removalMarker: string | null): Fields {
   const patch: [string, unknown][] = [];
-  for (const name of Object.keys(before)) if (!Object.hasOwn(after, name)) patch.push([name, removal]);
-  for (const [name, next] of Object.entries(after)) {
-    const old = fieldOf(before, name);
-    if (isSame(old, next)) continue;
-    patch.push([name, hasFields(next) ? difference(hasFields(old) ? old : {}, next, removal) : next]);
+  for (const name of Object.keys(before)) if (!Object.hasOwn(after, name)) patch.push([name, removalMarker]);
+  for (const [name, newValue] of Object.entries(after)) {
+    const oldValue = fieldOf(before, name);
+    if (isSame(oldValue, newValue)) continue;
+    patch.push([
+      name,
+      hasFields(newValue) ? difference(hasFields(oldValue) ? oldValue : {}, newValue, removalMarker) : newValue,
+    ]);
   }
   return Object.fromEntries(patch);
 }
@@ -56,12 +62,13 @@ function setsNull(patch: unknown): boolean {
 /**
  * Whether a merge would replace data that only this sibling has. A merge changes all siblings, but the
  * `update` callback saw only the winner: the sibling that a read returns as the key's value.
+ * For example, the winner is `{ a: 1 }` and the sibling `{ a: 2 }`. The patch `{ a: 3 }` overwrites the unseen 2.
  */
 export function overwritesSibling(patch: unknown, winner: unknown, sibling: unknown): boolean {
   if (sibling === undefined || isSame(winner, sibling)) return false;
   if (!hasFields(patch) || !hasFields(sibling)) return true;
-  return Object.entries(patch).some(([name, inner]) =>
-    overwritesSibling(inner, fieldOf(winner, name), fieldOf(sibling, name)),
+  return Object.entries(patch).some(([name, fieldPatch]) =>
+    overwritesSibling(fieldPatch, fieldOf(winner, name), fieldOf(sibling, name)),
   );
 }
 
@@ -74,6 +81,7 @@ function isSame(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
   if (Array.isArray(one))
     return Array.isArray(other) && one.length === other.length && one.every((item, at) => isSame(item, other[at]));
+  // A full-precision number is an object with `rawJSON`. It never equals an ordinary object with a field of that name.
   if (Array.isArray(other) || ('rawJSON' in one && hasFields(one) !== hasFields(other))) return false;
   const names = Object.keys(one);
   return (

@@ -1,3 +1,11 @@
+// The client's administrative calls. Each validates its arguments, sends a request, and checks the response.
+// - `taken(name, value, validator)` validates an argument, and returns its value.
+// - `writing(names)` describes a call that modifies something and accepts these options. `RING` describes a read-only
+//   call whose only option is `namespace`.
+// - `repeated: 'same'` marks a request as idempotent, so that it may be retried on another node.
+// - `withField` and `withList` return a response body if it has the named field. Otherwise they throw `foreign`, the
+//   error for a response from a server that is not a Meridian node.
+
 import { NO_OPTIONS, RING, writing } from './accepted-options.ts';
 import { ensureSuccess } from './answers.ts';
 import { createNamespace } from './create-namespace.ts';
@@ -192,7 +200,10 @@ export class ClusterClient {
     );
   }
 
-  /** Starts a step of `meridian erase`, the command that purges deleted data from disk, on this node. */
+  /**
+   * Starts a step of `meridian erase`, the command that purges deleted data from disk, on this node. `remove` garbage
+   * collects deleted and expired keys. `erase` also clears overwritten fields, and rewrites the store's files.
+   */
   async beginErasure(step: 'remove' | 'erase'): Promise<Api.ErasureStatus> {
     const response = await this.#requests.ask(
       'POST',
@@ -309,9 +320,9 @@ export class ClusterClient {
   }
 
   /**
-   * Accepts that acknowledged writes may have been lost along with a majority of their replicas, so that
-   * the affected strong keys are served again. If no loss is known, as after all disks were rolled back
-   * to a snapshot, it raises the versions of all strong namespaces.
+   * Strong keys are not served after a majority of their replicas lost their disks, because acknowledged writes may be
+   * gone. This accepts that data loss, so that the keys are served again. If no loss is known, as after all disks were
+   * rolled back to a snapshot, it raises the key versions in all strong namespaces, so that old ones are not reused.
    */
   async acceptLoss(): Promise<Api.AcceptedLoss> {
     const response = await this.#requests.ask('POST', path`/admin/loss`, bodyOf({ action: 'accept' }), {
@@ -432,8 +443,8 @@ export class ClusterClient {
   /** Applies `change`, if given, and returns this node's emulated WAN links. Works only on nodes that run with `--wan-lab`. */
   async wan(change?: Api.WanChange): Promise<Api.WanStatus> {
     const body = wholeBody('change', change ?? undefined);
-    const asked = this.#requests.ask(body ? 'POST' : 'GET', path`/admin/wan`, body);
-    return this.#requests.withList<Api.WanStatus>(await asked, 'regions');
+    const pendingResponse = this.#requests.ask(body ? 'POST' : 'GET', path`/admin/wan`, body);
+    return this.#requests.withList<Api.WanStatus>(await pendingResponse, 'regions');
   }
 
   /** The last backup of each store since its node started. */
@@ -467,6 +478,8 @@ export class ClusterClient {
   /**
    * Creates a hidden namespace to be filled with `restoreRecords`, and returns its id.
    * `restoreNamespace` with `replace` then swaps it in for the live namespace.
+   * The `former` settings describe the backed-up namespace: its generation (which rises each time that its name is
+   * reused), the lower bound on new versions of its keys, and the ids that it has had.
    */
   async prepareRestore(
     name: string,
@@ -486,7 +499,7 @@ export class ClusterClient {
 
   /**
    * Writes values from a backup. `into` is the name of a namespace, or the id of a prepared namespace.
-   * Keys that have a value keep it, unless `replace` is true. Pass `repeated` if an earlier attempt
+   * Keys that have a value keep it, unless `replace` is true. Pass the option `repeated: true` if an earlier attempt
    * failed, since that may have written only some of a key's values.
    */
   async restoreRecords(
@@ -553,12 +566,12 @@ export class ClusterClient {
 
 /** The API expresses "no limit" as `null`, because JSON has no `Infinity`. */
 function withNullLimits(settings: Api.NamespaceSettings | undefined): unknown {
-  const unlimited = (['defaultTtl', 'quotaBytes'] as const).filter(
+  const unlimitedSettings = (['defaultTtl', 'quotaBytes'] as const).filter(
     (name) => settings?.[name] === Number.POSITIVE_INFINITY,
   );
-  return unlimited.length === 0
+  return unlimitedSettings.length === 0
     ? settings
-    : { ...settings, ...Object.fromEntries(unlimited.map((name) => [name, null])) };
+    : { ...settings, ...Object.fromEntries(unlimitedSettings.map((name) => [name, null])) };
 }
 
 function bodyOf(members: object): Json {

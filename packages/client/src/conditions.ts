@@ -11,8 +11,8 @@ export interface WriteConditions {
   /** The key must have no live value. */
   readonly ifNoneMatch?: '*' | undefined;
   /**
-   * 1 to 256 printable ASCII characters. If a change with this idempotency key was applied within the
-   * last hour, the server repeats its response, and does not apply the change twice.
+   * 1 to 256 printable ASCII characters. If a write with this idempotency key was applied within the
+   * last hour, the server repeats its response, and does not apply the write twice.
    */
   readonly idempotencyKey?: string | undefined;
 }

@@ -25,7 +25,7 @@ export type RepeatedEffect = 'none' | 'same' | 'again';
 export interface HttpRequest extends Target {
   /** The key's path, for a request that has the key only in its body. */
   readonly keyPath?: string | undefined;
-  /** For routing an automatic batch: the path of one of its keys, which are all held by the same node. */
+  /** Set on a batch that the client formed from concurrent calls: the path of one of its keys, which picks the node. */
   readonly routedLike?: string | undefined;
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: string | Uint8Array;
@@ -48,9 +48,10 @@ export interface HttpRequest extends Target {
   /** The effect of sending the request twice. By default, it is derived from the method and the idempotency key. */
   readonly repeated?: RepeatedEffect;
   /**
-   * For a caller that resolves unknown outcomes itself. If a node rejects the request but another node may have applied the
-   * change, this is called and the rejection is then returned. Without it, the unknown outcome is reported instead of the
-   * rejection.
+   * For a caller that resolves unknown outcomes itself. Suppose that node A never responds to a write, and node B
+   * rejects the retry: A may still have applied it. If this callback is set, it is called, and B's rejection is
+   * returned.
+   * Otherwise the call fails with an unknown outcome.
    */
   readonly onDoubt?: (() => void) | undefined;
   /**
@@ -67,7 +68,7 @@ export interface HttpRequest extends Target {
   readonly keyProgress?: Map<string, KeyProgress>;
   /** With several endpoints, restricts the request to these. */
   readonly among?: readonly string[] | undefined;
-  /** With several endpoints, called with the endpoints that come after the one that responded. */
+  /** With several endpoints, called with those that follow the responding one in the failover order. */
   readonly onServed?: (untried: readonly string[]) => void;
   /** The request has no consistency option, so the client's default level is not sent. */
   readonly isAlwaysStrong?: boolean;
@@ -84,7 +85,7 @@ export interface HttpAnswer {
   readonly stream?: ReadableStream<Uint8Array>;
   /** Notifies the reader of `stream` if the node that sends it stops responding. */
   readonly liveness?: Liveness;
-  /** Why a later attempt was denied access, if that left the outcome unknown. */
+  /** A sentence to append to the error if a retry got 401 or 403, so that it could not learn a write's outcome. */
   readonly denial?: string;
   /** Set if the response leaves it unknown whether a write was applied. */
   readonly doubt?: Doubt;
@@ -184,6 +185,7 @@ export class HttpConnection implements Sender {
     }
   }
 
+  /** `firstTimeoutMs` is the full timeout if the request was not queued. Without it, the time until `endMs` is used. */
   async #sendWithFormatFallback(
     request: HttpRequest,
     endMs: number,
@@ -203,6 +205,7 @@ export class HttpConnection implements Sender {
       // switch would send later writes as PUT or DELETE, which proxies retry.
       if (response.status >= 200 && response.status < 300) this.#olderFormatUntilMs = performance.now() + OLDER_FORM_MS;
     }
+    // `foreign` is the error for a response from a server that is not a Meridian node.
     if (isRedirect(response))
       throw foreign(this.endpoint, response.status, `it redirects to ${this.#redirectTargetOf(response)}`);
     return response;
@@ -215,9 +218,9 @@ export class HttpConnection implements Sender {
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const startedMs = performance.now();
     let allowedMs = timeoutMs + overtimeOf(request);
-    let isLate = false;
+    let hasTimedOut = false;
     const giveUp = (): void => {
-      isLate = true;
+      hasTimedOut = true;
       exchange.abort();
     };
     const onHead = (bytes: number): void => {
@@ -241,11 +244,16 @@ export class HttpConnection implements Sender {
     } catch (error) {
       signal?.throwIfAborted();
       if (!(error instanceof NoResponse)) throw error;
+      // Next.js throws from its own `fetch` to stop prerendering, and must get the same object back.
       if (isFrameworkSignal(error.thrown)) throw error.thrown;
       const { cause, reason, wasSent } = error.failure;
-      if (!isLate) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
-      const late = { isTimeout: true, wasSent: true, cause: error.thrown };
-      throw new MeridianUnreachableError(this.endpoint, `no response within ${Math.round(allowedMs)} ms`, late);
+      if (!hasTimedOut) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
+      const timeoutDetails = { isTimeout: true, wasSent: true, cause: error.thrown };
+      throw new MeridianUnreachableError(
+        this.endpoint,
+        `no response within ${Math.round(allowedMs)} ms`,
+        timeoutDetails,
+      );
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener('abort', abort);
@@ -303,7 +311,7 @@ function queryText(query: Target['query']): string {
     const value = query[name];
     if (value === undefined) continue;
     const pair =
-      PLAIN.test(String(value)) && PLAIN.test(name)
+      URL_SAFE_TEXT.test(String(value)) && URL_SAFE_TEXT.test(name)
         ? `${name}=${value}`
         : new URLSearchParams([[name, String(value)]]).toString();
     text += `${text === '' ? '?' : '&'}${pair}`;
@@ -312,7 +320,7 @@ function queryText(query: Target['query']): string {
 }
 
 /** Matches text that needs no escaping in a query string. */
-const PLAIN = /^[\w.-]*$/;
+const URL_SAFE_TEXT = /^[\w.-]*$/;
 
 function headersOf({ headers: given, identify, isRetry }: HttpRequest, timeoutMs: number): Record<string, string> {
   const headers: Record<string, string> = { accept: 'application/json', 'meridian-timeout': String(timeoutMs) };

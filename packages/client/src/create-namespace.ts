@@ -11,9 +11,10 @@ import type { NamespaceInfo } from './types.ts';
  */
 export async function createNamespace(requests: Requests, name: string, body: Json): Promise<NamespaceInfo> {
   const path = namespacePath(name);
-  const found = await requests.connection.send({ method: 'GET', path });
-  if (problemOf(found).code !== 'NAMESPACE_NOT_FOUND') {
-    requests.withField<NamespaceInfo>(requests.json(ensureSuccess(found)), 'mode');
+  const lookupResponse = await requests.connection.send({ method: 'GET', path });
+  if (problemOf(lookupResponse).code !== 'NAMESPACE_NOT_FOUND') {
+    // Throws for any other error, and for a body without `mode`, which cannot come from a Meridian node.
+    requests.withField<NamespaceInfo>(requests.json(ensureSuccess(lookupResponse)), 'mode');
     const detail = `The namespace "${name}" exists already, and was not changed.`;
     throw new MeridianRequestError(412, 'CONDITION_FAILED', detail, { namespace: name });
   }

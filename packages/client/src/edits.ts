@@ -1,4 +1,5 @@
 // Helpers for `increment`: validates the amount, and extracts the exact results from the response.
+// A *step* is the amount to add: a number, or an object with an amount per field. A *sum* is the value afterwards.
 
 import type { HttpAnswer } from './connection.ts';
 import { exactTextOf, parseExact } from './exact-json.ts';
@@ -13,7 +14,10 @@ const COUNTER = /[{,]"value":(-?\d[\d.eE+-]*)[,}]/;
 const INTEGER = /^-?\d+$/;
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 
-/** The numeric options of `increment`. `ttl`, `min` and `max` are omitted, because they are plausible names for counter fields. */
+/**
+ * Field names which show that the caller passed options as the amount, as in `increment(key, { ttlSeconds: 60 })`.
+ * The options `ttl`, `min` and `max` are omitted, because they are plausible names for counter fields.
+ */
 const NUMBER_OPTIONS: ReadonlySet<string> = new Set(['ttlSeconds', 'timeoutMs']);
 
 /** Whether an increment amount is an object of fields. Numbers from `parseExact` are objects too, and are excluded. */
@@ -53,13 +57,13 @@ export function sumsOf(steps: Fields, value: unknown, parse: Parse): Fields {
   const sumOf = (name: string, step: unknown): unknown => {
     const sum = hasFields(value) && Object.hasOwn(value, name) ? value[name] : 0;
     if (hasFields(step)) return sumsOf(step, sum, parse);
-    // A hash holds its numbers as strings.
+    // A Redis hash holds its numbers as strings.
     const text = exactTextOf(sum) ?? String(sum);
     if (!NUMBER.test(text)) return Number.NaN;
     return typeof step === 'bigint' ? exactSum(text, parse) : parse(text);
   };
-  const sent = Object.entries(steps).filter(([, step]) => step !== undefined);
-  return Object.fromEntries(sent.map(([name, step]) => [name, sumOf(name, step)]));
+  const definedSteps = Object.entries(steps).filter(([, step]) => step !== undefined);
+  return Object.fromEntries(definedSteps.map(([name, step]) => [name, sumOf(name, step)]));
 }
 
 function exactSum(text: string, parse: Parse): unknown {

@@ -18,8 +18,8 @@ const COMPARE_EVERY_MS = 30_000;
 const COMPARE_AGAIN_MS = 1_000;
 /** The longest that a request waits for a comparison. */
 const COMPARE_MS_MAX = 1_000;
-/** Requests share a comparison that started less than `SHARED_MS` ago, and poll for its end every `POLL_INTERVAL_MS`. */
-const [SHARED_MS, POLL_INTERVAL_MS] = [50, 2];
+/** A request joins a comparison that started less than `JOIN_WINDOW_MS` ago, and polls for its end. */
+const [JOIN_WINDOW_MS, POLL_INTERVAL_MS] = [50, 2];
 /**
  * The default limit on in-flight requests per node. Each takes a connection, and many systems limit a
  * process to 1,024 open files. A client of several nodes may hold connections to three of them after
@@ -69,6 +69,7 @@ function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number, retryUnsen
 /** Spreads clients over nodes that are equally near. */
 function shuffled<Item>(items: readonly Item[]): readonly Item[] {
   if (items.length < 2) return items;
+  // `lot` returns a random number.
   const ranked = items.map((item) => ({ item, lot: lot() }));
   return ranked.sort((one, other) => one.lot - other.lot).map(({ item }) => item);
 }
@@ -106,8 +107,8 @@ export class Endpoints implements Sender {
 
   /** The endpoint that receives the requests for this key. `undefined` if that is the preferred endpoint. */
   holderOf(keyPath: string): string | undefined {
-    const ordered = this.#holders.inOrder(this.#nodes, { method: 'GET', path: keyPath });
-    return ordered === this.#nodes ? undefined : ordered[0]?.endpoint;
+    const orderedNodes = this.#holders.inOrder(this.#nodes, { method: 'GET', path: keyPath });
+    return orderedNodes === this.#nodes ? undefined : orderedNodes[0]?.endpoint;
   }
 
   /** @throws the same errors as `HttpConnection.send`; if no node responded, a single error that names all nodes tried */
@@ -116,17 +117,20 @@ export class Endpoints implements Sender {
     const startedMs = performance.now();
     if (startedMs >= this.#nextComparisonAtMs)
       await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
-    const isQuick = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
-    const patienceMs = patienceMsOf(isQuick, timeoutMs + waitMs, holdMs);
-    const claim = claimOf(request, startedMs, timeoutMs);
+    const isQuickRead = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
+    // The hedging delay: how long to wait before the next node is tried too. It is shorter for reads, and for automatic
+    // batches (`routedLike`) that only read (`repeated` is `none`).
+    const patienceMs = patienceMsOf(isQuickRead, timeoutMs + waitMs, holdMs);
+    // `undefined` if the request needs no slot.
+    const slotRequest = claimOf(request, startedMs, timeoutMs);
     for (;;) {
-      const ordered = this.#holders.inOrder(this.#nodes, request);
-      const isForHolder = ordered !== this.#nodes;
-      const nodes = ordered.filter(({ endpoint }) => request.among?.includes(endpoint) ?? true);
+      const orderedNodes = this.#holders.inOrder(this.#nodes, request);
+      const isForHolder = orderedNodes !== this.#nodes;
+      const nodes = orderedNodes.filter(({ endpoint }) => request.among?.includes(endpoint) ?? true);
       const slots = nodes[0]?.slots;
-      const slot = claim && slots && (slots.takeNow(claim) ?? (await slots.waitOrMove(claim)));
+      const slot = slotRequest && slots && (slots.takeNow(slotRequest) ?? (await slots.waitOrMove(slotRequest)));
       // The wait for a slot was cancelled because another node is now a better choice, so the node is chosen again.
-      if (claim && slots && !slot) continue;
+      if (slotRequest && slots && !slot) continue;
       const pace = {
         timeoutMs: timeoutMs - (performance.now() - startedMs),
         patienceMs,
@@ -141,19 +145,20 @@ export class Endpoints implements Sender {
   /** Sends a request to a node that holds its key. The outcome does not affect which node is preferred as the nearest. */
   async #sendToHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const holder = nodes[0] as HttpConnection;
-    const forget = (): void => {
+    // Stops routing keys to the holder. `dismiss` makes the requests in its queue choose their node again.
+    const dropHolder = (): void => {
       this.#holders.forget(holder);
       holder.slots.dismiss();
     };
-    const slowTimer = setTimeout(forget, SLOW_MS + (request.holdMs ?? 0));
+    const slowTimer = setTimeout(dropHolder, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
-      if (node !== holder || response.status >= 500) forget();
+      if (node !== holder || response.status >= 500) dropHolder();
       else this.#holders.onHeard(node);
       this.#holders.onAnswer(this.#nodes, request, response);
       return response;
     } catch (error) {
-      if (!request.signal?.aborted) forget();
+      if (!request.signal?.aborted) dropHolder();
       throw error;
     } finally {
       clearTimeout(slowTimer);
@@ -195,7 +200,7 @@ export class Endpoints implements Sender {
       nowMs < endMs && this.#comparedAtMs === comparedAtMs;
       nowMs = performance.now()
     ) {
-      if (nowMs - this.#comparisonBeganAtMs >= SHARED_MS) return this.#compare(endMs - nowMs, signal);
+      if (nowMs - this.#comparisonBeganAtMs >= JOIN_WINDOW_MS) return this.#compare(endMs - nowMs, signal);
       await pause(POLL_INTERVAL_MS, signal);
     }
   }
@@ -229,9 +234,9 @@ export class Endpoints implements Sender {
   #onSlow(node: HttpConnection | undefined, responseCount: number): void {
     node?.liveness.onOverdue(responseCount);
     this.#compareSoon();
-    const isRecent = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
-    const isAwaited = this.#nodes[0]?.slots.hasWaiters || node?.liveness.isWatched;
-    if (isAwaited && !isRecent) void this.#compare(COMPARE_MS_MAX, undefined);
+    const wasComparedRecently = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
+    const hasWaitingWork = this.#nodes[0]?.slots.hasWaiters || node?.liveness.isWatched;
+    if (hasWaitingWork && !wasComparedRecently) void this.#compare(COMPARE_MS_MAX, undefined);
   }
 
   #compareSoon(): void {

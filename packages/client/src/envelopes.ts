@@ -1,4 +1,5 @@
 // Builds the JSON request bodies (envelopes) of writes: the value, its encoding and media type, and the TTL.
+// `digits` has the exact digits of the large integers that JavaScript rounded when the key was read.
 
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
@@ -56,8 +57,8 @@ export function ttlOf({ ttlSeconds, ttl }: Pick<WriteOptions, 'ttlSeconds' | 'tt
 }
 
 /**
- * The request fields of a partial update. A merge without fields to merge is rejected, because the
- * remaining members would describe a different operation.
+ * The request fields of a partial update. If `isMerge` is set, an undefined `merge` is rejected. Otherwise
+ * `{ merge: undefined, ttl: 60 }` would be sent as `{ ttl: 60 }`, which is a different operation: a `touch`.
  */
 export function editFields(change: Edit, isMerge: boolean, digits?: Digits): JsonMembers {
   const { increment, merge, ...others } = change;
@@ -80,6 +81,7 @@ const EDIT_OPTIONS = ['ttlSeconds', 'ttl'] as const;
 
 /** The JSON text of an operation of a batch or a transaction. */
 export function operationText(given: BatchOperation, digits?: Digits): Json {
+  // Translates the TTL options of other clients, such as Redis's `EX`, to Meridian's.
   const operation = withOwnTtl(given, given.op === 'put' ? PUT_OPTIONS : EDIT_OPTIONS);
   if (operation.op === 'increment' || operation.op === 'touch' || operation.op === 'merge') {
     const { ttlSeconds: _ttlSeconds, ...others }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'> = operation;
@@ -95,6 +97,7 @@ export function operationText(given: BatchOperation, digits?: Digits): Json {
     { encoding, contentType, ttl, ttlSeconds, expiresAt, siblings },
     PUT_OPTIONS,
   );
+  // If the options have `siblings`, the put replaces only the first of them (the winner), by using its context.
   return jsonObject({
     ...argumentTexts({ ...others, context: contextOfWinner(options) ?? context }),
     ...valueFields(value, options, digits),
@@ -106,6 +109,7 @@ export function operationText(given: BatchOperation, digits?: Digits): Json {
 export function mediaTypeOf(contentType: unknown): string {
   if (typeof contentType !== 'string')
     throw refusal('contentType', "The media type, such as 'image/png', comes after the bytes and before the options.");
+  // `taken` validates the value, and returns it.
   return taken('contentType', contentType, HEADER);
 }
 

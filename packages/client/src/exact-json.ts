@@ -36,7 +36,10 @@ const NUMBERS = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 const LONG_INTEGER = /\d{16}/;
 const INTEGER = /^-?\d{16,}$/;
 
-/** Maps each integer that JavaScript rounded to its original digits, or to `undefined` if several integers rounded to the same number. */
+/**
+ * The original digits of integers that JavaScript rounded. For example, 9007199254740993 is read as 9007199254740992,
+ * which then maps to '9007199254740993'. The entry is `undefined` if several integers rounded to the same number.
+ */
 export type Digits = ReadonlyMap<number, string | undefined>;
 
 /** The rounded integers in a JSON text. `undefined` if there are none. */
@@ -63,11 +66,11 @@ export function parseExact(text: string): unknown {
   // Numbers that parsing would alter are parsed as strings with a marker prefix. The marker is random,
   // so no existing value can contain it.
   const mark = `${Math.random()}:`;
-  const marked = outsideStrings(text, (part) =>
+  const markedText = outsideStrings(text, (part) =>
     part.replace(NUMBERS, (source) => (String(Number(source)) === source ? source : `"${mark}${source}"`)),
   );
-  if (marked.length === text.length) return parseJson(text);
-  return parseJson(marked, (_name, value: unknown) =>
+  if (markedText.length === text.length) return parseJson(text);
+  return parseJson(markedText, (_name, value: unknown) =>
     typeof value === 'string' && value.startsWith(mark) ? rawJSON(value.slice(mark.length)) : value,
   );
 }

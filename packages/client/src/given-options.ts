@@ -6,7 +6,7 @@ import { plainOptions } from './option-kinds.ts';
 
 export { refusal };
 
-type Given = Readonly<Record<string, unknown>>;
+type GivenOptions = Readonly<Record<string, unknown>>;
 
 /** The TTL options of Deno KV, Cloudflare KV and Redis clients, each with its Meridian equivalent and its unit. */
 const TTLS: ReadonlyMap<string, readonly [option: 'ttlSeconds' | 'expiresAt', unitMs: number]> = new Map([
@@ -49,7 +49,7 @@ const CREATE_OPTION_NAMES = /^(?:create|upsert|createif(?:missing|notexists|abse
 
 /** Caps the warnings, so that a program that passes its data as options does not flood the log or the memory. */
 const WARNINGS_MAX = 100;
-const warned = new Set<string>();
+const warnedSubjects = new Set<string>();
 
 /**
  * Validates a call's options, which no compiler has checked in plain JavaScript, and returns them as plain values of
@@ -62,6 +62,7 @@ export function optionsOf<Options extends object>(
   accepted: Accepted,
 ): Options {
   if (given === undefined || given === null) return {} as Options;
+  // `~standard` marks a validation schema, as from Zod. `refusal` creates the error for an invalid argument.
   if (Object(given)['~standard'])
     throw refusal('options', `\`${method}\` takes a schema as an option: \`{ schema }\`.`);
   if (!isRecord(given)) {
@@ -80,7 +81,12 @@ export function optionsOf<Options extends object>(
 }
 
 /** Handles the options that the call does not accept: translates TTL options, and rejects or warns about the rest. */
-function withUnknownOptionsChecked(method: string, given: Given, names: readonly string[], rejected: Advice): Given {
+function withUnknownOptionsChecked(
+  method: string,
+  given: GivenOptions,
+  names: readonly string[],
+  rejected: Advice,
+): GivenOptions {
   const options = withOwnTtl(given, names);
   const isReadResult = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
@@ -88,8 +94,9 @@ function withUnknownOptionsChecked(method: string, given: Given, names: readonly
       warnOfCreating(method, name);
     if (names.includes(name) || isUnset(name, value) || (isReadResult && READ_RESULT_FIELDS.has(name))) continue;
     const intendedName = names.find((known) => normalizedName(known) === normalizedName(name));
-    const instead = intendedName === undefined ? adviceFor(name, rejected) : `Use \`${intendedName}\`.`;
-    if (instead !== undefined) throw refusal(name, `\`${method}\` has no option \`${name}\`. ${instead}`);
+    const rejectionAdvice = intendedName === undefined ? adviceFor(name, rejected) : `Use \`${intendedName}\`.`;
+    if (rejectionAdvice !== undefined)
+      throw refusal(name, `\`${method}\` has no option \`${name}\`. ${rejectionAdvice}`);
     warnOnce(name, `\`${method}\` ignores the option \`${name}\`. ${adviceFor(name, HINTS) ?? ''}`.trimEnd());
   }
   return options;
@@ -101,7 +108,7 @@ function withUnknownOptionsChecked(method: string, given: Given, names: readonly
  * @throws MeridianRequestError INVALID_PARAMETER if the TTL is not a positive number
  */
 export function withOwnTtl<Options extends object>(given: Options, names: readonly string[]): Options {
-  let options = given as Given;
+  let options = given as GivenOptions;
   for (const [name, value] of Object.entries(given)) {
     const [option = '', unitMs = 0] = TTLS.get(normalizedName(name)) ?? [];
     if (!names.includes(option)) continue;
@@ -173,8 +180,8 @@ function adviceFor(name: string, advice: Advice): string | undefined {
 
 /** Warns once per process and `subject`. */
 export function warnOnce(subject: string, warning: string): void {
-  if (warned.has(subject) || warned.size >= WARNINGS_MAX) return;
-  warned.add(subject);
+  if (warnedSubjects.has(subject) || warnedSubjects.size >= WARNINGS_MAX) return;
+  warnedSubjects.add(subject);
   console.warn(`Meridian: ${warning}`);
 }
 

@@ -11,7 +11,7 @@ const REFRESH_INTERVAL_MS = 2_000;
  * A node that has not responded for this long may have stopped. Requests for its keys then go to the client's preferred
  * node instead, which by then has detected any such failure, and forwards them to a working replica.
  */
-const TRUSTED_MS = 2_000;
+const SILENCE_MS_MAX = 2_000;
 const QUERY_TIMEOUT_MS = 2_000;
 const NAMESPACES_MAX = 1_000;
 const KEY_PATH = /^(?:\/namespaces\/([^/]+))?\/kv\/([^/]+)$/;
@@ -41,23 +41,32 @@ export class Holders {
   readonly #namespaces = new BoundedMap<string, NamespaceRouting>(NAMESPACES_MAX);
   readonly #respondedAtMs = new Map<HttpConnection, number>();
 
-  /** Moves a node that holds the request's key to the front, if there is one in the first node's region. */
+  /**
+   * Moves a node that holds the request's key to the front, if there is one in the first node's region.
+   * Returns the same array if the order is unchanged.
+   */
   inOrder(nodes: readonly HttpConnection[], request: HttpRequest): readonly HttpConnection[] {
     const target = this.#namespaces.size > 0 ? keyOf(request) : undefined;
     const partitionsByNode = target && this.#namespaces.get(target.namespace)?.ofNodes;
-    const first = partitionsByNode?.get(nodes[0] as HttpConnection);
+    const firstNodePartitions = partitionsByNode?.get(nodes[0] as HttpConnection);
     const partition =
-      target && first && partitionOf(first.id, hashedPartOf(decodeURIComponent(target.key), first.partitionBy));
-    if (!first || partition === undefined) return nodes;
-    const trustedFromMs = performance.now() - TRUSTED_MS;
+      target &&
+      firstNodePartitions &&
+      partitionOf(
+        firstNodePartitions.id,
+        hashedPartOf(decodeURIComponent(target.key), firstNodePartitions.partitionBy),
+      );
+    if (!firstNodePartitions || partition === undefined) return nodes;
+    const silenceCutoffMs = performance.now() - SILENCE_MS_MAX;
     const holder = nodes.find((node) => {
       const nodePartitions = partitionsByNode?.get(node);
-      if (nodePartitions?.region !== first.region || nodePartitions.held[partition] !== '1') return false;
-      return node === nodes[0] || (this.#respondedAtMs.get(node) ?? 0) > trustedFromMs;
+      if (nodePartitions?.region !== firstNodePartitions.region || nodePartitions.held[partition] !== '1') return false;
+      return node === nodes[0] || (this.#respondedAtMs.get(node) ?? 0) > silenceCutoffMs;
     });
     return holder && holder !== nodes[0] ? [holder, ...nodes.filter((node) => node !== holder)] : nodes;
   }
 
+  /** Records that the node has just responded. */
   onHeard(node: HttpConnection): void {
     this.#respondedAtMs.set(node, performance.now());
   }
@@ -66,10 +75,10 @@ export class Holders {
   onAnswer(nodes: readonly HttpConnection[], request: HttpRequest, response: HttpAnswer): void {
     const namespace = response.headers.has('meridian-forwarded') ? keyOf(request)?.namespace : undefined;
     if (namespace === undefined) return;
-    const before = this.#namespaces.get(namespace);
+    const cachedRouting = this.#namespaces.get(namespace);
     const askedAtMs = performance.now();
-    if (before && askedAtMs - before.askedAtMs < REFRESH_INTERVAL_MS) return;
-    const ofNodes = before?.ofNodes ?? new Map<HttpConnection, Partitions>();
+    if (cachedRouting && askedAtMs - cachedRouting.askedAtMs < REFRESH_INTERVAL_MS) return;
+    const ofNodes = cachedRouting?.ofNodes ?? new Map<HttpConnection, Partitions>();
     this.#namespaces.set(namespace, { askedAtMs, ofNodes });
     const headers = { authorization: request.headers?.authorization };
     const partitionsRequest = {
@@ -98,7 +107,10 @@ export class Holders {
   }
 }
 
-/** The request's namespace and key, both URL-encoded as in the path. */
+/**
+ * The request's namespace and key, both URL-encoded as in the path. A POST names its key in `keyPath`, or if it is an
+ * automatic batch, one of its keys in `routedLike`.
+ */
 function keyOf({
   method,
   path,

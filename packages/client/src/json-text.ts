@@ -16,7 +16,7 @@ export type JsonMembers = Readonly<Record<string, Json | undefined>>;
 /** Deeper values are left to `JSON.stringify`, which detects cycles. */
 const DEPTH_MAX = 500;
 /** Boxed primitives, which JSON serializes as the value that they wrap. */
-const BOXES: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt']);
+const BOXED_PRIMITIVE_TAGS: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt']);
 
 /** Omits members that are `undefined`. */
 export function jsonObject(members: JsonMembers): Json {
@@ -41,7 +41,8 @@ export function jsonArray(items: readonly Json[]): Json {
 
 /**
  * Validates JSON text supplied by the application, and returns it unchanged. Plain JavaScript may pass the bytes of a file, or a number.
- * @param isOperation whether the text's `key` must be valid Unicode. Elsewhere, a lone surrogate becomes U+FFFD.
+ * @param isOperation whether the text is a batch or transaction operation, whose `key` must be valid Unicode. Anywhere
+ * else in a text, a lone surrogate is replaced with U+FFFD.
  * @throws MeridianRequestError INVALID_BODY unless the text is exactly one JSON value
  */
 export function checkedJson(name: string, given: unknown, isOperation = false): Json {
@@ -107,7 +108,7 @@ function check(value: unknown, path: string, depth: number, state: SerializeStat
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return;
   if (typeof value === 'number') checkNumber(value, path, state);
   else if (typeof value === 'bigint' || value instanceof BigInt || value instanceof ExactNumber) {
-    if (typeof value === 'bigint' && state.isStored) warn(state, path, BIGINT);
+    if (typeof value === 'bigint' && state.isStored) warn(state, path, BIGINT_WARNING);
     state.isPlain = false;
   } else if (typeof value !== 'object') reject(state, path, value === undefined ? 'undefined' : `a ${typeof value}`);
   else if (depth > DEPTH_MAX) checkDeep(value, path, state);
@@ -118,7 +119,7 @@ function checkNumber(value: number, path: string, state: SerializeState): void {
   if (!Number.isFinite(value)) reject(state, path, String(value));
   if (Math.abs(value) <= Number.MAX_SAFE_INTEGER || !state.digits?.has(value)) return;
   if (state.digits.get(value) === undefined)
-    reject(state, path, `${value}, to which several integers of this key were rounded`, ROUNDED);
+    reject(state, path, `${value}, to which several integers of this key were rounded`, ROUNDING_ADVICE);
   state.isPlain = false;
 }
 
@@ -152,10 +153,10 @@ function checkObject(value: object, path: string, depth: number, state: Serializ
   for (const name of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[name];
     if (member === undefined) continue;
-    const inner = path === '' ? name : `${path}.${name}`;
+    const memberPath = path === '' ? name : `${path}.${name}`;
     if (!state.isArgument && (typeof member === 'function' || typeof member === 'symbol'))
-      warn(state, inner, `a ${typeof member}, which is left out.`);
-    else check(member, inner, depth + 1, state);
+      warn(state, memberPath, `a ${typeof member}, which is left out.`);
+    else check(member, memberPath, depth + 1, state);
   }
 }
 
@@ -167,9 +168,9 @@ function describeDroppedContent(value: object): string | undefined {
   if (kind === 'Date') return Number.isNaN((value as Date).getTime()) ? 'an invalid date' : undefined;
   if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
   if (kind === 'Number' && !Number.isFinite(Number(value))) return String(Number(value));
-  if (BOXES.has(kind)) return undefined;
-  const isLost = kind === 'Error' || ArrayBuffer.isView(value) || Object.keys(value).length === 0;
-  return isLost ? `an object of type ${kind}` : undefined;
+  if (BOXED_PRIMITIVE_TAGS.has(kind)) return undefined;
+  const isContentDropped = kind === 'Error' || ArrayBuffer.isView(value) || Object.keys(value).length === 0;
+  return isContentDropped ? `an object of type ${kind}` : undefined;
 }
 
 /**
@@ -186,7 +187,7 @@ function describeAlteration(value: object): string | undefined {
   if (kind === 'Date') return 'a Date, which is read back as a string. If you mean that, store `toISOString()` of it.';
   if (kind === 'URL' || kind.startsWith('Temporal.'))
     return `a ${kind}, which is read back as a string. If you mean that, store \`toString()\` of it.`;
-  if (BOXES.has(kind) || typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
+  if (BOXED_PRIMITIVE_TAGS.has(kind) || typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
   if (kind === 'Object' && Object.keys(value).length > 0) return undefined;
   return 'an object with getters or hidden content, of which only the public fields are stored. Give its class a `toJSON` method.';
 }
@@ -200,8 +201,8 @@ function warn(state: SerializeState, path: string, what: string): void {
   warnOnce(what, `${describeLocation(state, path)} is ${what}`);
 }
 
-const BIGINT = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
-const ROUNDED = 'Read with the option `parse: parseExact` to tell them apart.';
+const BIGINT_WARNING = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
+const ROUNDING_ADVICE = 'Read with the option `parse: parseExact` to tell them apart.';
 
 function reject(state: SerializeState, path: string, what: string, advice = 'JSON cannot hold that.'): never {
   throw invalid(state.name, `${describeLocation(state, path)} is ${what}. ${advice}`);

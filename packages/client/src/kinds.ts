@@ -4,13 +4,13 @@ import { MeridianRequestError } from './errors.ts';
 import { exactTextOf } from './exact-json.ts';
 
 /** What a validator returns for an invalid value. */
-const WRONG: unique symbol = Symbol('wrong');
+const INVALID: unique symbol = Symbol('wrong');
 
 export interface Kind<Value> {
   /** Completes the error message "It must be ...". */
   readonly what: string;
-  /** Converts `given` to its plain value, or returns `WRONG`. */
-  readonly take: (given: unknown) => Value | typeof WRONG;
+  /** Converts `given` to its plain value, or returns `INVALID`. */
+  readonly take: (given: unknown) => Value | typeof INVALID;
 }
 
 /**
@@ -19,7 +19,7 @@ export interface Kind<Value> {
  */
 export function taken<Value>(name: string, given: unknown, { what, take }: Kind<Value>): Value {
   const value = take(given);
-  if (value === WRONG) throw refusal(name, `\`${name}\` must be ${what}`);
+  if (value === INVALID) throw refusal(name, `\`${name}\` must be ${what}`);
   return value;
 }
 
@@ -30,7 +30,7 @@ export function refusal(parameter: string, detail: string): MeridianRequestError
 
 /** A kind that accepts, without conversion, the values that satisfy `fits`. */
 export function fitting<Value>(what: string, fits: (given: unknown) => boolean): Kind<Value> {
-  return { what, take: (given) => (fits(given) ? (given as Value) : WRONG) };
+  return { what, take: (given) => (fits(given) ? (given as Value) : INVALID) };
 }
 
 /** Makes a kind optional: `null` and the values in `others` count as not given. */
@@ -45,10 +45,10 @@ const DECIMAL = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
 export const NUMBER: Kind<number> = {
   what: 'a number.',
   take: (given) => {
-    const value = unwrapped(given);
-    if (typeof value === 'number') return Number.isFinite(value) ? value : WRONG;
+    const value = primitiveOf(given);
+    if (typeof value === 'number') return Number.isFinite(value) ? value : INVALID;
     const isNumeric = typeof value === 'bigint' || (typeof value === 'string' && DECIMAL.test(value));
-    return isNumeric && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? Number(value) : WRONG;
+    return isNumeric && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? Number(value) : INVALID;
   },
 };
 
@@ -68,16 +68,16 @@ export const TTL: Kind<number | null> = {
 export const TEXT: Kind<string> = {
   what: 'a string of valid Unicode.',
   take: (given) => {
-    const value = unwrapped(given);
-    if (typeof value === 'string') return value.isWellFormed() ? value : WRONG;
-    return typeof value === 'bigint' || Number.isFinite(value) ? String(value) : WRONG;
+    const value = primitiveOf(given);
+    if (typeof value === 'string') return value.isWellFormed() ? value : INVALID;
+    return typeof value === 'bigint' || Number.isFinite(value) ? String(value) : INVALID;
   },
 };
 
 /** A key prefix or a range bound. Objects are rejected, because their string form would select unintended keys. */
 export const BOUND: Kind<string> = {
   what: "a string of valid Unicode. Join the parts of a key yourself, as in 'users/7/'.",
-  take: (given) => (typeof given === 'object' ? WRONG : TEXT.take(given)),
+  take: (given) => (typeof given === 'object' ? INVALID : TEXT.take(given)),
 };
 
 export const TIME: Kind<string | null> = {
@@ -93,11 +93,11 @@ export const HEADER: Kind<string> = {
   what: 'a string that a header can carry: one line of Latin-1 characters.',
   take: (given) => {
     const text = TEXT.take(given);
-    if (text === WRONG) return WRONG;
+    if (text === INVALID) return INVALID;
     let [start, end] = [0, text.length];
     while (start < end && BLANKS.includes(text.charAt(start))) start++;
     while (start < end && BLANKS.includes(text.charAt(end - 1))) end--;
-    return LATIN_1_LINE.test(text.slice(start, end)) ? text.slice(start, end) : WRONG;
+    return LATIN_1_LINE.test(text.slice(start, end)) ? text.slice(start, end) : INVALID;
   },
 };
 
@@ -109,15 +109,15 @@ export const FLAG: Kind<boolean> = {
   what: 'true or false.',
   take: (given) => {
     if (typeof given === 'boolean') return given;
-    if (typeof given !== 'string' && typeof given !== 'number') return WRONG;
-    return YES.test(String(given)) || (NO.test(String(given)) ? false : WRONG);
+    if (typeof given !== 'string' && typeof given !== 'number') return INVALID;
+    return YES.test(String(given)) || (NO.test(String(given)) ? false : INVALID);
   },
 };
 
 /** A stricter `FLAG`, for options that have never accepted a word such as `'yes'`. */
 export const BOOLEAN: Kind<boolean> = {
   what: FLAG.what,
-  take: (given) => (given && given !== true ? WRONG : FLAG.take(given)),
+  take: (given) => (given && given !== true ? INVALID : FLAG.take(given)),
 };
 
 export const SESSION: Kind<boolean | string> = {
@@ -125,6 +125,7 @@ export const SESSION: Kind<boolean | string> = {
   take: (given) => (typeof given === 'string' ? HEADER.take(given) : FLAG.take(given)),
 };
 
+/** The option `receipt`: whether to request a report of how each request was served, or a function that receives it. */
 export const RECEIPT: Kind<unknown> = {
   what: 'true, false or a function.',
   take: (given) => (typeof given === 'function' ? given : FLAG.take(given)),
@@ -134,16 +135,16 @@ export const RECEIPT: Kind<unknown> = {
 export const ENDPOINT: Kind<string> = {
   what: 'one URL without a query, such as http://127.0.0.1:8001. Name several nodes in `endpoints`.',
   take: (given) => {
-    const text = unwrapped(given);
-    return typeof text === 'string' && !/[?#]/.test(text) ? TEXT.take(text) : WRONG;
+    const text = primitiveOf(given);
+    return typeof text === 'string' && !/[?#]/.test(text) ? TEXT.take(text) : INVALID;
   },
 };
 
 export const ENDPOINTS: Kind<readonly string[]> = {
   what: 'an array of URLs without a query.',
   take: (given) => {
-    const urls = Array.isArray(given) ? Array.from(given, ENDPOINT.take) : [WRONG];
-    return urls.every((url) => typeof url === 'string') ? urls : WRONG;
+    const urls = Array.isArray(given) ? Array.from(given, ENDPOINT.take) : [INVALID];
+    return urls.every((url) => typeof url === 'string') ? urls : INVALID;
   },
 };
 
@@ -164,10 +165,11 @@ export function tagOf(given: unknown): string {
 }
 
 /** The primitive value that an object represents, for a number from `parseExact`, a `Date`, a `URL`, or a library's decimal or id type. */
-function unwrapped(given: unknown): unknown {
+function primitiveOf(given: unknown): unknown {
   if (typeof given !== 'object' || given === null) return given;
-  const exact = exactTextOf(given);
-  if (exact !== undefined) return exact.startsWith('"') ? JSON.parse(exact) : DECIMAL.test(exact) && exact;
+  const exactText = exactTextOf(given);
+  if (exactText !== undefined)
+    return exactText.startsWith('"') ? JSON.parse(exactText) : DECIMAL.test(exactText) && exactText;
   const { toJSON } = given as { readonly toJSON?: unknown };
   if (typeof toJSON === 'function') return toJSON.call(given);
   return ['Number', 'String'].includes(tagOf(given)) ? given.valueOf() : ownTextOf(given);

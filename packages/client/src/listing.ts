@@ -19,7 +19,7 @@ export interface Listing {
   readonly maxItems: number;
 }
 
-type Given = ListRange &
+type ListArguments = ListRange &
   ReadOptions &
   Pick<ListAllRange, 'maxItems'> & { readonly batchSize?: number | undefined; readonly count?: number | undefined };
 
@@ -29,35 +29,36 @@ type Given = ListRange &
  */
 export function listingOf(method: string, range: ListRange | undefined, options: ReadOptions | undefined): Listing {
   if (!isRecord(range ?? {})) throw refusal('range', `\`${method}\` takes a range, such as \`{ prefix: 'user:' }\`.`);
-  const first = optionsOf<Given>(method, range, LIST_RANGE);
-  const second = optionsOf<Given>(method, options, LIST);
-  const given = <Name extends keyof Given>(name: Name): Given[Name] => second[name] ?? first[name] ?? undefined;
+  const rangeArgument = optionsOf<ListArguments>(method, range, LIST_RANGE);
+  const optionsArgument = optionsOf<ListArguments>(method, options, LIST);
+  const optionValue = <Name extends keyof ListArguments>(name: Name): ListArguments[Name] =>
+    optionsArgument[name] ?? rangeArgument[name] ?? undefined;
   // In the second argument, `limit` caps the whole listing, as in Deno KV. In the range, it is the page size.
-  const maxItems = given('maxItems') ?? second.limit ?? Number.POSITIVE_INFINITY;
+  const maxItems = optionValue('maxItems') ?? optionsArgument.limit ?? Number.POSITIVE_INFINITY;
   if (!(maxItems >= 0 && Math.floor(maxItems) === maxItems))
     throw refusal(
-      given('maxItems') === undefined ? 'limit' : 'maxItems',
+      optionValue('maxItems') === undefined ? 'limit' : 'maxItems',
       'The number of keys to list must be a whole number, 0 or more.',
     );
   return {
     range: {
-      prefix: given('prefix'),
-      start: given('start'),
-      end: given('end'),
-      reverse: given('reverse'),
-      values: given('values'),
-      sizes: given('sizes') || undefined,
-      conflicts: given('conflicts') || undefined,
+      prefix: optionValue('prefix'),
+      start: optionValue('start'),
+      end: optionValue('end'),
+      reverse: optionValue('reverse'),
+      values: optionValue('values'),
+      sizes: optionValue('sizes') || undefined,
+      conflicts: optionValue('conflicts') || undefined,
     },
     options: {
-      namespace: given('namespace'),
-      consistency: given('consistency'),
-      timeoutMs: given('timeoutMs'),
-      signal: given('signal'),
-      maxStalenessMs: given('maxStalenessMs'),
+      namespace: optionValue('namespace'),
+      consistency: optionValue('consistency'),
+      timeoutMs: optionValue('timeoutMs'),
+      signal: optionValue('signal'),
+      maxStalenessMs: optionValue('maxStalenessMs'),
     },
-    cursor: given('cursor'),
-    pageSize: given('pageSize') ?? given('batchSize') ?? given('count') ?? first.limit,
+    cursor: optionValue('cursor'),
+    pageSize: optionValue('pageSize') ?? optionValue('batchSize') ?? optionValue('count') ?? rangeArgument.limit,
     maxItems,
   };
 }
@@ -67,7 +68,10 @@ export function pageSizeOf({ pageSize, maxItems }: Listing): number | undefined 
   return Number.isFinite(maxItems) ? Math.min(pageSize ?? PAGE_SIZE_MAX, maxItems) : pageSize;
 }
 
-/** @deprecated Listings check their own bounds. */
+/**
+ * Throws unless `bound` is a valid key prefix or range bound. `taken` runs the validator.
+ * @deprecated Listings check their own bounds.
+ */
 export function checkBound(name: string, bound: unknown): void {
   taken(name, bound, BOUND);
 }

@@ -14,14 +14,14 @@ import { TURN, type WithTurn } from './turn.ts';
 import type { ReadEntry, Written } from './types.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
 
-const TTL_SECONDS = 15;
+const DEFAULT_TTL_SECONDS = 15;
 /**
  * The holder treats the lock as lost this long before the TTL ends, because nodes judge expiry by
  * their own clocks. The margin is at most a third of the TTL.
  */
 const MARGIN_MS_MAX = 2_000;
 /** How long one long poll waits for the lock to become free. A stopped node is detected after that. */
-const HOLD_MS = 5_000;
+const LONG_POLL_MS = 5_000;
 const RETRY_MS = 250;
 /** How often a holder checks whether its lock has expired. It polls because timers do not advance while the machine sleeps. */
 const EXPIRY_CHECK_MS = 250;
@@ -29,7 +29,7 @@ const REQUEST_MS_MAX = 10_000;
 /** The pause after a non-transient rejection, and between background attempts to remove a lock. */
 const SLOW_RETRY_MS = 1_000;
 /** A waiter warns if its requests have been failing for this long. */
-const SILENT_MS_MAX = 10_000;
+const WARN_AFTER_FAILING_MS = 10_000;
 /**
  * How long a failing call waits for the removal of a lock that it may have acquired, because the program may exit
  * after the call. The removal continues after that, but the caller need not wait for a hung node.
@@ -63,7 +63,7 @@ export async function withLock<Result>(
   options: LockOptions,
   work: (lock: HeldLock) => Result | Promise<Result>,
 ): Promise<Result> {
-  const { ttlSeconds = TTL_SECONDS, waitMs = Number.POSITIVE_INFINITY, signal } = options;
+  const { ttlSeconds = DEFAULT_TTL_SECONDS, waitMs = Number.POSITIVE_INFINITY, signal } = options;
   if (typeof work !== 'function')
     throw refusal(
       'work',
@@ -77,7 +77,7 @@ export async function withLock<Result>(
   const acquiring = lock.acquire(waitMs, signal);
   const fence = await unlessAborted(acquiring, signal).catch(async (error: unknown) => {
     const release = () => lock.release();
-    await atMost(CLEAN_UP_MS_MAX, acquiring.then(release, release));
+    await waitAtMost(CLEAN_UP_MS_MAX, acquiring.then(release, release));
     throw needsStrongNamespace(error) ?? error;
   });
   try {
@@ -98,7 +98,7 @@ function unlessAborted<Result>(promise: Promise<Result>, signal: AbortSignal | u
   });
 }
 
-function atMost(ms: number, promise: Promise<void>): Promise<void> {
+function waitAtMost(ms: number, promise: Promise<void>): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, ms);
     void promise.finally(() => {
@@ -119,7 +119,7 @@ function needsStrongNamespace(error: unknown): MeridianRequestError | undefined 
 /**
  * A lock: a key with a TTL, whose value identifies the holder. The TTL is counted from when a request was
  * sent, which is before any node started counting. No request has an idempotency key, because nodes retain only a
- * thousand of those per stored key. After a write with an unknown outcome, a read shows who holds the lock.
+ * thousand idempotency keys per key. After a write with an unknown outcome, a read shows who holds the lock.
  */
 class Lock {
   readonly #key: LockedKey;
@@ -128,20 +128,23 @@ class Lock {
   readonly #safeMs: number;
   /** The timeout per request, short enough to leave time to try another node if one hangs. */
   readonly #requestMs: number;
-  readonly #holder = randomHex(16);
-  readonly #warned = new Set<string>();
-  readonly #lost = new AbortController();
-  readonly #released = new AbortController();
+  readonly #holderId = randomHex(16);
+  readonly #shownWarnings = new Set<string>();
+  readonly #lossController = new AbortController();
+  readonly #releaseController = new AbortController();
   /** The ETag of the last version known to belong to this holder. */
   #etag: string | undefined;
-  /** The time since sending the request that created or last renewed the lock, or the first request that may have created it. */
+  /**
+   * The time since sending the request that created or last renewed the lock, or the first request that may have
+   * created it. `undefined` as long as no request can have created the lock.
+   */
   #age: (() => number) | undefined;
   /**
    * The time since the last create request ended with an unknown outcome. A node may still apply that request until its timeout expires.
    */
-  #sinceDoubt: (() => number) | undefined;
+  #msSinceUncertainCreate: (() => number) | undefined;
   /** The error of the last renewal, if it failed. */
-  #failure: unknown;
+  #renewalError: unknown;
   #lossTimer: ReturnType<typeof setTimeout> | undefined;
   #renewing: Promise<void> | undefined;
   /** Set once this waiter has joined the lock's queue. */
@@ -155,7 +158,7 @@ class Lock {
   }
 
   get lost(): AbortSignal {
-    return this.#lost.signal;
+    return this.#lossController.signal;
   }
 
   /** Acquires the lock, and returns the fencing token. Once a node has responded, it keeps retrying through outages. */
@@ -169,8 +172,8 @@ class Lock {
         if (fence !== undefined) return fence;
         [hasResponded, failingForMs] = [true, undefined];
         if (waitedMs() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
-        this.#reservation = { [TURN]: this.#holder };
-        await this.#key.untilTurn(Math.min(HOLD_MS, waitMs - waitedMs()), {
+        this.#reservation = { [TURN]: this.#holderId };
+        await this.#key.untilTurn(Math.min(LONG_POLL_MS, waitMs - waitedMs()), {
           ...this.#optionsOfRequest(signal),
           ...this.#reservation,
         });
@@ -178,7 +181,7 @@ class Lock {
         hasResponded ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
         if (!isTransient(error) || !hasResponded || waitedMs() >= waitMs) throw error;
         failingForMs ??= stopwatch();
-        if (failingForMs() >= SILENT_MS_MAX)
+        if (failingForMs() >= WARN_AFTER_FAILING_MS)
           this.#warn(
             'cannot be taken because the requests to acquire it keep failing. The client is still retrying',
             error,
@@ -190,7 +193,7 @@ class Lock {
 
   /** Makes one attempt to create the key. Returns the fencing token, or `undefined` if the lock was not acquired. */
   async #tryAcquire(signal: AbortSignal | undefined): Promise<number | undefined> {
-    const [age, wasInDoubt] = [stopwatch(), this.#age !== undefined];
+    const [age, mayHaveCreatedEarlier] = [stopwatch(), this.#age !== undefined];
     let head: Written['head'] | undefined;
     try {
       // Not abortable: the node could still create the lock after an abort, and the cleanup must wait for that.
@@ -199,17 +202,17 @@ class Lock {
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
         ...this.#reservation,
-        // The first attempt waits in the client's request queue like any call. Later attempts skip it, or they
-        // would delay the lock's other waiters too.
+        // The first attempt waits in the client's request queue like any call. Later attempts hold a place in the
+        // lock's queue, so they skip the client's: a delay would hold up the waiters behind them too.
         [SKIPS_QUEUE]: this.#reservation !== undefined,
       } as const;
-      ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
+      ({ head } = await this.#key.create({ holder: this.#holderId }, conditions));
       this.#age = age;
     } catch (error) {
-      if (mayBeApplied(error)) [this.#age, this.#sinceDoubt] = [this.#age ?? age, stopwatch()];
+      if (mayBeApplied(error)) [this.#age, this.#msSinceUncertainCreate] = [this.#age ?? age, stopwatch()];
       if (!isConditionFailure(error)) throw error;
       // The key exists. An earlier attempt whose response was lost may have created it for this holder.
-      head = wasInDoubt ? await this.#ownHead(this.#optionsOfRequest(signal)) : undefined;
+      head = mayHaveCreatedEarlier ? await this.#readHeadIfHolder(this.#optionsOfRequest(signal)) : undefined;
     }
     if (!head) return undefined;
     if (head.version === undefined)
@@ -226,33 +229,34 @@ class Lock {
   }
 
   /** Reads the key, and returns its ETag and version if its value names this holder. */
-  async #ownHead(options: RequestOptions): Promise<Written['head'] | undefined> {
+  async #readHeadIfHolder(options: RequestOptions): Promise<Written['head'] | undefined> {
     const entry = await this.#key.read(options);
-    return (entry?.value as { readonly holder?: unknown } | null | undefined)?.holder === this.#holder
+    return (entry?.value as { readonly holder?: unknown } | null | undefined)?.holder === this.#holderId
       ? entry?.head
       : undefined;
   }
 
+  /** How much longer the holder may rely on the lock. */
   #leftMs(): number {
     return this.#safeMs - (this.#age?.() ?? Number.POSITIVE_INFINITY);
   }
 
   #watchTtl(): void {
     clearTimeout(this.#lossTimer);
-    const checkExpiry = (): void => (this.#leftMs() > 0 ? this.#watchTtl() : this.#loseByTime());
+    const checkExpiry = (): void => (this.#leftMs() > 0 ? this.#watchTtl() : this.#markLostByExpiry());
     this.#lossTimer = setTimeout(checkExpiry, timerDelayMs(Math.min(EXPIRY_CHECK_MS, this.#leftMs())));
   }
 
   async #keepRenewing(): Promise<void> {
-    const signal = AbortSignal.any([this.#released.signal, this.lost]);
+    const signal = AbortSignal.any([this.#releaseController.signal, this.lost]);
     while (!signal.aborted) {
       try {
         await pause(timerDelayMs(Math.max(RETRY_MS / 5, this.#leftMs() - (this.#safeMs * 2) / 3)), signal);
-        if (this.#leftMs() <= 0) this.#loseByTime();
+        if (this.#leftMs() <= 0) this.#markLostByExpiry();
         // The release does not abort an in-flight renewal, because it needs the renewal's ETag.
         else if (!(await this.#renew(this.lost))) this.#lose('Its key has expired, or somebody else has changed it.');
         else if (!signal.aborted) this.#watchTtl();
-        this.#failure = undefined;
+        this.#renewalError = undefined;
       } catch (error) {
         if (!signal.aborted) await this.#afterFailedRenewal(error, signal);
       }
@@ -264,7 +268,7 @@ class Lock {
    * the renewal is retried until the lock is lost.
    */
   async #afterFailedRenewal(error: unknown, signal: AbortSignal): Promise<void> {
-    this.#failure = error;
+    this.#renewalError = error;
     if (isTransient(error)) return;
     if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND')
       return this.#lose('Its namespace is gone.');
@@ -281,7 +285,7 @@ class Lock {
         .touch(this.#ttlSeconds, { ...options, ifMatch: this.#etag })
         .catch(ignoreConditionFailure);
       if (written) this.#age = age;
-      this.#etag = (written?.head ?? (await this.#ownHead(options)))?.etag;
+      this.#etag = (written?.head ?? (await this.#readHeadIfHolder(options)))?.etag;
       if (written || this.#etag === undefined) return written !== undefined;
     }
   }
@@ -290,14 +294,16 @@ class Lock {
     return { signal, timeoutMs: this.#requestMs, [SKIPS_QUEUE]: true };
   }
 
-  #loseByTime(): void {
-    const why = this.#failure === undefined ? '' : ` (${messageOf(this.#failure)})`;
+  #markLostByExpiry(): void {
+    const why = this.#renewalError === undefined ? '' : ` (${messageOf(this.#renewalError)})`;
     this.#lose(`It could not be renewed in time${why}.`);
   }
 
   #lose(why: string): void {
     const error = this.#error('LOCK_LOST', `The lock is lost. ${why} Somebody else may hold it now.`);
-    this.#lost.abort(this.#failure === undefined ? error : Object.assign(error, { cause: this.#failure }));
+    this.#lossController.abort(
+      this.#renewalError === undefined ? error : Object.assign(error, { cause: this.#renewalError }),
+    );
   }
 
   /**
@@ -305,16 +311,17 @@ class Lock {
    * @throws LOCK_LOST
    */
   ensureHeld(): void {
-    if (this.#leftMs() <= 0) this.#loseByTime();
+    if (this.#leftMs() <= 0) this.#markLostByExpiry();
     this.lost.throwIfAborted();
   }
 
   /** Never rejects: a lock that cannot be deleted expires. */
   async release(): Promise<void> {
-    this.#released.abort();
+    this.#releaseController.abort();
     clearTimeout(this.#lossTimer);
     await this.#renewing;
-    // Leaves the lock's queue, so that later waiters need not wait for this one.
+    // If the lock was never acquired (`#renewing` is unset), leaves its queue, so that later waiters need not wait for
+    // this one. A wait of 0 ms gives up the reservation.
     if (this.#reservation && !this.#renewing)
       void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#reservation }).catch(() => undefined);
     if (this.#age === undefined) return;
@@ -329,10 +336,14 @@ class Lock {
    * a request with an unknown outcome may still create the lock.
    */
   async #keepRemoving(first: Failure | undefined): Promise<void> {
-    const [since, lateMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
-    const mayStillBeCreated = (): boolean => (this.#sinceDoubt?.() ?? lateMs) < lateMs;
+    const [elapsedMs, requestLifetimeMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
+    const mayStillBeCreated = (): boolean =>
+      (this.#msSinceUncertainCreate?.() ?? requestLifetimeMs) < requestLifetimeMs;
     let failure = first;
-    for (let isInDoubt = mayStillBeCreated(); failure ? isTransient(failure.error) && since() < lateMs : isInDoubt; ) {
+    for (
+      let isInDoubt = mayStillBeCreated();
+      failure ? isTransient(failure.error) && elapsedMs() < requestLifetimeMs : isInDoubt;
+    ) {
       await pause(SLOW_RETRY_MS, undefined);
       isInDoubt = mayStillBeCreated();
       failure = await this.#remove();
@@ -344,7 +355,7 @@ class Lock {
   async #remove(knownEtag?: string): Promise<Failure | undefined> {
     const options = this.#optionsOfRequest(undefined);
     try {
-      const etag = knownEtag ?? (await this.#ownHead(options))?.etag;
+      const etag = knownEtag ?? (await this.#readHeadIfHolder(options))?.etag;
       if (etag !== undefined) await this.#key.delete({ ...options, ifMatch: etag });
       return undefined;
     } catch (error) {
@@ -354,8 +365,8 @@ class Lock {
 
   /** Warns once per `lock` call, not once per process: the next failure may be days later. */
   #warn(what: string, error: unknown): void {
-    if (this.#warned.has(what)) return;
-    this.#warned.add(what);
+    if (this.#shownWarnings.has(what)) return;
+    this.#shownWarnings.add(what);
     console.warn(`Meridian: The lock ${JSON.stringify(this.#key.key)} ${what}: ${messageOf(error)}`);
   }
 

@@ -14,6 +14,7 @@ export function withDoubtsNamed(sender: Sender): Sender {
       return sender.endpoint;
     },
     send: async (request) => {
+      // A read, whose repetition has no effect, needs no marking.
       if (repeatedEffectOf(request) === 'none') return sender.send(request);
       const idempotencyKey = request.headers?.['idempotency-key'];
       const doubt = idempotencyKey === undefined ? {} : { idempotencyKey };
@@ -21,13 +22,16 @@ export function withDoubtsNamed(sender: Sender): Sender {
         const response = await sender.send(request);
         return outcomeOfAnswer(response) === 'unknown' ? { ...response, doubt } : response;
       } catch (error) {
-        throw isLost(error) ? Object.assign(error, doubt) : error;
+        throw isResponseLost(error) ? Object.assign(error, doubt) : error;
       }
     },
   };
 }
 
-/** @deprecated `Attempts` does this. */
+/**
+ * Wraps a sender to retry a write that has an idempotency key (a `keyed` request) once if its response is lost.
+ * @deprecated `Attempts` does this.
+ */
 export function withSecondTry(sender: Sender, defaultTimeoutMs: number): Sender {
   const node = { endpoint: sender.endpoint, attempt: (request: HttpRequest) => sender.send(request) };
   return {
@@ -40,6 +44,6 @@ export function withSecondTry(sender: Sender, defaultTimeoutMs: number): Sender 
   };
 }
 
-function isLost(error: unknown): error is MeridianUnreachableError {
+function isResponseLost(error: unknown): error is MeridianUnreachableError {
   return error instanceof MeridianUnreachableError && error.wasSent;
 }

@@ -1,4 +1,5 @@
-// Maps each client option to its runtime validator (its kind).
+// Maps each client option to its runtime validator (its kind). `fitting(description, test)` builds a validator from a
+// predicate. `optional(kind, ...values)` also accepts `null` and these values, as not given. `taken` runs a validator.
 
 import {
   BOOLEAN,
@@ -37,7 +38,7 @@ const CA_CERTIFICATES = fitting('the PEM text of a certificate, or an array of t
   [given].flat().every(isPem),
 );
 /** Accepts anything here. The only code that uses such an option validates it, and rejects it by name with its own error. */
-const CHECKED_IN_USE = fitting('anything.', () => true);
+const VALIDATED_LATER = fitting('anything.', () => true);
 
 /**
  * The kind of each option, which is the same in every call that takes it. Conditions and the bounds `min` and `max` are
@@ -47,7 +48,7 @@ const CHECKED_IN_USE = fitting('anything.', () => true);
 const KINDS = {
   endpoint: optional(ENDPOINT),
   endpoints: optional(ENDPOINTS),
-  token: CHECKED_IN_USE,
+  token: VALIDATED_LATER,
   session: optional(SESSION),
   maxInFlight: optional(LIMIT),
   autoBatch: optional(BOOLEAN),
@@ -58,7 +59,7 @@ const KINDS = {
   ca: optional(CA_CERTIFICATES),
   clientCertificate: optional(fitting('`{ certificate, key }`, both as PEM text.', isRecord), false),
 
-  namespace: CHECKED_IN_USE,
+  namespace: VALIDATED_LATER,
   consistency: optional(TEXT),
   timeoutMs: optional(NUMBER),
   signal: optional(SIGNAL),
@@ -83,6 +84,7 @@ const KINDS = {
   whole: optional(BOOLEAN),
   merge: optional(COMBINER, false),
 
+  // `BOUND` accepts a string that selects keys: a key, a prefix, or one end of a range.
   key: BOUND,
   prefix: optional(BOUND),
   start: optional(BOUND),
@@ -108,7 +110,7 @@ const KINDS = {
   progressMs: optional(NUMBER),
   onError: optional(FUNCTION, false),
 
-  roles: CHECKED_IN_USE,
+  roles: VALIDATED_LATER,
   purge: optional(FLAG),
   replace: optional(FLAG),
   repeated: optional(FLAG),

@@ -55,7 +55,9 @@ export interface ClientOptions {
    * when written back. `parseExact` keeps the exact text of all numbers.
    */
   readonly parse?: ((text: string) => unknown) | undefined;
-  /** The default for the option `whole` of `update`. */
+  /**
+   * The default for the option `whole` of `update`: whether it writes the whole value instead of the changed fields.
+   */
   readonly whole?: boolean | undefined;
   /** A custom `fetch` for all requests. Without it, they go through the global `fetch` if a framework or a mock has replaced that. */
   readonly fetch?: typeof fetch | undefined;

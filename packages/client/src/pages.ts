@@ -7,21 +7,22 @@ import type { ListPage } from './types.ts';
  * as after a change of its secret, the listing resumes from the last key.
  */
 export async function* pagesOf<Value>(
-  first: Listing,
+  initialListing: Listing,
   read: (listing: Listing) => Promise<ListPage<Value>>,
 ): AsyncGenerator<ListPage<Value>, void, void> {
   let lastKey: string | undefined;
-  for (let listing = first; listing.maxItems > 0; ) {
+  for (let listing = initialListing; listing.maxItems > 0; ) {
     let page: ListPage<Value>;
     try {
       page = await read(listing);
     } catch (error) {
-      const isOwnCursor = listing.cursor !== undefined && listing.cursor !== first.cursor;
-      if (!isOwnCursor || !(error instanceof MeridianRequestError) || error.code !== 'INVALID_CURSOR') throw error;
-      listing = lastKey === undefined ? first : resumedFrom(lastKey, listing);
-      const again = await read(listing);
+      const isCursorFromEarlierPage = listing.cursor !== undefined && listing.cursor !== initialListing.cursor;
+      if (!isCursorFromEarlierPage || !(error instanceof MeridianRequestError) || error.code !== 'INVALID_CURSOR')
+        throw error;
+      listing = lastKey === undefined ? initialListing : resumedFrom(lastKey, listing);
+      const resumedPage = await read(listing);
       // A range includes its start, so the last key is filtered out.
-      page = { ...again, items: again.items.filter(({ key }) => key !== lastKey) };
+      page = { ...resumedPage, items: resumedPage.items.filter(({ key }) => key !== lastKey) };
     }
     lastKey = page.items.at(-1)?.key ?? lastKey;
     yield page;

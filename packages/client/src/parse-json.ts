@@ -24,13 +24,13 @@ export const parseJson: (text: string, reviver?: Reviver) => unknown = misreadsN
  * does not receive the real names of these fields.
  */
 export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
-  // This also reports a syntax error at its true position.
+  // Parsing the original text first also reports a syntax error at its true position.
   const parsed: unknown = JSON.parse(text, reviver);
   if (!text.includes('\\')) return parsed;
   // The marker is random, so no existing name can contain it.
   const mark = `${Math.random()}:`;
   const names = new Map<string, string>();
-  let [plain, copiedUpTo] = ['', 0];
+  let [rewrittenText, copiedUpTo] = ['', 0];
   for (let start = text.indexOf('"'); start >= 0; ) {
     const end = endOfString(text, start + 1);
     const source = text.slice(start, end);
@@ -38,12 +38,12 @@ export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
     if (BLANKS_AND_COLON.test(text) && source.includes('\\')) {
       const placeholder = `${mark}${names.size}`;
       names.set(placeholder, JSON.parse(source));
-      [plain, copiedUpTo] = [`${plain}${text.slice(copiedUpTo, start)}"${placeholder}"`, end];
+      [rewrittenText, copiedUpTo] = [`${rewrittenText}${text.slice(copiedUpTo, start)}"${placeholder}"`, end];
     }
     start = text.indexOf('"', end);
   }
   if (names.size === 0) return parsed;
-  return JSON.parse(plain + text.slice(copiedUpTo), (name, value: unknown) => {
+  return JSON.parse(rewrittenText + text.slice(copiedUpTo), (name, value: unknown) => {
     const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
     const restored = isObject
       ? Object.fromEntries(Object.entries(value).map(([key, field]) => [names.get(key) ?? key, field]))

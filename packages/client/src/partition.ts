@@ -15,9 +15,9 @@ const SECRET_HEX =
 const SECRET = new DataView(Uint8Array.from(SECRET_HEX.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16)).buffer);
 const [PRIME, MIX_1, MIX_2] = [0x9e3779b185ebca87n, 0x165667919e3779f9n, 0x9fb21c651e98df25n];
 
-const low = (number: bigint): bigint => BigInt.asUintN(64, number);
-const secret = (at: number): bigint => SECRET.getBigUint64(at, true);
-const rotated = (number: bigint, bits: bigint): bigint => low(number << bits) | (number >> (64n - bits));
+const low64Bits = (number: bigint): bigint => BigInt.asUintN(64, number);
+const secretWordAt = (at: number): bigint => SECRET.getBigUint64(at, true);
+const rotateLeft = (number: bigint, bits: bigint): bigint => low64Bits(number << bits) | (number >> (64n - bits));
 
 /** `undefined` for a key that is too long. */
 export function partitionOf(namespaceId: string, key: string): number | undefined {
@@ -29,40 +29,44 @@ export function partitionOf(namespaceId: string, key: string): number | undefine
 }
 
 function hash4To8Bytes(input: DataView, length: number): bigint {
-  const joined = (BigInt(input.getUint32(0, true)) << 32n) | BigInt(input.getUint32(length - 4, true));
-  let hash = joined ^ secret(8) ^ secret(16);
-  hash = low((hash ^ rotated(hash, 49n) ^ rotated(hash, 24n)) * MIX_2);
-  hash = low((hash ^ ((hash >> 35n) + BigInt(length))) * MIX_2);
+  const combinedWords = (BigInt(input.getUint32(0, true)) << 32n) | BigInt(input.getUint32(length - 4, true));
+  let hash = combinedWords ^ secretWordAt(8) ^ secretWordAt(16);
+  hash = low64Bits((hash ^ rotateLeft(hash, 49n) ^ rotateLeft(hash, 24n)) * MIX_2);
+  hash = low64Bits((hash ^ ((hash >> 35n) + BigInt(length))) * MIX_2);
   return hash ^ (hash >> 28n);
 }
 
 function hash9To16Bytes(input: DataView, length: number): bigint {
-  const first = input.getBigUint64(0, true) ^ secret(24) ^ secret(32);
-  const last = input.getBigUint64(length - 8, true) ^ secret(40) ^ secret(48);
-  const swapped = input.getBigUint64(0) ^ SECRET.getBigUint64(24) ^ SECRET.getBigUint64(32);
-  return avalanche(BigInt(length) + swapped + last + folded(first, last));
+  const first = input.getBigUint64(0, true) ^ secretWordAt(24) ^ secretWordAt(32);
+  const last = input.getBigUint64(length - 8, true) ^ secretWordAt(40) ^ secretWordAt(48);
+  const byteSwappedFirst = input.getBigUint64(0) ^ SECRET.getBigUint64(24) ^ SECRET.getBigUint64(32);
+  return avalanche(BigInt(length) + byteSwappedFirst + last + multiplyAndFold(first, last));
 }
 
 function hash17To240Bytes(input: DataView, length: number): bigint {
-  const mixed = (at: number, secretAt: number): bigint =>
-    folded(input.getBigUint64(at, true) ^ secret(secretAt), input.getBigUint64(at + 8, true) ^ secret(secretAt + 8));
+  const mix16Bytes = (at: number, secretAt: number): bigint =>
+    multiplyAndFold(
+      input.getBigUint64(at, true) ^ secretWordAt(secretAt),
+      input.getBigUint64(at + 8, true) ^ secretWordAt(secretAt + 8),
+    );
   let sum = BigInt(length) * PRIME;
   if (length <= 128) {
-    for (let at = 0; 2 * at < length; at += 16) sum += mixed(at, 2 * at) + mixed(length - at - 16, 2 * at + 16);
+    for (let at = 0; 2 * at < length; at += 16)
+      sum += mix16Bytes(at, 2 * at) + mix16Bytes(length - at - 16, 2 * at + 16);
     return avalanche(sum);
   }
-  for (let at = 0; at < 128; at += 16) sum += mixed(at, at);
+  for (let at = 0; at < 128; at += 16) sum += mix16Bytes(at, at);
   sum = avalanche(sum);
-  for (let at = 128; at + 16 <= length; at += 16) sum += mixed(at, at - 125);
-  return avalanche(sum + mixed(length - 16, 119));
+  for (let at = 128; at + 16 <= length; at += 16) sum += mix16Bytes(at, at - 125);
+  return avalanche(sum + mix16Bytes(length - 16, 119));
 }
 
-function folded(one: bigint, other: bigint): bigint {
+function multiplyAndFold(one: bigint, other: bigint): bigint {
   const product = one * other;
-  return low(product) ^ (product >> 64n);
+  return low64Bits(product) ^ (product >> 64n);
 }
 
 function avalanche(sum: bigint): bigint {
-  const hash = low((low(sum) ^ (low(sum) >> 37n)) * MIX_1);
+  const hash = low64Bits((low64Bits(sum) ^ (low64Bits(sum) >> 37n)) * MIX_1);
   return hash ^ (hash >> 32n);
 }

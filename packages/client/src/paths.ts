@@ -13,14 +13,17 @@ declare const IS_PATH: unique symbol;
 export type Path = string & { readonly [IS_PATH]: true };
 
 /** The template tag for a `Path`. Only other paths can be interpolated, such as a `segment`. */
-export function path(fixed: TemplateStringsArray, ...parts: readonly Path[]): Path {
-  return fixed.reduce((text, next, at) => `${text}${parts[at - 1]}${next}`) as Path;
+export function path(literalParts: TemplateStringsArray, ...parts: readonly Path[]): Path {
+  return literalParts.reduce((text, next, at) => `${text}${parts[at - 1]}${next}`) as Path;
 }
 
 /** `fetch` would remove these from a path, and the request would go to another route. */
 const INVALID_SEGMENTS = ['', '.', '..'];
 
-/** @throws MeridianRequestError INVALID_PARAMETER */
+/**
+ * Validates the argument `name` as text (`taken`), and URL-encodes it as one path segment.
+ * @throws MeridianRequestError INVALID_PARAMETER
+ */
 export function segment(name: string, given: unknown): Path {
   const text = taken(name, given, TEXT);
   if (INVALID_SEGMENTS.includes(text)) throw refusal(name, `\`${name}\` cannot be "${text}".`);
@@ -28,12 +31,13 @@ export function segment(name: string, given: unknown): Path {
 }
 
 /** Caches the last result of `keysPath`. */
-let lastKeys: { readonly namespace: string; readonly path: Path } | undefined;
+let cachedKeysPath: { readonly namespace: string; readonly path: Path } | undefined;
 
 /** The path of a namespace's keys, with its trailing slash. */
 export function keysPath(namespace: string): Path {
-  if (lastKeys?.namespace !== namespace || !lastKeys) lastKeys = { namespace, path: path`${basePath(namespace)}/kv/` };
-  return lastKeys.path;
+  if (cachedKeysPath?.namespace !== namespace || !cachedKeysPath)
+    cachedKeysPath = { namespace, path: path`${basePath(namespace)}/kv/` };
+  return cachedKeysPath.path;
 }
 
 export function watchPath(namespace: string): Path {

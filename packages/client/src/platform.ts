@@ -15,8 +15,8 @@ export function platformFetch(): typeof fetch {
   if (globals === globalThis) return fetch;
   return (input, init) => {
     // Node rejects jsdom's abort signals.
-    const end = new globals.AbortController();
-    init?.signal?.addEventListener('abort', () => end.abort());
-    return globals.fetch(input, { ...init, signal: end.signal });
+    const abortController = new globals.AbortController();
+    init?.signal?.addEventListener('abort', () => abortController.abort());
+    return globals.fetch(input, { ...init, signal: abortController.signal });
   };
 }

@@ -22,8 +22,9 @@ const ALTERED_IN_PATHS = /(?:^|\/)\.{0,2}(?:\/|$)|[\\\p{Cc}]/u;
 
 /**
  * The request format that proxies neither retry nor alter. nginx retries a failed `PUT` or `DELETE` on the next node, and
- * the response to the duplicate would be wrong. Apache rejects `%2F` in a path. So such a write is sent as a `POST` with its
- * method in the query. A key stays in the path with unescaped slashes, or moves to the query, and `-` takes its place.
+ * the response to the duplicate would be wrong. So `PUT /kv/a` is sent as `POST /kv/a?method=PUT`.
+ * Apache rejects `%2F` in a path, so a key's slashes stay unescaped. A key that proxies would then alter, such as
+ * `a//b`, moves to the query, and `-` takes its place: `GET /kv/-?key=a%2F%2Fb`.
  * Older nodes must reject this format with a recognizable response. So it avoids the paths at which
  * they accept a `POST`: `/kv/` and `/kv/batch`.
  */

@@ -23,8 +23,8 @@ export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): Re
 }
 
 /**
- * Whether this write has an id and a ticket (a timestamp and epoch issued by a strong namespace). Any node can then
- * detect a duplicate of the write, and return its original result.
+ * Whether any node can detect a duplicate of this write, and return its original result. That needs a write id, which
+ * `identify` supplies, with a ticket: a strong namespace's permission to retry. Only then is `repeated` set to `same`.
  */
 export function isRetryable({ identify, repeated }: HttpRequest): boolean {
   return identify !== undefined && repeated === 'same';
@@ -39,11 +39,13 @@ export function outcomeOfAnswer(response: HttpAnswer): Outcome {
 export function outcomeOfCode(code: string): Outcome {
   // A proxy may send this response after forwarding the request, so only a node's error codes are trusted.
   if (!isErrorCode(code)) return 'unknown';
+  // The code's advice to clients: `retry` now, retry `later`, or `check` first whether the write was applied.
   const { retry } = ERRORS[code];
   if (retry === 'retry' || retry === 'later') return 'not-applied';
   return retry === 'check' ? 'unknown' : 'decided';
 }
 
+/** The outcome of a request that threw. A *framework signal* is what Next.js throws from `fetch` instead of sending. */
 export function outcomeOfError(error: unknown): Outcome {
   const isUnsent = error instanceof MeridianUnreachableError ? !error.wasSent : isFrameworkSignal(error);
   return isUnsent ? 'not-applied' : 'unknown';

@@ -1,19 +1,22 @@
 import { pause } from './patience.ts';
 
-/** The maximum wait per call ahead in the queue. An edge runtime may have dropped that call, or it may itself be waiting for this call. */
+/**
+ * The maximum wait per earlier call in the queue. An earlier call may never finish: an edge runtime may have dropped
+ * it, or its callback may be waiting for the later call.
+ */
 const WAIT_PER_CALL_MS_MAX = 1_000;
 
 /** Serializes the retries of a client's calls that lost a race for a key, so that they do not race each other again. */
 export class RetryQueue {
   readonly #queues = new Map<string, Set<Promise<void>>>();
 
-  /** Runs `work` after the earlier calls with this name, or once the wait times out. */
+  /** Runs `work` after the earlier calls with this `name`, which identifies the key, or once the wait times out. */
   async run<Result>(name: string, signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
     const queue = this.#queues.get(name) ?? new Set();
     const [previous, waitMs] = [[...queue].at(-1), WAIT_PER_CALL_MS_MAX * queue.size];
-    let leave = (): void => undefined;
+    let markFinished = (): void => undefined;
     const finished = new Promise<void>((resolve) => {
-      leave = resolve;
+      markFinished = resolve;
     });
     this.#queues.set(name, queue.add(finished));
     try {
@@ -25,18 +28,18 @@ export class RetryQueue {
     } finally {
       queue.delete(finished);
       if (queue.size === 0 && this.#queues.get(name) === queue) this.#queues.delete(name);
-      leave();
+      markFinished();
     }
   }
 }
 
 async function untilSettled(previous: Promise<void>, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
   signal?.throwIfAborted();
-  const ending = new AbortController();
-  const end = (): void => ending.abort();
+  const waitController = new AbortController();
+  const end = (): void => waitController.abort();
   signal?.addEventListener('abort', end);
   void previous.then(end);
-  await pause(waitMs, ending.signal).catch(() => undefined);
+  await pause(waitMs, waitController.signal).catch(() => undefined);
   signal?.removeEventListener('abort', end);
   signal?.throwIfAborted();
 }

@@ -18,7 +18,7 @@ export function uncachedRequests(): () => Uncached {
   return () => ({ options, headers: { 'meridian-nonce': nonce() } });
 }
 
-let nonces = 0;
+let nonceCount = 0;
 
 /**
  * A value that is unique per request. In Next.js it is built from a counter and the monotonic clock, because with
@@ -26,8 +26,8 @@ let nonces = 0;
  */
 function nonce(): string {
   if (!isInNextJs()) return randomHex(8);
-  nonces += 1;
-  return `${performance.timeOrigin}-${performance.now()}-${nonces}`;
+  nonceCount += 1;
+  return `${performance.timeOrigin}-${performance.now()}-${nonceCount}`;
 }
 
 export function isInNextJs(): boolean {
@@ -55,7 +55,7 @@ function acceptsCacheOption(): boolean {
 }
 
 /**
- * Whether a framework threw this from its `fetch` instead of sending the request. Next.js does so to detect
+ * Whether a framework threw this error from its `fetch` instead of sending the request. Next.js does so to detect
  * that a page cannot be prerendered, and recognizes only the exact object that it threw.
  */
 export function isFrameworkSignal(error: unknown): boolean {

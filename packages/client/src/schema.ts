@@ -5,7 +5,7 @@ import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
 const ISSUES_SHOWN = 3;
-const REPAIR =
+const REPAIR_ADVICE =
   'To repair it, call `update` without `schema` and return a value that fits, with the option `merge` if the key has siblings. If updates of two regions have mixed its fields, `whole: true` prevents that.';
 
 /**
@@ -29,7 +29,7 @@ export async function checked<Value>(
   throw new MeridianRequestError(
     422,
     'SCHEMA_MISMATCH',
-    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}${isWrite ? '' : `. ${REPAIR}`}`,
+    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}${isWrite ? '' : `. ${REPAIR_ADVICE}`}`,
     { key, issues },
   );
 }
@@ -40,14 +40,14 @@ export async function checkReadBack(schema: Schema<unknown>, value: unknown, key
 }
 
 /** Validates the value of an entry, and its siblings. */
-export async function checkedEntry<Value, Found extends Entry<Value> = Entry<Value>>(
+export async function checkedEntry<Value, EntryType extends Entry<Value> = Entry<Value>>(
   schema: Schema<Value>,
-  entry: Found,
+  entry: EntryType,
   key: string,
-): Promise<Found> {
-  const check = async <Seen extends { readonly value: unknown }>(seen: Seen) => ({
-    ...seen,
-    value: await checked(schema, seen.value, key, false),
+): Promise<EntryType> {
+  const check = async <ValueOrSibling extends { readonly value: unknown }>(valueOrSibling: ValueOrSibling) => ({
+    ...valueOrSibling,
+    value: await checked(schema, valueOrSibling.value, key, false),
   });
   return { ...(await check(entry)), ...(entry.siblings && { siblings: await Promise.all(entry.siblings.map(check)) }) };
 }

@@ -8,15 +8,15 @@ const SENT_LENGTH_MAX = 7_500;
 
 /**
  * Tracks what a client has read and written, as tokens signed by nodes. Usually this is one token, because a
- * response's token covers the request's token. Concurrent requests, and requests to several nodes, return tokens
- * that do not cover each other. These are all kept until a node merges them.
+ * response's token *covers* the request's token: it records at least the same writes. Concurrent requests, and requests
+ * to several nodes, return tokens that do not cover each other. These are all kept until a node merges them.
  */
 export class Session {
   #tokens: readonly string[];
   /** A cache of what each token covers, so that it is decoded only once. */
-  readonly #decoded = new Map<string, ReadonlyMap<string, number>>();
+  readonly #coverageByToken = new Map<string, ReadonlyMap<string, number>>();
   #sentLengthMax = SENT_LENGTH_MAX;
-  #ends = 0;
+  #endCount = 0;
   /**
    * Whether the session has ended because the cluster rejected its tokens, and the application does not know yet. It is
    * informed by an error from its next call at the level `session`.
@@ -52,20 +52,22 @@ export class Session {
     // If the request carried the whole session, the new token replaces all others.
     if (sent === this.text) {
       this.#tokens = [token];
-      this.#decoded.clear();
+      this.#coverageByToken.clear();
       return;
     }
-    // Otherwise there are two equivalent sets of tokens, one with `token` and one with `added`. The shorter is kept.
-    const covered = new Set(sent?.split(','));
-    const withFullToken = this.#latest([token, ...this.#tokens.filter((one) => !covered.has(one))]);
-    const withAddedToken = added === undefined ? withFullToken : this.#latest([...this.#tokens, added]);
+    // Otherwise the session has tokens that the request did not carry. Say it has A and B, and only A was sent. Then
+    // [token, B] and [A, B, added] record the same writes, and the shorter is kept.
+    const sentTokens = new Set(sent?.split(','));
+    const withFullToken = this.#minimalCover([token, ...this.#tokens.filter((one) => !sentTokens.has(one))]);
+    const withAddedToken = added === undefined ? withFullToken : this.#minimalCover([...this.#tokens, added]);
     this.#tokens = withAddedToken.join().length < withFullToken.join().length ? withAddedToken : withFullToken;
-    for (const known of this.#decoded.keys()) if (!this.#tokens.includes(known)) this.#decoded.delete(known);
+    for (const cachedToken of this.#coverageByToken.keys())
+      if (!this.#tokens.includes(cachedToken)) this.#coverageByToken.delete(cachedToken);
   }
 
   /** How many times the session has ended and restarted. */
   get ends(): number {
-    return this.#ends;
+    return this.#endCount;
   }
 
   /**
@@ -75,8 +77,8 @@ export class Session {
   onRefused(sent: string): void {
     if (!sent.split(',').some((token) => this.#tokens.includes(token))) return;
     this.#tokens = [];
-    this.#decoded.clear();
-    this.#ends += 1;
+    this.#coverageByToken.clear();
+    this.#endCount += 1;
     this.isEndUntold = true;
   }
 
@@ -91,14 +93,14 @@ export class Session {
   }
 
   /** The fewest tokens that cover all others: for each store, the token with the latest write. */
-  #latest(texts: readonly string[]): readonly string[] {
+  #minimalCover(texts: readonly string[]): readonly string[] {
     const latestByStore = new Map<string, { readonly text: string; readonly sequence: number }>();
     for (const text of texts) {
-      const seen = this.#decoded.get(text) ?? sequencesCoveredBy(text);
+      const sequenceByStore = this.#coverageByToken.get(text) ?? sequencesCoveredBy(text);
       // Tokens from later releases may be unreadable.
-      if (!seen) return texts.slice(0, 1);
-      this.#decoded.set(text, seen);
-      for (const [store, sequence] of seen)
+      if (!sequenceByStore) return texts.slice(0, 1);
+      this.#coverageByToken.set(text, sequenceByStore);
+      for (const [store, sequence] of sequenceByStore)
         if (sequence > (latestByStore.get(store)?.sequence ?? 0)) latestByStore.set(store, { text, sequence });
     }
     return [...new Set([...latestByStore.values()].map(({ text }) => text))];
@@ -109,9 +111,10 @@ export class Session {
 function sequencesCoveredBy(token: string): ReadonlyMap<string, number> | undefined {
   try {
     const reader = new ByteReader(payloadOf(token));
-    const seen = new Map<string, number>();
-    for (let left = reader.count(); left > 0; left--) seen.set(reader.shortText(), reader.varint());
-    return reader.isAtEnd ? seen : undefined;
+    const sequenceByStore = new Map<string, number>();
+    for (let remainingCount = reader.count(); remainingCount > 0; remainingCount--)
+      sequenceByStore.set(reader.shortText(), reader.varint());
+    return reader.isAtEnd ? sequenceByStore : undefined;
   } catch {
     return undefined;
   }

@@ -29,7 +29,7 @@ const ADVICE = 'Use `batch` to send many operations in one request';
 export interface Slot {
   /** May be called more than once. */
   release(): void;
-  /** Postpones the slot's expiry, for a large response. */
+  /** Postpones the time at which the slot is reclaimed even without `release`, for a large response. */
   prolong(ms: number): void;
 }
 
@@ -67,14 +67,14 @@ interface Queue {
 export class Slots {
   readonly #endpoint: string;
   readonly #max: number;
-  /** The text that follows "requests in flight" in an error message. */
-  readonly #where: string;
+  /** The text that follows "requests in flight" in an error message: which limit was reached, and advice. */
+  readonly #limitDescription: string;
   readonly #reads: Queue = { taken: new Map(), waiters: new Set() };
   readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
   #reclaimedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(endpoint: string, max: number, where = 'there (`maxInFlight`)', advice = ADVICE) {
-    this.#where = `${where}. ${advice}`;
+    this.#limitDescription = `${where}. ${advice}`;
     this.#endpoint = endpoint;
     this.#max = max;
   }
@@ -103,7 +103,7 @@ export class Slots {
   /** Makes the callers of `waitOrMove` choose their node again, in arrival order. */
   dismiss(): void {
     for (const { waiters } of [this.#reads, this.#writes])
-      for (const waiter of waiters) if (waiter.mayMove) this.#end(waiter, undefined);
+      for (const waiter of waiters) if (waiter.mayMove) this.#resolveWaiter(waiter, undefined);
   }
 
   #queueOf({ isRead }: Claim): Queue {
@@ -123,7 +123,7 @@ export class Slots {
     signal?.throwIfAborted();
     let timer: ReturnType<typeof setTimeout> | undefined;
     let abort = (): void => undefined;
-    const polls = isCloudflareWorker();
+    const mustPoll = isCloudflareWorker();
     try {
       return await new Promise((resolve, reject) => {
         // With polling, the granted slot is only stored here, and the waiter's own timer resolves the promise.
@@ -131,12 +131,12 @@ export class Slots {
         const handOver = (slot: Slot | undefined): void => {
           resume = () => resolve(slot);
         };
-        const waiter = { claim, mayMove, resolve: polls ? handOver : resolve, reject };
+        const waiter = { claim, mayMove, resolve: mustPoll ? handOver : resolve, reject };
         const wake = (): void => {
           const leftMs = queueDeadlineMs(claim) - performance.now();
           if (resume) resume();
-          else if (leftMs <= 0) this.#fail(waiter, this.#notSent(claim));
-          else timer = setTimeout(wake, Math.min(polls ? POLL_MS : EXPIRY_CHECK_MS, leftMs));
+          else if (leftMs <= 0) this.#fail(waiter, this.#queueTimeoutError(claim));
+          else timer = setTimeout(wake, Math.min(mustPoll ? POLL_MS : EXPIRY_CHECK_MS, leftMs));
           this.#reclaimExpired();
         };
         abort = () => (resume ? resume() : this.#fail(waiter, signal?.reason));
@@ -187,21 +187,21 @@ export class Slots {
   }
 
   #admit(): void {
-    for (let waiter = this.#next(); waiter; waiter = this.#next()) {
-      if (performance.now() < queueDeadlineMs(waiter.claim)) this.#end(waiter, this.#take(waiter.claim));
+    for (let waiter = this.#nextWaiter(); waiter; waiter = this.#nextWaiter()) {
+      if (performance.now() < queueDeadlineMs(waiter.claim)) this.#resolveWaiter(waiter, this.#take(waiter.claim));
       // The waiter has timed out, and its own timer will reject it.
       else this.#queueOf(waiter.claim).waiters.delete(waiter);
     }
   }
 
   /** A free slot goes to the queue that holds fewer slots, so that neither starves. */
-  #next(): Waiter | undefined {
+  #nextWaiter(): Waiter | undefined {
     const queues = [this.#writes, this.#reads].filter((queue) => queue.waiters.size > 0 && this.#hasRoom(queue));
     const [first] = queues.sort((one, other) => one.taken.size - other.taken.size);
     return first?.waiters.values().next().value;
   }
 
-  #end(waiter: Waiter, slot: Slot | undefined): void {
+  #resolveWaiter(waiter: Waiter, slot: Slot | undefined): void {
     this.#queueOf(waiter.claim).waiters.delete(waiter);
     waiter.resolve(slot);
   }
@@ -211,9 +211,9 @@ export class Slots {
     waiter.reject(error);
   }
 
-  #notSent({ startedMs }: Claim): MeridianUnreachableError {
+  #queueTimeoutError({ startedMs }: Claim): MeridianUnreachableError {
     const waitedMs = Math.round(performance.now() - startedMs);
-    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight ${this.#where}`;
+    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight ${this.#limitDescription}`;
     const message = `A request to ${this.#endpoint} was ${reason}.`;
     return new MeridianUnreachableError(this.#endpoint, reason, { isTimeout: true, wasSent: false, message });
   }

@@ -1,12 +1,13 @@
 /** A schema of any library that follows https://standardschema.dev, such as Zod, Valibot or ArkType. */
 export interface Schema<Value = unknown, Stored = unknown> {
   readonly '~standard': {
-    readonly validate: (value: unknown) => Checked<Value> | Promise<Checked<Value>>;
+    readonly validate: (value: unknown) => ValidationResult<Value> | Promise<ValidationResult<Value>>;
     readonly types?: { readonly input: Stored; readonly output: Value } | undefined;
   };
 }
 
-type Checked<Value> = { readonly value: Value; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+type ValidationResult<Value> =
+  { readonly value: Value; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
 
 interface Issue {
   readonly message: string;

@@ -1,3 +1,5 @@
+// Adds the client's access token to its requests, as the `Authorization` header.
+
 import { isBearerToken } from '../../core/src/base/bearer-token.ts';
 import type { Sender } from './connection.ts';
 
@@ -18,8 +20,10 @@ export function withToken(sender: Sender, token: Token | undefined): Sender {
       if (request.headers?.authorization !== undefined) return sender.send(request);
       const send = (header: string) =>
         sender.send({ ...request, headers: { ...request.headers, authorization: header } });
-      const known = request.unusedTokens?.pop() ?? authorization;
-      return typeof known === 'string' ? send(known) : known().then(send);
+      // `unusedTokens` may hold a header that the caller has already fetched for this request. It is used only once,
+      // so that a resend asks the token function again.
+      const headerOrGetter = request.unusedTokens?.pop() ?? authorization;
+      return typeof headerOrGetter === 'string' ? send(headerOrGetter) : headerOrGetter().then(send);
     },
   };
 }
@@ -29,11 +33,11 @@ export function withToken(sender: Sender, token: Token | undefined): Sender {
  * @throws TypeError
  */
 export function authorizationOf(token: Token): string | (() => Promise<string>) {
-  return typeof token === 'function' ? async () => bearer(await token()) : bearer(token);
+  return typeof token === 'function' ? async () => bearerHeader(await token()) : bearerHeader(token);
 }
 
 /** Validates the token here, because `fetch` would quote an invalid token in its error. */
-function bearer(token: string): string {
+function bearerHeader(token: string): string {
   const text = typeof token === 'string' ? token.trim() : '';
   if (!isBearerToken(text))
     throw new TypeError(

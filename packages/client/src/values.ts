@@ -21,19 +21,19 @@ interface WithSiblings extends Partial<ValueSeen> {
 }
 
 /** Converts base64 to text, because nodes of earlier releases send text as base64. */
-export function withText<Seen extends WithSiblings>(seen: Seen): Seen {
-  const { siblings } = seen;
-  const converted = siblings ? { ...seen, siblings: siblings.map(withText) } : seen;
+export function withText<Entry extends WithSiblings>(entry: Entry): Entry {
+  const { siblings } = entry;
+  const converted = siblings ? { ...entry, siblings: siblings.map(withText) } : entry;
   const { value, encoding, contentType } = converted;
   if (encoding === undefined || contentType === undefined || typeof value !== 'string') return converted;
-  const text = valueForm(contentType) === 'text' ? decoded(value) : undefined;
+  const text = valueForm(contentType) === 'text' ? decodeBase64Text(value) : undefined;
   if (text === undefined) return converted;
   const { encoding: _encoding, ...rest } = converted;
-  return { ...rest, value: text } as Seen;
+  return { ...rest, value: text } as Entry;
 }
 
 /** Decodes base64 to text. `undefined` if the input is not base64 of valid UTF-8. */
-function decoded(base64: string): string | undefined {
+function decodeBase64Text(base64: string): string | undefined {
   try {
     const bytes = Uint8Array.from(atob(base64), (unit) => unit.charCodeAt(0));
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);

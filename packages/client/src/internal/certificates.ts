@@ -6,7 +6,7 @@ import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import type { ClientCertificate, TlsOptions } from './tls-options.ts';
 import { IDLE_MS_MAX } from './transport/transport.ts';
 
-const CERTIFICATE = '-----BEGIN CERTIFICATE-----';
+const PEM_CERTIFICATE_START = '-----BEGIN CERTIFICATE-----';
 
 /** Clients with identical certificates get the same object, and so share their connections. */
 export interface Certificates {
@@ -28,13 +28,13 @@ export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certifica
       '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust the certificates that they know themselves, and ask their user which one to show.',
     );
   const caCertificates = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
-  if (caCertificates?.every((text) => String(text).includes(CERTIFICATE)) === false)
+  if (caCertificates?.every((text) => String(text).includes(PEM_CERTIFICATE_START)) === false)
     throw new TypeError('`ca` must be the text of a certificate in the PEM format, not the path of a file.');
   const clientIdentity = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
-  const identity = JSON.stringify([caCertificates?.map(String), clientIdentity?.map(String)]);
+  const cacheKey = JSON.stringify([caCertificates?.map(String), clientIdentity?.map(String)]);
   const certificates =
-    certificatesCache.get(identity) ?? newCertificates(contextOf(tls, caCertificates, clientCertificate));
-  certificatesCache.set(identity, certificates);
+    certificatesCache.get(cacheKey) ?? newCertificates(contextOf(tls, caCertificates, clientCertificate));
+  certificatesCache.set(cacheKey, certificates);
   return certificates;
 }
 
@@ -53,7 +53,7 @@ function contextOf(
   try {
     return createSecureContext({
       ...(caCertificates && { ca: [...caCertificates] }),
-      ...(clientIdentity && checked(clientIdentity)),
+      ...(clientIdentity && validatedClientCertificate(clientIdentity)),
     });
   } catch (error) {
     if (error instanceof TypeError) throw error;
@@ -67,8 +67,11 @@ function contextOf(
   }
 }
 
-function checked({ certificate, key }: ClientCertificate): { readonly cert: string; readonly key: string } {
-  if (!String(certificate).includes(CERTIFICATE) || !String(key).includes('PRIVATE KEY-----'))
+function validatedClientCertificate({ certificate, key }: ClientCertificate): {
+  readonly cert: string;
+  readonly key: string;
+} {
+  if (!String(certificate).includes(PEM_CERTIFICATE_START) || !String(key).includes('PRIVATE KEY-----'))
     throw new TypeError(
       '`clientCertificate` needs the texts of a certificate and its key in the PEM format, not paths.',
     );

@@ -23,22 +23,33 @@ export class Channel {
 
   /** @throws TypeError for an invalid option */
   constructor(options: ClientOptions | ClusterOptions) {
-    const { endpoint, endpoints = [], timeoutMs, maxInFlight, autoBatch, ...rest }: Partial<ClusterOptions> = options;
+    const {
+      endpoint,
+      endpoints = [],
+      timeoutMs,
+      maxInFlight,
+      autoBatch,
+      ...otherOptions
+    }: Partial<ClusterOptions> = options;
     this.timeoutMs = timeoutMs ?? TIMEOUT_MS_DEFAULT;
-    this.network = networkFor(rest);
+    this.network = networkFor(otherOptions);
     this.#endpoints = senderTo(
       endpoint === undefined ? endpoints : [endpoint, ...endpoints],
       this.timeoutMs,
       this.network,
       checkedMaxInFlight(maxInFlight),
-      rest.retryUnsent,
+      otherOptions.retryUnsent,
     );
     // From the outside in, a request passes through: write ids for duplicate detection, retries after a 429, the
     // access token, the marking of writes with an unknown outcome, and the choice of a node.
-    const retryingSender = withPatience(withToken(withDoubtsNamed(this.#endpoints), rest.token), this.timeoutMs);
+    const retryingSender = withPatience(
+      withToken(withDoubtsNamed(this.#endpoints), otherOptions.token),
+      this.timeoutMs,
+    );
     this.sender = new WriteIds(retryingSender, this.timeoutMs);
     // Receipts (per-request diagnostics in a response header) and a custom `parse` need a separate response per call.
-    const isBatchingOff = autoBatch === false || maxInFlight === 1 || Boolean(rest.receipt) || rest.parse !== undefined;
+    const isBatchingOff =
+      autoBatch === false || maxInFlight === 1 || Boolean(otherOptions.receipt) || otherOptions.parse !== undefined;
     this.batcher = isBatchingOff ? undefined : new Batcher(this.#endpoints.endpoint);
     this.#batchesAlways = autoBatch === true;
   }

@@ -5,7 +5,7 @@ import type { ClientRequest } from 'node:http';
 
 const connectErrors = new WeakSet<Error>();
 const CHANNEL = 'undici:client:connectError';
-let fetches = 0;
+let recordingFetchCount = 0;
 
 /** Whether `error` definitely occurred before the connection was ready for a request. */
 export function isConnectError(error: unknown): boolean {
@@ -19,9 +19,9 @@ export function isConnectError(error: unknown): boolean {
 export function recordConnectErrorsOfFetch(): (() => void) | undefined {
   const channels = isNode() ? process.getBuiltinModule?.('node:diagnostics_channel') : undefined;
   if (!channels) return undefined;
-  if (fetches++ === 0) channels.subscribe(CHANNEL, onMessage);
+  if (recordingFetchCount++ === 0) channels.subscribe(CHANNEL, onMessage);
   return () => {
-    if (--fetches === 0) channels.unsubscribe(CHANNEL, onMessage);
+    if (--recordingFetchCount === 0) channels.unsubscribe(CHANNEL, onMessage);
   };
 }
 

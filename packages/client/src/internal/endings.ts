@@ -8,6 +8,11 @@ import { MeridianUnreachableError, problemOf } from '../errors.ts';
 import { outcomeOfCode, outcomeOfError, repeatedEffectOf } from '../retries.ts';
 import type { Attempt, CallKind, Ending } from './retry-policy.ts';
 
+/**
+ * `repeated` is the effect of sending the request twice: `none` for a read, `same` if it is applied once, `again` if
+ * twice. An idempotent request is `keyed` if the client retries it under an idempotency key, and otherwise
+ * `repeatable`. A `plain` request is not safe to retry.
+ */
 export function kindOf(request: HttpRequest): CallKind {
   const repeated = repeatedEffectOf(request);
   if (repeated === 'none') return 'read';
@@ -18,6 +23,14 @@ export function kindOf(request: HttpRequest): CallKind {
   return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
 }
 
+/**
+ * - `done`: the result is final.
+ * - `rejected`: every node would reject the request.
+ * - `postponed`: it was rejected, but a retry can still get a final result.
+ * - `declined`: this node did nothing, and another may serve it.
+ * - `gateway`: a proxy reported an error, possibly after forwarding the request.
+ * - `unknown`: the node does not know whether it was applied.
+ */
 export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = response;
   if (isLookup) {
@@ -41,6 +54,7 @@ export function endingOfStatus(status: number, code = ''): Ending {
 
 const ENDINGS = { decided: 'rejected', 'not-applied': 'declined', unknown: 'unknown' } as const;
 
+/** Classifies an attempt without a response: never sent (`unsent`), connection `broken`, or otherwise `unknown`. */
 export function endingOfError(error: unknown, kind: CallKind): Ending {
   if (!(error instanceof MeridianUnreachableError)) return outcomeOfError(error) === 'unknown' ? 'unknown' : 'unsent';
   if (error.wasSent) return error.isTimeout ? 'unknown' : 'broken';

@@ -7,8 +7,11 @@ export class Lifetime {
   /** The lifetime of the client whose connections this client shares. */
   readonly #parent: Lifetime | undefined;
   readonly #listeners = new Set<(reason: Error) => void>();
-  #running = 0;
-  /** The number of running calls that make several requests. After `close`, requests are still accepted until these calls end. */
+  #runningCount = 0;
+  /**
+   * The number of running calls that make several requests, such as `update`. Until they end, requests are accepted
+   * even after `close`.
+   */
   #multiRequestCalls = 0;
   #isClosing = false;
   #onIdle: (() => void) | undefined;
@@ -26,15 +29,15 @@ export class Lifetime {
   enter(isLongCall = false): void {
     if (this.#isClosing && (isLongCall || this.#multiRequestCalls === 0)) throw this.#closedError();
     this.#parent?.enter(isLongCall);
-    this.#running += 1;
+    this.#runningCount += 1;
     if (isLongCall) this.#multiRequestCalls += 1;
   }
 
   leave(isLongCall = false): void {
     this.#parent?.leave(isLongCall);
-    this.#running -= 1;
+    this.#runningCount -= 1;
     if (isLongCall) this.#multiRequestCalls -= 1;
-    if (this.#running === 0) this.#onIdle?.();
+    if (this.#runningCount === 0) this.#onIdle?.();
   }
 
   async during<Result>(call: () => Promise<Result>, isLongCall = true): Promise<Result> {
@@ -47,30 +50,31 @@ export class Lifetime {
   }
 
   /**
-   * Calls `end` when the client is closed. Returns a function that unregisters it.
+   * Calls `listener` when the client is closed. Returns a function that unregisters it.
    * @throws like `enter`
    */
-  whenClosing(end: (reason: Error) => void): () => void {
+  whenClosing(listener: (reason: Error) => void): () => void {
     if (this.#isClosing) throw this.#closedError();
-    const cancelAtParent = this.#parent?.whenClosing(end);
-    this.#listeners.add(end);
+    const cancelAtParent = this.#parent?.whenClosing(listener);
+    this.#listeners.add(listener);
     return () => {
       cancelAtParent?.();
-      this.#listeners.delete(end);
+      this.#listeners.delete(listener);
     };
   }
 
+  /** Waits until all work has ended, and then calls `release` to free the connections. */
   close(release: () => Promise<void>): Promise<void> {
     this.#closed ??= this.#untilIdle().then(release);
     return this.#closed;
   }
 
   async #untilIdle(): Promise<void> {
-    // A call that has just started may not have issued its request yet.
+    // A call that has just started may not have issued its request yet, so this waits for one event loop turn.
     await new Promise<void>(atTurnEnd);
     this.#isClosing = true;
-    for (const end of this.#listeners) end(this.#closedError());
-    if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    for (const listener of this.#listeners) listener(this.#closedError());
+    if (this.#runningCount > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 
   #closedError(): MeridianUnreachableError {

@@ -12,7 +12,10 @@ interface ResendGuard {
 
 type Request = Pick<Outgoing, 'method' | 'target' | 'body'>;
 
-/** Browsers resend too. That cannot be prevented, but their errors never claim that nothing was sent. */
+/**
+ * How to keep Deno or Bun from resending this request on their own. Empty if no precaution is needed.
+ * Browsers resend too. That cannot be prevented, but their errors never claim that nothing was sent.
+ */
 export function resendGuardFor(request: Request, isPlatformFetch: boolean): ResendGuard {
   const { method } = request;
   if (method === 'GET') return {};
@@ -27,7 +30,8 @@ export function resendGuardFor(request: Request, isPlatformFetch: boolean): Rese
 /** Deno cannot resend a `Blob`. It sends a stream or an empty `Blob` without `Content-Length`, which some gateways reject. */
 function guardInDeno({ body, target }: Request): ResendGuard {
   if (body?.length) return { options: { body: new Blob([body as string | Uint8Array<ArrayBuffer>]) } };
-  // Nodes ignore this body. A plain `DELETE` is sent without a body, because some gateways reject a `DELETE` that has one.
+  // A delete that is sent as a POST with `?method=DELETE` gets a dummy body, which nodes ignore.
+  // A plain `DELETE` is sent without a body, because some gateways reject a `DELETE` that has one.
   if (/[?&]method=DELETE(?:&|$)/.test(target))
     return { options: { body: new Blob(['{}'], { type: 'application/json' }) } };
   return { mayResend: true };

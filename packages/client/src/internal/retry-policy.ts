@@ -2,13 +2,14 @@
 // execute the steps. The table under "Errors and retries" in docs/guide/client.md states the same rules for users.
 // Each send of a call is an *attempt*. A write is *in doubt* while an attempt without a definite result may have been
 // applied. Nodes detect duplicates of a write by its id. With a *ticket* in the id, every replica can do so.
+// A strong namespace sends tickets with its responses. A ticket lets a node tell whether a retry is too old to detect.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 
 /**
  * What makes a call safe to retry.
  * - `read`: it changes nothing.
- * - `retryable`: a write with an id and a ticket (a namespace's epoch and time, issued by a node). Any node can resolve its outcome.
+ * - `retryable`: a write with an id and a ticket. Any node can resolve its outcome.
  * - `keyed`: a write with an idempotency key.
  * - `repeatable`: any other idempotent change.
  * - `identified`: a write with an id but no ticket. Only the node that received it knows its result.
@@ -36,7 +37,7 @@ export interface Call {
   readonly deadlineMs: number;
   /** The hedging delay: after this long without a response, a duplicate is sent to the next node, if that is safe. */
   readonly patienceMs: number;
-  /** The option `retryUnsent`. */
+  /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retriesUnsent: boolean;
   /** The caller accepts a rejection even while another attempt may still be applied. */
   readonly settlesDoubts: boolean;
@@ -91,7 +92,7 @@ const LEFT_MS_MIN = 1_000;
 const RESULT_KEPT_MS_MIN = 60_000;
 const ID_REJECTIONS_MAX = 2;
 
-const FIRST: Omit<Attempt, 'waitsSinceMs'> = { node: 0, round: 0, isLookup: false, isRetry: false };
+const FIRST_ATTEMPT: Omit<Attempt, 'waitsSinceMs'> = { node: 0, round: 0, isLookup: false, isRetry: false };
 const WAIT: Step = { action: 'wait' };
 const FAIL: Step = { action: 'fail' };
 
@@ -118,13 +119,14 @@ export function nextStep(
   progressAt: (node: number) => KeyProgress | undefined,
 ): Step {
   const last = attempts.at(-1);
-  if (!last) return { action: 'send', attempt: { ...FIRST } };
-  const done = attempts.findIndex(({ ending }) => ending === 'done');
-  if (done >= 0) return { action: 'return', at: done, isInDoubt: false };
+  if (!last) return { action: 'send', attempt: { ...FIRST_ATTEMPT } };
+  const doneIndex = attempts.findIndex(({ ending }) => ending === 'done');
+  if (doneIndex >= 0) return { action: 'return', at: doneIndex, isInDoubt: false };
 
   const isInDoubt = call.kind !== 'read' && attempts.some(({ ending }) => leavesDoubt(ending));
-  const rejected = attempts.findLastIndex(({ ending }) => ending === 'rejected' || ending === 'postponed');
-  if (rejected >= 0 && (!isInDoubt || call.settlesDoubts)) return { action: 'return', at: rejected, isInDoubt };
+  const rejectedIndex = attempts.findLastIndex(({ ending }) => ending === 'rejected' || ending === 'postponed');
+  if (rejectedIndex >= 0 && (!isInDoubt || call.settlesDoubts))
+    return { action: 'return', at: rejectedIndex, isInDoubt };
 
   // The step if nothing more can be sent: wait for the attempts in flight, or fail if there are none.
   const idle = attempts.some(({ ending }) => ending === undefined) ? WAIT : FAIL;
@@ -141,24 +143,26 @@ export function nextStep(
   if (last.node + 1 < call.nodeCount && last.ending !== 'postponed') return send(last.node + 1, last.round, dueMs);
 
   // This round is over. After a backoff, the next round starts at the first node, if one is still allowed.
-  const againMs = dueMs + backoffMs(last.round + 1, PAUSE_MS_MIN, PAUSE_MS_MAX);
-  return againMs < lastRoundMs(call, last, isInDoubt) ? send(0, last.round + 1, againMs) : idle;
+  const nextRoundAtMs = dueMs + backoffMs(last.round + 1, PAUSE_MS_MIN, PAUSE_MS_MAX);
+  return nextRoundAtMs < lastRoundMs(call, last, isInDoubt) ? send(0, last.round + 1, nextRoundAtMs) : idle;
 }
 
 /** Looks up the result at the node whose response was lost. If that node does not have it, the outcome stays unknown. */
 function lookup({ kind }: Call, attempts: readonly Attempt[], last: Attempt): Step | undefined {
-  const isLost = last.ending === 'broken' || last.ending === 'gateway';
-  if (kind !== 'identified' || !isLost || attempts.filter(({ isLookup }) => isLookup).length >= LOOKUPS_MAX)
+  const isResponseLost = last.ending === 'broken' || last.ending === 'gateway';
+  if (kind !== 'identified' || !isResponseLost || attempts.filter(({ isLookup }) => isLookup).length >= LOOKUPS_MAX)
     return undefined;
   return { action: 'send', attempt: { node: last.node, round: last.round, isLookup: true, isRetry: false } };
 }
 
 /**
- * When to send a duplicate of an attempt that has no response yet. A node that is completing other writes
- * to the key is merely busy, and a duplicate would compete with its queue. But the attempt may have been
- * lost, so the last third of the timeout is reserved for a duplicate.
- * The exception is a queue that is still moving, and has not reached this attempt yet. Duplicating all
- * its writes would make them all late.
+ * When to send a duplicate of an attempt that has no response yet, or `undefined` for not now. Normally that is after
+ * the hedging delay. But suppose that a node is working through 200 writes of this client to one key. It is merely
+ * busy, and duplicates would compete with its queue. So the duplicate of a write waits longer:
+ * - If the node has completed only writes that were sent earlier, the queue has not reached this one. There is no
+ *   duplicate until the queue stalls, because duplicating all queued writes would make them all late.
+ * - If it has completed a write that was sent clearly later (`isOvertaken`), this attempt may have been lost in
+ *   transit. The duplicate then waits at most until the last third of the timeout.
  */
 function duplicateDueMs(
   call: Call,
@@ -181,13 +185,15 @@ function duplicateDueMs(
  */
 function triesSameNode({ kind, nodeCount }: Call, attempts: readonly Attempt[], last: Attempt): boolean {
   const { node, round, ending } = last;
-  const before = attempts.at(-2);
-  if (ending === undefined || (before?.node === node && before.round === round)) return false;
+  const previousAttempt = attempts.at(-2);
+  if (ending === undefined || (previousAttempt?.node === node && previousAttempt.round === round)) return false;
   if (kind === 'read') return ending === 'broken' || (ending === 'gateway' && nodeCount === 1);
   return kind === 'keyed' && nodeCount === 1 && leavesDoubt(ending);
 }
 
-/** The latest time at which a call that has tried all nodes may start another round. */
+/**
+ * The latest time at which a call that has tried all nodes may start another round. Negative infinity if it may not.
+ */
 function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): number {
   if (call.kind === 'retryable' && isInDoubt) return call.deadlineMs;
   const isUnavailable = ending === 'unsent' || ending === 'declined' || ending === 'gateway';
@@ -198,10 +204,10 @@ function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): numbe
 
 /**
  * How long a rate-limited call waits before it restarts. `undefined` if it gives up.
- * @param chance random jitter from 0 to 1, so that clients that were rejected together do not retry together
+ * @param jitter a random number from 0 to 1, so that clients that were rejected together do not retry together
  */
-export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, chance: number): number | undefined {
-  const pauseMs = retryAfterMs * (1 + chance / 4);
+export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, jitter: number): number | undefined {
+  const pauseMs = retryAfterMs * (1 + jitter / 4);
   return pauseMs + LEFT_MS_MIN > leftMs ? undefined : pauseMs;
 }
 
@@ -209,7 +215,8 @@ export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, chan
  * What a write does after a node rejects its id. This is reached only if none of the client's own attempts is in doubt.
  * But the JavaScript runtime may have sent the request twice, and its first copy may have been applied. So the write
  * first keeps its id, which lets a node detect that, and drops only the ticket. If the id is rejected again, a clone of
- * this process is using it too, and the write needs a new id.
+ * this process is using it too, and the write needs a new id. A write that is so old that nodes may have forgotten its
+ * result is not resent, but reported as in doubt.
  * @param ageMs the time since the write was first sent
  * @param rejections how many times the id was already rejected in this call
  */

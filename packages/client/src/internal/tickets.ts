@@ -1,6 +1,7 @@
-// Caches write tickets, which nodes send with the responses of strong namespaces. A ticket has the cluster's time, and
-// an epoch that changes when the namespace is replaced or loses data. A write that carries one can be retried safely on
-// any node, because the node can tell whether it would still remember the result of an earlier attempt.
+// Caches write tickets, which nodes send with the responses of strong namespaces. Nodes remember applied writes only
+// for a while, so a late retry could be applied twice. A ticket prevents that: it has the cluster's time, by which a
+// node rejects a retry that is too old, and an epoch, a string that changes when the namespace is replaced or loses
+// data. A write that carries a ticket can therefore be retried safely on any node.
 
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import { type Ticket, ticketIn } from '../../../core/src/base/write-id.ts';

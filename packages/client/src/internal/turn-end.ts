@@ -3,23 +3,29 @@
 /** The real `setImmediate`, if available. A fake one would block the client until the test advances the clock. */
 function realSetImmediate(): typeof setImmediate | undefined {
   const candidate = globalThis.setImmediate as typeof setImmediate | undefined;
-  if (checked?.candidate !== candidate)
-    checked = { candidate, isReal: candidate !== undefined && String(candidate).includes('new Immediate(') };
-  return checked?.isReal ? candidate : undefined;
+  if (lastCheck?.candidate !== candidate)
+    lastCheck = { candidate, isReal: candidate !== undefined && String(candidate).includes('new Immediate(') };
+  return lastCheck?.isReal ? candidate : undefined;
 }
 
-let checked: { readonly candidate: unknown; readonly isReal: boolean } | undefined;
+let lastCheck: { readonly candidate: unknown; readonly isReal: boolean } | undefined;
 
-/** Enough microtasks for the callers that one response resumes to issue their next calls. */
+/**
+ * One batch response resumes many callers. This many microtasks let them all issue their next calls, for the next
+ * batch.
+ */
 const MICROTASKS = 16;
 
-/** Calls `then` at the end of this event loop turn. Under fake timers and outside Node.js, it only waits for a few microtasks. */
-export function atTurnEnd(then: () => void): void {
+/**
+ * Calls `callback` at the end of this event loop turn. Under fake timers and outside Node.js, it only waits for a few
+ * microtasks.
+ */
+export function atTurnEnd(callback: () => void): void {
   const defer = realSetImmediate();
-  if (defer) defer(then);
-  else afterMicrotasks(MICROTASKS, then);
+  if (defer) defer(callback);
+  else afterMicrotasks(MICROTASKS, callback);
 }
 
-function afterMicrotasks(count: number, then: () => void): void {
-  void Promise.resolve().then(count > 1 ? () => afterMicrotasks(count - 1, then) : then);
+function afterMicrotasks(count: number, callback: () => void): void {
+  void Promise.resolve().then(count > 1 ? () => afterMicrotasks(count - 1, callback) : callback);
 }

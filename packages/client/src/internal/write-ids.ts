@@ -1,7 +1,7 @@
 // Assigns writes the ids by which nodes detect duplicates (docs/internals/retries.md).
 // Each concurrent write to a key uses its own *lane*, a number that is reused once the write ends. A strong key stores
-// the last result of each lane. A *ticket* is a timestamp and epoch from a strong namespace's responses. Only a write
-// whose id includes a ticket can be retried on any node.
+// the last result of each lane. A *ticket* comes with a strong namespace's responses, and lets a node tell whether it
+// would still remember an earlier attempt. Only a write whose id includes a ticket can be retried on any node.
 
 import { acceptHeaderOf, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
 import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
@@ -37,13 +37,16 @@ interface KeyWrites {
 
 interface Call {
   readonly request: HttpRequest;
-  /** `undefined` for a batch, which gets no ticket. */
+  /**
+   * The path of the namespace's keys, under which its ticket is cached. `undefined` for a batch, which gets no ticket.
+   */
   readonly namespace: string | undefined;
   readonly key: KeyWrites;
+  /** The call's permit under the limit `LANES_MAX`. */
   slot?: Slot | undefined;
   /**
-   * Generated when the first attempt leaves the queue, so that a burst uses no more lanes (per-key write
-   * slots) than it has requests in flight.
+   * Generated when the first attempt leaves the queue, so that a burst uses no more lanes than it has requests in
+   * flight.
    */
   id?: WriteId;
   ageMs?: () => number;
@@ -57,7 +60,7 @@ export class WriteIds implements Sender {
   readonly #tickets = new Tickets();
   readonly #keys = new Map<string, KeyWrites>();
   /** The random client id. Generated on first use, because edge runtimes forbid randomness outside a request. */
-  #client: string | undefined;
+  #clientId: string | undefined;
   #sequence = 0;
 
   constructor(sender: Sender, defaultTimeoutMs: number) {
@@ -73,9 +76,10 @@ export class WriteIds implements Sender {
     const path = request.keyPath ?? request.path;
     const namespace = KEY_PATH.exec(path)?.[1];
     if (namespace === undefined) return this.#sender.send(request);
-    const sending =
+    // Only a request that would be applied `again` if it were sent twice needs an id.
+    const pendingResponse =
       repeatedEffectOf(request) === 'again' ? this.#write(request, path, namespace) : this.#sender.send(request);
-    return sending.then((response) => {
+    return pendingResponse.then((response) => {
       this.#tickets.onResponse(namespace, response);
       return response;
     });
@@ -102,10 +106,10 @@ export class WriteIds implements Sender {
   #sendWithinKeyLimit(call: Call): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
-    const claim = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;
-    call.slot = claim && key.slots.takeNow(claim);
-    if (!claim || call.slot) return this.#send(call, timeoutMs);
-    return key.slots.wait(claim).then((slot) => {
+    const slotRequest = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;
+    call.slot = slotRequest && key.slots.takeNow(slotRequest);
+    if (!slotRequest || call.slot) return this.#send(call, timeoutMs);
+    return key.slots.wait(slotRequest).then((slot) => {
       call.slot = slot;
       return this.#send(call, startedMs + timeoutMs - performance.now());
     });
@@ -120,6 +124,7 @@ export class WriteIds implements Sender {
       call.ageMs ??= stopwatch();
       return acceptHeaderOf({ ...call.id, isRetry });
     };
+    // With a ticket, sending the write twice has the `same` effect as sending it once.
     return this.#sender
       .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
       .then((response) => {
@@ -136,16 +141,16 @@ export class WriteIds implements Sender {
             isTimeout: true,
             wasSent: true,
           });
-        if (step === 'new-id') this.#client = undefined;
+        if (step === 'new-id') this.#clientId = undefined;
         call.id = step === 'new-id' ? this.#newWriteId(call.id.lane, undefined) : { ...call.id, ticket: undefined };
         return this.#send(call, deadlineMs - performance.now(), rejections + 1);
       });
   }
 
   #newWriteId(lane: number, ticket: WriteId['ticket']): WriteId {
-    this.#client ??= randomHex(8);
+    this.#clientId ??= randomHex(8);
     // A memory snapshot can include the state of the random generator, so the clock is mixed in.
     const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;
-    return { client: this.#client, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
+    return { client: this.#clientId, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
   }
 }

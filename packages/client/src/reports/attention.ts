@@ -6,7 +6,7 @@ import { bytesText, countText, durationText } from './figures.ts';
 import { healthChangeText } from './layout-change.ts';
 
 /** Colours a line that needs attention. */
-type Style = (look: 'red' | 'yellow', text: string) => string;
+type Style = (colour: 'red' | 'yellow', text: string) => string;
 
 export interface ClusterStatus {
   readonly health: Health;
@@ -108,19 +108,23 @@ const FULL_LINK_SECONDS_MAX = 15 * 60;
 function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
   const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));
   const relayByPair = new Map<string, string>();
-  const fullSeconds = new Map<string, number>();
+  const saturatedSecondsByDirection = new Map<string, number>();
   for (const { name, troubledLinks } of regions.flatMap(({ nodes }) => nodes))
     for (const { to, via, fullForSeconds } of troubledLinks ?? []) {
       if (via !== null) relayByPair.set([name, to].sort().join(' and '), via);
       const regionsDiffer = regionOf.get(name) !== regionOf.get(to);
       const direction = [name, to].map((node) => (regionsDiffer && regionOf.get(node)) || node).join(' to ');
-      if (fullForSeconds > 0) fullSeconds.set(direction, Math.max(fullForSeconds, fullSeconds.get(direction) ?? 0));
+      if (fullForSeconds > 0)
+        saturatedSecondsByDirection.set(
+          direction,
+          Math.max(fullForSeconds, saturatedSecondsByDirection.get(direction) ?? 0),
+        );
     }
   return [
     ...[...relayByPair].map(([pair, via]) =>
       concern('failure', `the link between ${pair} is down, and ${via} carries its traffic`),
     ),
-    ...[...fullSeconds].map(([direction, seconds]) =>
+    ...[...saturatedSecondsByDirection].map(([direction, seconds]) =>
       concern(
         seconds >= FULL_LINK_SECONDS_MAX ? 'failure' : 'warning',
         `the link from ${direction} has been full for ${durationText(seconds * 1_000)}`,
@@ -164,8 +168,8 @@ function removalConcerns({ health, regions }: ClusterStatus, nowMs: number): Con
   const { removal, node } = health;
   const isReachable = (store: string) =>
     regions.some(({ nodes }) => nodes.some((one) => one.store === store && one.reachable));
-  const waiting = removal?.waitingFor.filter(({ sinceMs }) => nowMs - sinceMs >= REPORTED_WAIT_MS_MIN) ?? [];
-  return waiting.map(({ store, keys, bytes, sinceMs }) => {
+  const longWaits = removal?.waitingFor.filter(({ sinceMs }) => nowMs - sinceMs >= REPORTED_WAIT_MS_MIN) ?? [];
+  return longWaits.map(({ store, keys, bytes, sinceMs }) => {
     const advice = isReachable(store) ? '' : `; if it is lost: meridian layout retire ${store}`;
     const what = `${countText(keys)} deleted or expired keys (${bytesText(bytes)})`;
     const text = `${node} keeps ${what} until ${store} has seen them, for ${durationText(nowMs - sinceMs)}${advice}`;
@@ -205,8 +209,8 @@ export function accessLines({ access }: Health, style: Style): string[] {
 }
 
 /**
- * The replication lag to show. A lag of 0 means only that this node has no changes pending. That does
- * not show that an unreachable node is up to date, so its lag is unknown.
+ * The replication lag to show for a node or region, or `null` if unknown. A lag of 0 means only that the queried node
+ * has no writes to send there. That does not show that an unreachable node is up to date.
  */
 export function knownLagMs({ reachable, lagMs }: Standing): number | null {
   return !reachable && lagMs === 0 ? null : lagMs;

@@ -2,19 +2,19 @@
 
 /** Shown for `null` and `undefined`. */
 const UNKNOWN = '–';
-const counts = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+const countFormat = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
 export function countText(count: number | null | undefined): string {
-  return count === null || count === undefined ? UNKNOWN : counts.format(count);
+  return count === null || count === undefined ? UNKNOWN : countFormat.format(count);
 }
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
 export function bytesText(bytes: number | null | undefined): string {
   if (bytes === null || bytes === undefined) return UNKNOWN;
-  const step = Math.min(UNITS.length - 1, Math.max(0, Math.floor(Math.log2(Math.max(1, bytes)) / 10)));
-  const amount = bytes / 1_024 ** step;
-  return `${step > 0 && amount < 10 ? amount.toFixed(1) : Math.round(amount)} ${UNITS[step]}`;
+  const unitIndex = Math.min(UNITS.length - 1, Math.max(0, Math.floor(Math.log2(Math.max(1, bytes)) / 10)));
+  const amount = bytes / 1_024 ** unitIndex;
+  return `${unitIndex > 0 && amount < 10 ? amount.toFixed(1) : Math.round(amount)} ${UNITS[unitIndex]}`;
 }
 
 export function durationText(ms: number | null | undefined): string {
@@ -54,8 +54,8 @@ export function plural(count: number, one: string, many = `${one}s`): string {
 
 /** For example `a, b and 3 more`. */
 export function namesText(names: readonly string[], shownMax: number): string {
-  const rest = names.length - shownMax;
-  return names.slice(0, shownMax).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
+  const hiddenCount = names.length - shownMax;
+  return names.slice(0, shownMax).join(', ') + (hiddenCount > 0 ? ` and ${hiddenCount} more` : '');
 }
 
 const FIELDS_NAMED_MAX = 10;

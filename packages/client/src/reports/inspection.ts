@@ -10,7 +10,7 @@ export type Copy = NonNullable<Replica['copy']>;
 export const PENDING_TEXT = 'a later write is pending';
 
 export interface ClockEntry {
-  /** The store's name, or its id if it has written from several disks. */
+  /** The store's name, or its full id if the clocks have several ids for that name, as after a disk was replaced. */
   readonly name: string;
   readonly sequence: number;
   /** Whether another replica lacks this write. */
@@ -18,8 +18,8 @@ export interface ClockEntry {
 }
 
 /** A replica's vector clock entries. Returns the same stores in the same order for each replica, so that their clocks line up. */
-export function clockEntries({ clock }: Copy, all: readonly Replica[]): readonly ClockEntry[] {
-  const clocks = all.flatMap(({ copy }) => (copy ? [copy.clock] : []));
+export function clockEntries({ clock }: Copy, replicas: readonly Replica[]): readonly ClockEntry[] {
+  const clocks = replicas.flatMap(({ copy }) => (copy ? [copy.clock] : []));
   const ids = [...new Set(clocks.flatMap((one) => Object.keys(one)))].sort();
   const nameOf = (id: string): string => id.replace(/\.[^.]*$/, '');
   return ids.map((id) => {

@@ -47,9 +47,9 @@ export function copiedShare({ copied, planned }: ChangeState): number {
  */
 export function waitingText({ waitingFor }: ChangeState): string {
   if (waitingFor.length === 0) return '';
-  const down = waitingFor.filter(({ reachable }) => !reachable).map(({ store }) => `${store} (down)`);
-  const up = waitingFor.filter(({ reachable }) => reachable).map(({ store }) => store);
-  return `waits for ${namesText([...down, ...up], NAMES_MAX)}`;
+  const downStores = waitingFor.filter(({ reachable }) => !reachable).map(({ store }) => `${store} (down)`);
+  const upStores = waitingFor.filter(({ reachable }) => reachable).map(({ store }) => store);
+  return `waits for ${namesText([...downStores, ...upStores], NAMES_MAX)}`;
 }
 
 const NAMES_MAX = 4;

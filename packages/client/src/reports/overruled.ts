@@ -12,6 +12,7 @@ export function overruledSentences(
     pathsByOrigin.set(origin, [...(pathsByOrigin.get(origin) ?? []), path]);
   }
   return [...pathsByOrigin].map(([origin, paths]) => {
+    // An empty path stands for the whole key.
     const write = paths.some((path) => path.length === 0)
       ? 'A delete of this key'
       : `A removal of ${fieldsText(paths)}`;

@@ -1,3 +1,6 @@
+// Implements the handle `tx` that a transaction's function receives. The function runs again after each conflict.
+// `refusal` creates the error for an invalid argument. `digits` keeps the exact form of integers beyond 2^53.
+
 import * as Accepted from '../accepted-options.ts';
 import { hasFields, refuseOptionsAsStep } from '../edits.ts';
 import { operationText, ttlOf } from '../envelopes.ts';
@@ -15,6 +18,7 @@ interface Write extends Step {
   readonly key: string;
 }
 
+/** How the function ended: what it returned, or what it threw. */
 export type Ending<Result> = { readonly result: Result } | { readonly error: unknown };
 
 /** One run of a transaction's function: its reads, and the writes buffered for the commit. */

@@ -31,14 +31,15 @@ export async function transact(
     throw wouldLoseKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
   });
   // A proxy's error, such as 503, may suggest that nothing was applied, although the proxy may have forwarded the
-  // request. It is replaced with OUTCOME_UNKNOWN.
+  // request. `doubt` marks such a response. Unless its advice is already to `check` the outcome before a retry, it is
+  // replaced with OUTCOME_UNKNOWN.
   if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
   return requests.applied(steps, response, options);
 }
 
 function stepOf(given: TransactionOperation | string, index: number): Step {
-  const operation = typeof given === 'string' ? parsed(given) : given;
+  const operation = typeof given === 'string' ? parseOperation(given) : given;
   if (!isRecord(operation)) throw refusal('operations', EXAMPLE);
   // An undefined `ifMatch` usually comes from a read that found nothing. JSON would drop it, and leave the operation unconditional.
   if ('ifMatch' in operation && operation.ifMatch === undefined)
@@ -53,7 +54,7 @@ function stepOf(given: TransactionOperation | string, index: number): Step {
   };
 }
 
-function parsed(text: string): TransactionOperation | undefined {
+function parseOperation(text: string): TransactionOperation | undefined {
   try {
     return JSON.parse(text) as TransactionOperation;
   } catch {

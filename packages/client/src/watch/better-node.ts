@@ -5,7 +5,10 @@ import { backoffMs } from '../../../core/src/base/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import type { Freshness } from './delays.ts';
 
-/** By the time a watch is this stale, all nodes have detected a network partition, and a brief interruption would be over. */
+/**
+ * A search starts only once the watch lags by this much. By then, all nodes have detected a network partition, and a
+ * brief interruption would be over.
+ */
 const STALE_MS = 4_000;
 /** The backoff between searches doubles from the minimum to the maximum, because while a region is down, no node is better. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [2_000, 30_000];
@@ -20,47 +23,48 @@ export class BetterNode {
   readonly #connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>;
   readonly #onFound: () => void;
   #search: AbortController | undefined;
-  #found: HttpAnswer | undefined;
+  #betterStream: HttpAnswer | undefined;
   #reach = 1;
   #failedSearches = 0;
-  #dueAtMs = 0;
+  #nextSearchAtMs = 0;
 
+  /** `connect` opens the watch at a node whose reach exceeds `reachAbove`, and rejects if there is none. */
   constructor(connect: (reachAbove: number, signal: AbortSignal) => Promise<HttpAnswer>, onFound: () => void) {
     this.#connect = connect;
     this.#onFound = onFound;
   }
 
   get isFound(): boolean {
-    return this.#found !== undefined;
+    return this.#betterStream !== undefined;
   }
 
   /** Starts a search if the node's latest report shows that the watch is missing writes, and the backoff has passed. */
   onFreshness(freshness: Freshness): void {
     const { reach = 1 } = freshness;
-    if (reach !== this.#reach) [this.#reach, this.#failedSearches, this.#dueAtMs] = [reach, 0, 0];
-    if (!isLeftBehind(freshness) || this.#search || performance.now() < this.#dueAtMs) return;
+    if (reach !== this.#reach) [this.#reach, this.#failedSearches, this.#nextSearchAtMs] = [reach, 0, 0];
+    if (!isLeftBehind(freshness) || this.#search || performance.now() < this.#nextSearchAtMs) return;
     const search = new AbortController();
     this.#search = search;
     this.#connect(reach, search.signal).then(
       (response) => {
         if (search.signal.aborted) return discard(response);
-        this.#found = response;
+        this.#betterStream = response;
         this.#onFound();
       },
       () => {
         if (search.signal.aborted) return;
         this.#search = undefined;
-        this.#dueAtMs = performance.now() + backoffMs(this.#failedSearches++, PAUSE_MS_MIN, PAUSE_MS_MAX);
+        this.#nextSearchAtMs = performance.now() + backoffMs(this.#failedSearches++, PAUSE_MS_MIN, PAUSE_MS_MAX);
       },
     );
   }
 
   /** Ends the search. Returns the stream of the better node if there is one, which the caller must read or discard. */
   end(): HttpAnswer | undefined {
-    const found = this.#found;
-    if (!found) this.#search?.abort();
-    [this.#search, this.#found] = [undefined, undefined];
-    return found;
+    const betterStream = this.#betterStream;
+    if (!betterStream) this.#search?.abort();
+    [this.#search, this.#betterStream] = [undefined, undefined];
+    return betterStream;
   }
 }
 

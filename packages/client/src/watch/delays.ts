@@ -1,7 +1,7 @@
 import type { SentEvent } from './sent-events.ts';
 
 /** The assumed bound on clock drift: the clocks of two machines run at the same rate to within this factor. */
-const DRIFT = 1.001;
+const CLOCK_DRIFT_FACTOR = 1.001;
 /** If the wall clock gains more than this on the monotonic one between two events, the machine may have slept. */
 const JUMP_MS_MAX = 100;
 
@@ -17,7 +17,8 @@ export interface Freshness {
 
 /**
  * Adds to an event's `stalenessMs` the time that it spent in transit, delayed by a backlog, a slow
- * reader or a sleeping machine. Each connection needs its own instance.
+ * reader or a sleeping machine. If a watch's node reports a staleness of 50 ms, and the event is read 2 s after it was
+ * sent, the application sees 2,050 ms. Each connection needs its own instance.
  */
 export class Delays {
   /** An upper bound on when the last event was sent, by this machine's clock. */
@@ -34,15 +35,20 @@ export class Delays {
   /** Returns the event with its corrected `stalenessMs`, and the freshness that the node reported, if any. */
   corrected(event: SentEvent): readonly [SentEvent, Freshness | undefined] {
     if (event.type !== 'ready' && event.type !== 'progress') return [event, undefined];
-    const { elapsedMs, ...reported } = JSON.parse(event.data) as Freshness;
-    if (elapsedMs === undefined) return [event, reported];
+    const { elapsedMs, ...reportedFreshness } = JSON.parse(event.data) as Freshness;
+    if (elapsedMs === undefined) return [event, reportedFreshness];
     const nowMs = performance.now();
     // The event was sent no later than now, and no later than the previous event plus the node's time between the two.
-    this.#sentAtMs = Math.min(nowMs, this.#sentAtMs - this.#sleptMs(nowMs) + DRIFT * (elapsedMs - this.#elapsedMs));
+    this.#sentAtMs = Math.min(
+      nowMs,
+      this.#sentAtMs - this.#sleptMs(nowMs) + CLOCK_DRIFT_FACTOR * (elapsedMs - this.#elapsedMs),
+    );
     this.#elapsedMs = elapsedMs;
     const stalenessMs =
-      reported.stalenessMs === null ? null : reported.stalenessMs + Math.round(nowMs - this.#sentAtMs);
-    return [{ ...event, data: JSON.stringify({ ...reported, stalenessMs }) }, reported];
+      reportedFreshness.stalenessMs === null
+        ? null
+        : reportedFreshness.stalenessMs + Math.round(nowMs - this.#sentAtMs);
+    return [{ ...event, data: JSON.stringify({ ...reportedFreshness, stalenessMs }) }, reportedFreshness];
   }
 
   #sleptMs(nowMs: number): number {

@@ -26,6 +26,7 @@ interface LastEvent extends Versioned {
 export class EventOrder<Value = unknown> {
   readonly #parse: (text: string) => unknown;
   readonly #nowMs: () => number;
+  /** The last event of each key that has a value. `#deleted` has the same for deleted keys. */
   #live = new Map<string, LastEvent>();
   #deleted = new Map<string, LastEvent>();
   /**
@@ -36,7 +37,7 @@ export class EventOrder<Value = unknown> {
   /** Whether the keys in `#notYetResent` belonged to a namespace that no longer exists. */
   #isNewNamespace = false;
   /** When the node sent `ready`, if that event is still being withheld from the consumer. */
-  #heldSinceMs: number | undefined;
+  #readyWithheldSinceMs: number | undefined;
   #cursor: string | undefined;
   /** Whether the watch started at a cursor, so that the consumer may hold keys that this object has not seen. */
   readonly #isResumed: boolean;
@@ -56,15 +57,15 @@ export class EventOrder<Value = unknown> {
   }
 
   /** Processes one raw event, and returns the events to pass on to the consumer. */
-  take(sent: SentEvent): readonly WatchEvent<Value>[] {
-    const { type, data, id } = this.#withReadyHeld(sent);
+  take(rawEvent: SentEvent): readonly WatchEvent<Value>[] {
+    const { type, data, id } = this.#withReadyHeld(rawEvent);
     if (type === 'reset') this.#reset(JSON.parse(data).reason);
-    const gone = type === 'ready' ? this.#goneKeys() : [];
+    const deletesOfMissingKeys = type === 'ready' ? this.#goneKeys() : [];
     this.#cursor = this.#notYetResent ? undefined : (id ?? this.#cursor);
-    const isOfKey = type === 'put' || type === 'delete';
+    const isKeyEvent = type === 'put' || type === 'delete';
     const event = {
       type,
-      ...((isOfKey ? this.#parse : JSON.parse)(data) as object),
+      ...((isKeyEvent ? this.#parse : JSON.parse)(data) as object),
       cursor: this.#cursor,
     } as WatchEvent<Value>;
     if (event.key !== undefined)
@@ -73,23 +74,24 @@ export class EventOrder<Value = unknown> {
     if (event.type === 'ready' && this.#isReady) return [{ ...event, type: 'progress' }];
     this.#isReady ||= type === 'ready';
     // Later releases may send other events.
-    return ['reset', 'ready', 'moved', 'progress'].includes(type) ? [...gone, event] : [];
+    return ['reset', 'ready', 'moved', 'progress'].includes(type) ? [...deletesOfMissingKeys, event] : [];
   }
 
   /**
    * At the `ready` after a reset, keys that were not resent count as deleted. But a lagging node may simply lack them.
-   * So its `ready` is turned into `progress` until it has sent those keys, or has all writes up to when they were last
-   * seen.
+   * Say the watch saw a key 2 s ago, and the new node lags by 5 s. Its `ready` is then turned into `progress`, until it
+   * has sent the key, or has caught up with the time when the key was seen.
    */
-  #withReadyHeld(sent: SentEvent): SentEvent {
-    const isDue = sent.type === 'ready' || (sent.type === 'progress' && this.#heldSinceMs !== undefined);
-    if (!isDue || !this.#notYetResent || this.#isNewNamespace) return sent;
-    const [freshness, nowMs] = [JSON.parse(sent.data) as Freshness, this.#nowMs()];
+  #withReadyHeld(rawEvent: SentEvent): SentEvent {
+    const isDue =
+      rawEvent.type === 'ready' || (rawEvent.type === 'progress' && this.#readyWithheldSinceMs !== undefined);
+    if (!isDue || !this.#notYetResent || this.#isNewNamespace) return rawEvent;
+    const [freshness, nowMs] = [JSON.parse(rawEvent.data) as Freshness, this.#nowMs()];
     const freshAtMs = nowMs - (freshness.stalenessMs ?? Number.POSITIVE_INFINITY);
-    const isInDoubt = [...this.#notYetResent.values()].some((seenAtMs) => seenAtMs > freshAtMs);
-    this.#heldSinceMs ??= nowMs;
-    if (!isInDoubt || nowMs - this.#heldSinceMs >= READY_DELAY_MS_MAX) return { ...sent, type: 'ready' };
-    return { ...sent, type: 'progress', data: JSON.stringify({ ...freshness, stalenessMs: null }) };
+    const mayLackKeys = [...this.#notYetResent.values()].some((seenAtMs) => seenAtMs > freshAtMs);
+    this.#readyWithheldSinceMs ??= nowMs;
+    if (!mayLackKeys || nowMs - this.#readyWithheldSinceMs >= READY_DELAY_MS_MAX) return { ...rawEvent, type: 'ready' };
+    return { ...rawEvent, type: 'progress', data: JSON.stringify({ ...freshness, stalenessMs: null }) };
   }
 
   #reset(reason: string): void {
@@ -99,17 +101,18 @@ export class EventOrder<Value = unknown> {
     this.#deleted = new Map();
     this.#isReady = false;
     this.#isNewNamespace = reason === 'namespace';
-    this.#heldSinceMs = undefined;
+    this.#readyWithheldSinceMs = undefined;
   }
 
   #goneKeys(): readonly DeleteEvent[] {
     const keys = [...(this.#notYetResent?.keys() ?? [])];
     this.#notYetResent = undefined;
-    this.#heldSinceMs = undefined;
+    this.#readyWithheldSinceMs = undefined;
     return keys.map((key) => ({ type: 'delete', key, expired: false, cursor: undefined }));
   }
 
   #recordIfNew({ type, key, context = '', version }: KeyEvent<Value>, digest: number): boolean {
+    // `now` describes this event, and `last` the key's previous one. `includes(a, b)`: a has all the writes of b.
     const now = { context, version, digest, seenAtMs: this.#nowMs() };
     const [live, deleted] = [this.#live.get(key), this.#deleted.get(key)];
     const last = live ?? deleted;

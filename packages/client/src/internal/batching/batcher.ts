@@ -27,7 +27,9 @@ interface BatchProperties {
   readonly namespace: string;
   readonly timeoutMs: number;
   readonly authorization: string | undefined;
-  /** The endpoint that holds the key, unless it is the preferred endpoint. */
+  /**
+   * The endpoint whose store holds the key. `undefined` if the call goes to the client's preferred (fastest) endpoint.
+   */
   readonly holder: string | undefined;
   /** Sends a batch within the session of its calls. */
   readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
@@ -94,11 +96,11 @@ export class Batcher {
   readonly #flush = (): void => {
     const [waiting, hasWrites] = [this.#waiting, this.#hasWrites];
     [this.#waiting, this.#hasWrites] = [[], false];
-    const contested = hasWrites && waiting.length > 1 ? contestedKeysOf(waiting) : undefined;
+    const contendedKeys = hasWrites && waiting.length > 1 ? contendedKeysOf(waiting) : undefined;
     const groups: WaitingCall[][] = [];
     for (const one of waiting) {
       // Calls on a contended key are sent individually, in order. In a batch, each would wait for the previous call's disk sync.
-      if (contested?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
+      if (contendedKeys?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
       else {
         const group = groups.findLast(([first]) => fitTogether((first as WaitingCall).call, one.call));
         if (group && group.length < CALLS_MAX) group.push(one);
@@ -110,15 +112,15 @@ export class Batcher {
 
   /** Sends compatible calls, in several batches if their text exceeds `BATCH_LENGTH_MAX`. */
   #sendGroup(group: readonly WaitingCall[]): void {
-    let [from, length] = [0, 0];
+    let [startIndex, length] = [0, 0];
     const texts = group.length > 1 ? group.map(({ call }) => call.operation()) : [];
     for (const [at, text] of texts.entries()) {
       length += text.length;
-      if (length <= BATCH_LENGTH_MAX || at === from) continue;
-      void this.#send(group.slice(from, at), texts.slice(from, at));
-      [from, length] = [at, text.length];
+      if (length <= BATCH_LENGTH_MAX || at === startIndex) continue;
+      void this.#send(group.slice(startIndex, at), texts.slice(startIndex, at));
+      [startIndex, length] = [at, text.length];
     }
-    void this.#send(group.slice(from), texts.slice(from));
+    void this.#send(group.slice(startIndex), texts.slice(startIndex));
   }
 
   async #send(group: readonly WaitingCall[], texts: readonly Json[]): Promise<void> {
@@ -136,6 +138,7 @@ export class Batcher {
     }
     // The batch failed as a whole. The retry policy decides whether its calls are resent individually (`goesAlone`),
     // and whether batching pauses in this namespace.
+    // `ending` classifies the failure. `plain`: a batch is not safe to resend. `declined`: the node did nothing.
     const ending =
       'status' in batchOutcome ? endingOfResponse(batchOutcome) : endingOfError(batchOutcome.error, 'plain');
     const { goesAlone, pauses } = afterBatch(
@@ -150,11 +153,12 @@ export class Batcher {
   async #sendWithinLimit(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
     const { timeoutMs } = call;
     if (texts.length < CALLS_MAX) return call.send(requestOf(call, texts), timeoutMs);
-    const claim = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };
-    const slot = this.#fullBatches.takeNow(claim) ?? (await this.#fullBatches.wait(claim));
+    // A slot is a permit for one full batch in flight.
+    const slotRequest = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };
+    const slot = this.#fullBatches.takeNow(slotRequest) ?? (await this.#fullBatches.wait(slotRequest));
     const slowTimer = setTimeout(() => slot.release(), SLOW_MS);
     try {
-      return await call.send(requestOf(call, texts), claim.startedMs + timeoutMs - performance.now());
+      return await call.send(requestOf(call, texts), slotRequest.startedMs + timeoutMs - performance.now());
     } finally {
       clearTimeout(slowTimer);
       slot.release();
@@ -162,7 +166,10 @@ export class Batcher {
   }
 }
 
-/** Whether the batch was rejected for one invalid call. That fails the whole batch, but is no reason to avoid later batches. */
+/**
+ * Whether the batch was rejected for one invalid call. That fails the whole batch, but is no reason to avoid later
+ * batches. An error that names the field `automatic` comes from an older node, which rejects every automatic batch.
+ */
 function rejectsACall(response: HttpAnswer): boolean {
   const { code, detail } = problemOf(response);
   return code === 'INVALID_BODY' && !detail.includes('automatic');
@@ -180,15 +187,15 @@ function fitTogether(one: Candidate, other: Candidate): boolean {
 }
 
 /** The keys that one call writes while another reads or writes them. */
-function contestedKeysOf(waiting: readonly WaitingCall[]): ReadonlySet<string> {
+function contendedKeysOf(waiting: readonly WaitingCall[]): ReadonlySet<string> {
   const isOnlyRead = new Map<string, boolean>();
-  const contested = new Set<string>();
+  const contendedKeys = new Set<string>();
   for (const { call } of waiting) {
-    const before = isOnlyRead.get(call.keyPath);
-    if (before === undefined) isOnlyRead.set(call.keyPath, call.isRead);
-    else if (!before || !call.isRead) contested.add(call.keyPath);
+    const wasOnlyRead = isOnlyRead.get(call.keyPath);
+    if (wasOnlyRead === undefined) isOnlyRead.set(call.keyPath, call.isRead);
+    else if (!wasOnlyRead || !call.isRead) contendedKeys.add(call.keyPath);
   }
-  return contested;
+  return contendedKeys;
 }
 
 /**
@@ -201,7 +208,9 @@ function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, tex
     path: path`${keysPath(namespace)}batch`,
     headers: { 'content-type': 'application/json', authorization },
     body: jsonObject({ automatic: 'true' as Json, operations: jsonArray(texts) }),
+    // If the batch is sent twice, reads have no effect, but writes are applied again.
     repeated: isRead ? 'none' : 'again',
+    // The batch goes to the node that would receive a request for this key.
     routedLike: keyPath,
   };
 }
@@ -211,6 +220,7 @@ function callOutcomeOf(response: BatchedResponse, isRead: boolean, leftMs: numbe
   const { status, code } = response;
   const step = afterBatchedCall(isRead, endingOfStatus(status, code), code, leftMs);
   if (step === 'alone') return { leftMs };
+  // `doubt` marks a failed write that may nevertheless have been applied.
   return step === 'in-doubt' ? Object.assign(response, { doubt: {} }) : response;
 }
 

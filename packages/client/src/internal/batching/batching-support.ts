@@ -19,17 +19,21 @@ interface FirstBurst {
 
 /** Tracks the namespaces in which the nodes accept automatic batches. */
 export class BatchingSupport {
-  /** Per namespace, the `performance.now()` time from which calls are batched. Infinite if it has no batching. */
-  readonly #fromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
+  /**
+   * Per namespace, the `performance.now()` time from which calls are batched: 0 if batching is supported and was never
+   * paused, the end of the pause otherwise, and infinite if the namespace does not support batching.
+   */
+  readonly #batchFromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
   readonly #firstBursts = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);
 
+  /** Whether the namespace's calls may be batched now. */
   has(namespace: string): boolean {
-    const fromMs = this.#fromMs.get(namespace);
-    return fromMs === 0 || (fromMs !== undefined && performance.now() >= fromMs);
+    const batchFromMs = this.#batchFromMs.get(namespace);
+    return batchFromMs === 0 || (batchFromMs !== undefined && performance.now() >= batchFromMs);
   }
 
   isKnown(namespace: string): boolean {
-    return this.#fromMs.has(namespace);
+    return this.#batchFromMs.has(namespace);
   }
 
   /**
@@ -58,11 +62,11 @@ export class BatchingSupport {
    * strong namespace, which never does. `meridian-region` shows that the response came from a node, not a proxy.
    */
   onResponse(namespace: string, { headers }: HttpAnswer): void {
-    const fromMs = this.#fromMs.get(namespace);
+    const batchFromMs = this.#batchFromMs.get(namespace);
     if (headers.has('meridian-batching')) {
-      if (fromMs === undefined || fromMs === Number.POSITIVE_INFINITY) this.#fromMs.set(namespace, 0);
-    } else if (headers.has('meridian-ticket') || (fromMs === undefined && headers.has('meridian-region')))
-      this.#fromMs.set(namespace, Number.POSITIVE_INFINITY);
+      if (batchFromMs === undefined || batchFromMs === Number.POSITIVE_INFINITY) this.#batchFromMs.set(namespace, 0);
+    } else if (headers.has('meridian-ticket') || (batchFromMs === undefined && headers.has('meridian-region')))
+      this.#batchFromMs.set(namespace, Number.POSITIVE_INFINITY);
   }
 
   /** Releases the waiting calls. Use it when a call that `waitFor` has counted ends, whatever its outcome. */
@@ -72,6 +76,6 @@ export class BatchingSupport {
   }
 
   pause(namespace: string): void {
-    this.#fromMs.set(namespace, performance.now() + PAUSE_MS);
+    this.#batchFromMs.set(namespace, performance.now() + PAUSE_MS);
   }
 }

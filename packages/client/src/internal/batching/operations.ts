@@ -23,6 +23,8 @@ export function fitsInBatch(
   options: RequestOptions & WithTurn & WithGuess & WithSkipsQueue,
 ): boolean {
   if (typeof body !== 'string' || body.length > BODY_LENGTH_MAX) return false;
+  // A batch cannot honor per-call options: an abort signal, a reservation on a hot key (`TURN`), an optimistic read
+  // (`GUESS`), or bypassing the client's request queue (`SKIPS_QUEUE`).
   if (options.signal || options[TURN] !== undefined || options[GUESS] || options[SKIPS_QUEUE]) return false;
   for (const name in headers) if (headers[name] !== undefined && !HEADERS.has(name)) return false;
   for (const name in query) if (query[name] !== undefined) return false;

@@ -31,6 +31,7 @@ export function splitBatchResponse(batchResponse: HttpAnswer, count: number): re
   if (results?.length !== count) return undefined;
   let exact: readonly Result[] | undefined;
   const batch = { region, exact: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
+  // `digitsIn` finds the integers that are too large for JavaScript to parse exactly.
   const isRounded = digitsIn(text) !== undefined;
   return results.map((result, at) => new BatchedResponse(batch, at, result, isRounded));
 }
@@ -54,7 +55,7 @@ export class BatchedResponse implements HttpAnswer {
   /** The error code, if the call failed. */
   readonly code: string | undefined;
   readonly #batch: Batch;
-  readonly #at: number;
+  readonly #indexInBatch: number;
   readonly #result: Result;
 
   constructor(batch: Batch, at: number, result: Result, isRounded: boolean) {
@@ -62,7 +63,7 @@ export class BatchedResponse implements HttpAnswer {
     this.json = isRounded ? undefined : bodyOf(result);
     this.code = result.code;
     this.#batch = batch;
-    this.#at = at;
+    this.#indexInBatch = at;
     this.#result = result;
   }
 
@@ -71,7 +72,7 @@ export class BatchedResponse implements HttpAnswer {
   }
 
   get bytes(): Uint8Array {
-    return new TextEncoder().encode(jsonText(bodyOf(this.#batch.exact()[this.#at] as Result)));
+    return new TextEncoder().encode(jsonText(bodyOf(this.#batch.exact()[this.#indexInBatch] as Result)));
   }
 
   get(name: string): string | null {

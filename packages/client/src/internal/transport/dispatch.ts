@@ -6,19 +6,19 @@ import { readsZstd } from './fetch-transport.ts';
 import { type Exchange, NoResponse, type Outgoing } from './transport.ts';
 import type { Dispatcher } from './undici.ts';
 
-type Fields = Record<string, string | readonly string[] | undefined>;
+type HeaderFields = Record<string, string | readonly string[] | undefined>;
 
 const DECODERS = { zstd: 'zstdDecompress', gzip: 'gunzip', br: 'brotliDecompress', deflate: 'inflate' } as const;
 /** A larger body is decompressed off the main thread. */
 const SYNC_BYTES_MAX = 64 * 1024;
 
-let codings: string | undefined;
+let acceptEncoding: string | undefined;
 
 /** Sends a non-streaming request through undici's `dispatch`. `prefix` is the endpoint's path. */
 export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: Outgoing): Exchange {
   const { method, target, headers, body = null } = request;
-  codings ??= readsZstd() ? 'zstd, gzip' : 'gzip';
-  headers['accept-encoding'] = codings;
+  acceptEncoding ??= readsZstd() ? 'zstd, gzip' : 'gzip';
+  headers['accept-encoding'] = acceptEncoding;
   // The same header that `fetch` sends. Some firewalls reject a request without it.
   headers['user-agent'] = 'node';
   const handler = new Handler(request.onHead);
@@ -27,9 +27,9 @@ export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string,
 }
 
 class ResponseHeaders {
-  readonly #fields: Fields;
+  readonly #fields: HeaderFields;
 
-  constructor(fields: Fields) {
+  constructor(fields: HeaderFields) {
     this.#fields = fields;
   }
 
@@ -52,7 +52,7 @@ class Handler implements Exchange {
   #reject: (failure: NoResponse) => void = () => {};
   /** Set just before the request is written to a connection. */
   #connection: { abort(reason: Error): void } | undefined;
-  #aborted: Error | undefined;
+  #abortError: Error | undefined;
   #status = 0;
   #headers: ResponseHeaders | undefined;
 
@@ -65,17 +65,17 @@ class Handler implements Exchange {
   }
 
   abort(): void {
-    this.#aborted = new Error('The request was aborted.');
-    this.onError(this.#aborted);
-    this.#connection?.abort(this.#aborted);
+    this.#abortError = new Error('The request was aborted.');
+    this.onError(this.#abortError);
+    this.#connection?.abort(this.#abortError);
   }
 
   onRequestStart(controller: { abort(reason: Error): void }): void {
-    if (this.#aborted) controller.abort(this.#aborted);
+    if (this.#abortError) controller.abort(this.#abortError);
     else this.#connection = controller;
   }
 
-  onResponseStart(_controller: unknown, status: number, fields: Fields): void {
+  onResponseStart(_controller: unknown, status: number, fields: HeaderFields): void {
     if (status < 200) return;
     if (status > 599) this.onError(new RangeError(`${status} is not a valid HTTP status code`));
     this.#status = status;
@@ -93,8 +93,8 @@ class Handler implements Exchange {
     const coding = bytes.length > 0 ? headers.get('content-encoding')?.toLowerCase() : undefined;
     if (coding === undefined || !Object.hasOwn(DECODERS, coding)) this.#resolve({ status, headers, bytes });
     else
-      decoded(bytes, DECODERS[coding as keyof typeof DECODERS]).then(
-        (plain) => this.#resolve({ status, headers, bytes: plain }),
+      decompress(bytes, DECODERS[coding as keyof typeof DECODERS]).then(
+        (decompressedBytes) => this.#resolve({ status, headers, bytes: decompressedBytes }),
         (error: unknown) => this.onError(error),
       );
   }
@@ -132,9 +132,14 @@ class Handler implements Exchange {
   }
 }
 
-async function decoded(bytes: Uint8Array, decoder: (typeof DECODERS)[keyof typeof DECODERS]): Promise<Uint8Array> {
+async function decompress(bytes: Uint8Array, decoder: (typeof DECODERS)[keyof typeof DECODERS]): Promise<Uint8Array> {
   const zlib = process.getBuiltinModule('node:zlib');
   if (bytes.length <= SYNC_BYTES_MAX) return zlib[`${decoder}Sync`](bytes);
-  const decode = zlib[decoder] as (input: Uint8Array, done: (error: Error | null, plain: Buffer) => void) => void;
-  return new Promise((resolve, reject) => decode(bytes, (error, plain) => (error ? reject(error) : resolve(plain))));
+  const decode = zlib[decoder] as (
+    input: Uint8Array,
+    done: (error: Error | null, decompressedBytes: Buffer) => void,
+  ) => void;
+  return new Promise((resolve, reject) =>
+    decode(bytes, (error, decompressedBytes) => (error ? reject(error) : resolve(decompressedBytes))),
+  );
 }

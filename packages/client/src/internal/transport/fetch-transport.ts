@@ -10,7 +10,7 @@ export class FetchTransport implements Transport {
   readonly #endpoint: string;
   readonly #fetch: typeof fetch;
   readonly #isGlobal: boolean;
-  readonly #uncached = uncachedRequests();
+  readonly #cacheBypassSettings = uncachedRequests();
 
   /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, as opposed to a function supplied by the application */
   constructor(endpoint: string, fetchFunction: typeof fetch, isGlobal: boolean) {
@@ -21,20 +21,21 @@ export class FetchTransport implements Transport {
   }
 
   send(request: Outgoing): Exchange {
-    const end = new AbortController();
-    return { response: this.#exchange(request, end.signal), abort: () => end.abort() };
+    const abortController = new AbortController();
+    return { response: this.#exchange(request, abortController.signal), abort: () => abortController.abort() };
   }
 
   async #exchange(request: Outgoing, signal: AbortSignal): Promise<HttpAnswer> {
     const { method, target, body } = request;
-    const uncached = this.#uncached();
+    const cacheBypass = this.#cacheBypassSettings();
+    // Some runtimes resend a request on their own. The guard's options prevent that, or else it reports `mayResend`.
     const guard = resendGuardFor(request, this.#isGlobal);
     const stopRecording = this.#endpoint.startsWith('https:') ? recordConnectErrorsOfFetch() : undefined;
     try {
       const response = await this.#fetch(this.#endpoint + target, {
-        ...uncached.options,
+        ...cacheBypass.options,
         method,
-        headers: { ...(this.#isGlobal && readsZstd() && ACCEPT_ZSTD), ...uncached.headers, ...request.headers },
+        headers: { ...(this.#isGlobal && readsZstd() && ACCEPT_ZSTD), ...cacheBypass.headers, ...request.headers },
         signal,
         redirect: 'manual',
         ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),

@@ -16,6 +16,7 @@ export function networkFor(options: Options): Network {
   return nodeNetwork(choice) ?? fetchNetwork(choice.fetch, choice.isGlobal);
 }
 
+/** A network that sends every request through `fetch`. It is not *direct*, which would mean bypassing `fetch`. */
 export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFunction === globalThis.fetch): Network {
   return {
     transportTo: (endpoint) => new FetchTransport(endpoint, fetchFunction, isGlobal),
@@ -27,14 +28,15 @@ export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFuncti
 /** Resolves the global `fetch` per request, because frameworks and mocks replace it after the client is created. */
 const globalFetch: typeof fetch = (input, init) => platformFetch()(input, init);
 
-function choiceOf({ fetch: given, ca, clientCertificate }: Options): FetchChoice {
+/** Picks the `fetch` to use. `isOption`: the application supplied it. `isGlobal`: it is or calls the global `fetch`. */
+function choiceOf({ fetch: customFetch, ca, clientCertificate }: Options): FetchChoice {
   if (ca === undefined && clientCertificate === undefined)
     return {
-      fetch: given ?? globalFetch,
-      isGlobal: given === undefined || given === globalThis.fetch,
-      isOption: given !== undefined,
+      fetch: customFetch ?? globalFetch,
+      isGlobal: customFetch === undefined || customFetch === globalThis.fetch,
+      isOption: customFetch !== undefined,
     };
-  if (given)
+  if (customFetch)
     throw new TypeError(
       `Pass either \`${ca === undefined ? 'clientCertificate' : 'ca'}\` or \`fetch\`: a \`fetch\` of your own chooses its certificates itself.`,
     );

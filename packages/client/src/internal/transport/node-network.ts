@@ -62,9 +62,9 @@ class NodeNetwork implements Network {
 /** Chooses between undici's `dispatch` and `fetch` per request, because frameworks and mocks can replace `fetch` at any time. */
 class NodeTransport implements Transport {
   readonly #origin: string;
-  readonly #prefix: string;
+  readonly #pathPrefix: string;
   readonly #pool: Pool;
-  readonly #overFetch: Transport;
+  readonly #fetchTransport: Transport;
   readonly #mayBeDirect: boolean;
   readonly #hasCertificates: boolean;
 
@@ -76,11 +76,11 @@ class NodeTransport implements Transport {
     pools.set(name, this.#pool);
     this.#pool.users += 1;
     this.#origin = origin;
-    this.#prefix = endpoint.slice(origin.length);
+    this.#pathPrefix = endpoint.slice(origin.length);
     this.#hasCertificates = tlsCertificates !== undefined;
     // A URL with credentials does not begin with its origin, and `fetch` rejects it.
     this.#mayBeDirect = !isOption && endpoint.startsWith(origin);
-    this.#overFetch = new FetchTransport(
+    this.#fetchTransport = new FetchTransport(
       endpoint,
       isGlobal || (certificates && !tlsCertificates) ? this.#withPool(send) : send,
       isGlobal,
@@ -97,9 +97,10 @@ class NodeTransport implements Transport {
     const pool = this.#pool;
     const exchange =
       !request.isStream && this.isDirect
-        ? dispatch(pool, this.#origin, this.#prefix, request)
-        : this.#overFetch.send(request);
-    // If this request's connection breaks or hangs, `mark` tells the pool whether any other has responded since now.
+        ? dispatch(pool, this.#origin, this.#pathPrefix, request)
+        : this.#fetchTransport.send(request);
+    // `mark` is a counter that rises with each response in the pool. If this request's connection breaks or hangs and
+    // the counter has not moved, `onLost` assumes that the pool's other connections are dead too, and replaces them.
     const [{ mark }, sentAtMs] = [pool, performance.now()];
     let isAborted = false;
     const onResponse = (response: HttpAnswer): HttpAnswer => {

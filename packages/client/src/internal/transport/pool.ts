@@ -8,7 +8,7 @@ import { type Agent, type Dispatcher, dispatchTo, hasFakeTimers, newAgent } from
  */
 const SETTINGS = { allowH2: false, keepAliveMaxTimeout: IDLE_MS_MAX, headersTimeout: 0, bodyTimeout: 0 };
 /** After this time without a request, the process may have been frozen, as serverless functions are. */
-const PAUSE_MS_MIN = 1_000;
+const MAY_BE_FROZEN_AFTER_MS = 1_000;
 
 /**
  * The connection pool for one origin and one set of certificates, shared by all clients in the
@@ -19,7 +19,7 @@ export class Pool implements Dispatcher {
   users = 0;
   readonly #secureContext: object | undefined;
   #agent: Agent | undefined;
-  #mark = 0;
+  #activityCounter = 0;
   /** When the pool was last used, by the wall clock, which also advances while the process is suspended. */
   #usedAtMs = 0;
   /** Requests that are held briefly after an idle period. */
@@ -49,7 +49,7 @@ export class Pool implements Dispatcher {
     const idleMs = nowMs - this.#usedAtMs;
     this.#usedAtMs = nowMs;
     if (idleMs > IDLE_MS_MAX) this.#replaceConnections();
-    else if (idleMs > PAUSE_MS_MIN) this.#holdForEventLoopTurn();
+    else if (idleMs > MAY_BE_FROZEN_AFTER_MS) this.#holdForEventLoopTurn();
     const agent = this.#agent as Agent;
     const send = (): void => dispatchTo(this.#agent ?? agent, options, handler);
     if (this.#delayedSends)
@@ -75,11 +75,11 @@ export class Pool implements Dispatcher {
 
   /** A counter that changes with each response, and whenever the connections are replaced. */
   get mark(): number {
-    return this.#mark;
+    return this.#activityCounter;
   }
 
   onResponse(): void {
-    this.#mark += 1;
+    this.#activityCounter += 1;
   }
 
   /**
@@ -88,22 +88,22 @@ export class Pool implements Dispatcher {
    * @param mark the value of `mark` when the failed request was sent
    */
   onLost(mark: number): void {
-    if (mark === this.#mark) this.#replaceConnections();
+    if (mark === this.#activityCounter) this.#replaceConnections();
   }
 
   #replaceConnections(): void {
-    const old = this.#agent;
-    const next = old && newAgent(SETTINGS, this.#secureContext);
-    if (!old || !next) return;
-    this.#agent = next;
-    this.#mark += 1;
-    old.close().catch(() => undefined);
+    const oldAgent = this.#agent;
+    const replacementAgent = oldAgent && newAgent(SETTINGS, this.#secureContext);
+    if (!oldAgent || !replacementAgent) return;
+    this.#agent = replacementAgent;
+    this.#activityCounter += 1;
+    oldAgent.close().catch(() => undefined);
   }
 
   /** Closes the connections. The pool can be reopened with `open`. */
   async close(): Promise<void> {
-    const old = this.#agent;
+    const oldAgent = this.#agent;
     this.#agent = undefined;
-    await old?.close().catch(() => undefined);
+    await oldAgent?.close().catch(() => undefined);
   }
 }

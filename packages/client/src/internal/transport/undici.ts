@@ -23,6 +23,7 @@ const [OLDER_DISPATCHER, NEWER_DISPATCHER] = [1, 2].map((version) =>
 type Globals = Pick<typeof globalThis, 'JSON'> & Record<symbol, Dispatcher | undefined>;
 
 let nodeGlobals: Globals | undefined;
+/** The last `fetch` that was examined, and whether it is Node's built-in one (`isNodes`). */
 let checkedFetch: { readonly fetch: unknown; readonly isNodes: boolean } | undefined;
 let checkedDispatchers: { readonly older: unknown; readonly newer: unknown; readonly areDefault: boolean } | undefined;
 
@@ -84,8 +85,9 @@ export function isFetchUntouched(): boolean {
 export function isDispatcherUntouched(): boolean {
   const { [OLDER_DISPATCHER]: older, [NEWER_DISPATCHER]: newer } = globals();
   if (!checkedDispatchers || checkedDispatchers.older !== older || checkedDispatchers.newer !== newer) {
-    const followsNewer = !newer || older === newer || older?.constructor.name === 'Dispatcher1Wrapper';
-    checkedDispatchers = { older, newer, areDefault: followsNewer && isDefaultAgent(newer ?? older) };
+    // The older dispatcher must be the only one, or the same as the newer, or undici's own adapter around the newer.
+    const isSingleDispatcher = !newer || older === newer || older?.constructor.name === 'Dispatcher1Wrapper';
+    checkedDispatchers = { older, newer, areDefault: isSingleDispatcher && isDefaultAgent(newer ?? older) };
   }
   return checkedDispatchers.areDefault;
 }
