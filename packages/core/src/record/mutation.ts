@@ -27,7 +27,7 @@ export interface ValueToStore {
 
 /**
  * Marks a write in an eventual namespace as the final step of a read-modify-write. The store rejects the write if it
- * has made another write to the key since the read, or if the key has gained or lost its value.
+ * has made another write to the key since the read, or if the key was created or has become absent.
  */
 export interface UpdateSteps {
   /** Whether the read found a value. */
@@ -45,13 +45,13 @@ export function valueIn<Value>(mutation: Mutation<Value>): Value | undefined {
 
 /** All edits of a write, in order. */
 export function editsOf(mutation: Mutation<unknown>, update: UpdateSteps | undefined): readonly Edit[] {
-  const later = update?.edits ?? [];
-  return mutation.kind === 'edit' ? [mutation.edit, ...later] : later;
+  const laterEdits = update?.edits ?? [];
+  return mutation.kind === 'edit' ? [mutation.edit, ...laterEdits] : laterEdits;
 }
 
 /**
- * Whether the change takes effect only if the key has a value (delete, touch, a merge that does not create), or only if it has none
- * (create). Puts and the edits that create a key apply in both cases.
+ * Whether the write takes effect only if the key has a value (delete, touch, a merge that does not create), or only if
+ * it has none (create). Puts and the edits that create a key apply in both cases.
  */
 export function dependsOnPresence(mutation: Mutation<unknown>): boolean {
   return mutation.kind === 'edit' ? !createsKey(mutation.edit) : mutation.kind !== 'put';

@@ -53,8 +53,9 @@ export function deltaBySums(encoded: Uint8Array, target: Uint8Array, hash: Hash)
  * exists if the target is unchanged there.
  */
 function findBlock(blocks: ReadonlyMap<number, number>, blockBytes: number, target: Uint8Array, from: number) {
+  // The checksum is a rolling hash. This is the weight of the byte that leaves the window at each step.
   let leavingFactor = 1;
-  for (let left = blockBytes; left > 0; left--) leavingFactor = Math.imul(leavingFactor, FACTOR);
+  for (let bytesLeft = blockBytes; bytesLeft > 0; bytesLeft--) leavingFactor = Math.imul(leavingFactor, FACTOR);
   let sum = sumOf(target, from, blockBytes);
   for (let at = from; at < from + blockBytes && at + blockBytes <= target.length; at++) {
     const block = blocks.get(sum);

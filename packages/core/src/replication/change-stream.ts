@@ -42,7 +42,8 @@ export interface StreamBatch {
  * the origin above the follower's claim, `applied`. Comparing with the follower's cursor instead would skip writes, because a row moves in
  * the origin's index whenever its key changes.
  *
- * A bootstrapping follower gets every record, because the writes of lost stores reach it in no other way.
+ * A bootstrapping follower gets every record, because the writes of stores whose disks are gone reach it in no other
+ * way.
  */
 export function mustSend(origin: StoreId, record: Uint8Array, applied: Sequence, isBootstrap: boolean): boolean {
   return isBootstrap || decodeSequence(record, origin) > applied;
@@ -50,7 +51,7 @@ export function mustSend(origin: StoreId, record: Uint8Array, applied: Sequence,
 
 /**
  * Whether a batch may be merged (rule 3 of a change stream). It must start at or below the follower's cursor. So
- * duplicates and old batches are accepted, but a batch that follows a lost batch is not.
+ * duplicates and old batches are accepted, but a batch that follows a missing batch is not.
  */
 export function isContiguous(position: StreamPosition, batch: StreamBatch): boolean {
   return position.cursor >= batch.from;

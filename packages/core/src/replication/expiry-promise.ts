@@ -16,8 +16,9 @@ export interface ExpiryPromise {
   /** The store treats every value that expires by this time as expired. In milliseconds since 1970; 0 promises nothing. */
   readonly pastMs: number;
   /**
-   * What remains of a promise that was given while the cluster's clock ran ahead, now that the clock has been set back. Its time,
-   * `ahead.pastMs`, applies only to older values: those whose writes the version vector `seen` covers.
+   * A promise from before the cluster's clock was set back. Say that the clock wrongly showed 15:00 when the store
+   * promised, and now shows 12:00. `ahead.pastMs` stays at 15:00, but binds only the older values: those whose writes
+   * the version vector `seen` covers.
    */
   readonly ahead: { readonly pastMs: number; readonly seen: VersionVector };
 }
@@ -31,9 +32,9 @@ export const NO_PROMISE: ExpiryPromise = { pastMs: 0, ahead: { pastMs: 0, seen: 
  * The old promise still holds for the writes that `claims` covers, the highest claims that the store has sent so far. That is enough,
  * because peers rely on a promise only for records covered by the claims sent with it.
  */
-export function afterClockWentBack(before: ExpiryPromise, pastMs: number, claims: VersionVector): ExpiryPromise {
-  const earlier = before.ahead.pastMs > pastMs ? before.ahead.pastMs : 0;
-  return { pastMs, ahead: { pastMs: Math.max(before.pastMs, earlier), seen: claims } };
+export function afterClockWentBack(oldPromise: ExpiryPromise, pastMs: number, claims: VersionVector): ExpiryPromise {
+  const olderAheadMs = oldPromise.ahead.pastMs > pastMs ? oldPromise.ahead.pastMs : 0;
+  return { pastMs, ahead: { pastMs: Math.max(oldPromise.pastMs, olderAheadMs), seen: claims } };
 }
 
 /**
@@ -43,11 +44,11 @@ export function afterClockWentBack(before: ExpiryPromise, pastMs: number, claims
  */
 export function timeOfEdit(record: VersionedRecord, wallMs: number, { pastMs, ahead }: ExpiryPromise): number {
   if (wallMs >= pastMs && wallMs >= ahead.pastMs) return wallMs;
-  const byPromise = lastEndBy(record, pastMs);
+  const promisedExpiryMs = lastExpiryUpTo(record, pastMs);
   return Math.max(
     wallMs,
-    byPromise,
-    wallMs >= ahead.pastMs ? 0 : lastEndBy(restrictedTo(record, ahead.seen), ahead.pastMs),
+    promisedExpiryMs,
+    wallMs >= ahead.pastMs ? 0 : lastExpiryUpTo(restrictedTo(record, ahead.seen), ahead.pastMs),
   );
 }
 
@@ -58,6 +59,6 @@ function restrictedTo(record: VersionedRecord, seen: VersionVector): VersionedRe
 }
 
 /** The latest expiry time among the record's values that is not after `limitMs`; 0 if there is none. */
-function lastEndBy(record: VersionedRecord, limitMs: number): number {
+function lastExpiryUpTo(record: VersionedRecord, limitMs: number): number {
   return Math.max(0, ...endsIn(record).filter((endMs) => endMs <= limitMs));
 }

@@ -39,11 +39,12 @@ export const NO_REPORTS: Reports = { counted: undefined, next: undefined };
  * arrived yet. `merged` holds the claims of this store.
  */
 export function addReport({ counted, next }: Reports, latest: ClaimReport, merged: VersionVector): Reports {
+  // A peer gets a new id with a new disk. Reports under its former id no longer count.
   const isMerged = ({ id, claims }: ClaimReport) => id === latest.id && descends(merged, claims);
   if (isMerged(latest)) return { counted: latest, next: undefined };
   if (next && isMerged(next)) return { counted: next, next: latest };
-  const ofSame = (report: ClaimReport | undefined) => (report?.id === latest.id ? report : undefined);
-  return { counted: ofSame(counted), next: ofSame(next) ?? latest };
+  const ifFromSameStore = (report: ClaimReport | undefined) => (report?.id === latest.id ? report : undefined);
+  return { counted: ifFromSameStore(counted), next: ifFromSameStore(next) ?? latest };
 }
 
 /**

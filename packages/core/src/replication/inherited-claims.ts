@@ -23,9 +23,12 @@ interface KeyGroup {
 
 /**
  * The claims that a store may adopt after it has copied the records of the peers `origins`, in a bootstrap or an
- * anti-entropy repair. A peer's claim about a store X holds only for the keys that the peer has. So for each key here
- * that X may have written, take the highest claim among the peers that have the key. The lowest of these values holds
- * for all keys, and is the result. Keys that none of the peers has are ignored, because no peer could send them.
+ * anti-entropy repair. A peer's claim about a store X holds only for the keys that the peer has. Say that half of the
+ * keys came from P, which has X's writes up to 90, and the rest from Q, which has them up to 70. The result for X is
+ * 70.
+ *
+ * In general: for each key here that X may have written, take the highest claim among the peers that have the key, and
+ * then the lowest of these values. Keys that none of the peers has are ignored, because no peer could send them.
  */
 export function inheritedClaims(
   self: StoreName,
@@ -37,24 +40,25 @@ export function inheritedClaims(
   if (highestClaims.size === 0) return highestClaims;
   const groups = keyGroupsOf(self, origins, placements, table);
   const inherited = new Map<StoreId, Sequence>();
-  for (const [id, highest] of highestClaims) {
+  for (const [id, highestClaim] of highestClaims) {
     const region = table.regionOfStore(storeNameOf(id));
-    let least = highest;
+    let lowestClaim = highestClaim;
     for (const { placement, holders } of groups) {
       // For this store's own former ids, keep the highest claim of any peer. This store's claims on those ids must match its
       // peers' claims, and no stream would raise them later, because those ids make no further writes.
       if (storeNameOf(id) === self || !mayHold(placement, region)) continue;
-      const claimed = holders.reduce((max, { claims }) => Math.max(max, sequenceIn(claims, id)), 0);
-      least = Math.min(least, claimed) as Sequence;
+      const claimOfGroup = holders.reduce((max, { claims }) => Math.max(max, sequenceIn(claims, id)), 0);
+      lowestClaim = Math.min(lowestClaim, claimOfGroup) as Sequence;
     }
-    if (least > 0) inherited.set(id, least);
+    if (lowestClaim > 0) inherited.set(id, lowestClaim);
   }
   return inherited;
 }
 
 /**
  * Whether a store in `region` may have held keys of this placement. The test is by region, not by store, because a new layout may
- * have moved keys between a region's stores. A lost store's region may be unknown, and it may then have held anything.
+ * have moved keys between a region's stores. The region of a store that no longer exists may be unknown, and that store
+ * may then have held anything.
  */
 function mayHold(placement: Placement, region: RegionName | undefined): boolean {
   return placement === 'all' || region === undefined || (placement[region] ?? 0) > 0;

@@ -8,9 +8,11 @@ import { join, type VersionVector } from '../record/causality/version-vector.ts'
  * Summarizes the writes of the records that a store has garbage-collected from one namespace. The version vector of a
  * new record starts from this summary (`recordBefore`), so that it supersedes tombstones that other replicas still
  * have. Invariant: `removedIn(summary, partition)` covers the version vector of every record that was removed from that
- * partition. To keep new vectors small, the *scope* records the partitions in which each store id has actually
- * occurred, and a new record gets only the ids of its partition. Filtering by the key's replicas would be simpler, but
- * would miss the writes of former replicas and of imported records, and so resurrect deleted values.
+ * partition.
+ *
+ * The *scope* keeps new vectors small: if store A occurs only in records removed from partition 7, a new record in
+ * partition 8 needs no entry for A. Filtering by the key's replicas would be simpler, but would miss the writes of
+ * former replicas and of imported records, and so resurrect deleted values.
  */
 export interface RemovedWrites {
   /** The join of the version vectors of all removed records. */
@@ -47,6 +49,7 @@ export function joinRemoved(summaries: readonly RemovedWrites[]): RemovedWrites 
   for (const one of summaries)
     for (const id of one.seen.keys()) {
       // Partitions that were computed by a different method are not comparable.
+      // `before` and `more` are the id's bitmaps so far and in this summary. `undefined` means every partition.
       const [before, more] = [partitions.get(id), one.scope?.by === by ? one.scope.partitions.get(id) : undefined];
       if (before === undefined || more === undefined) partitions.delete(id);
       else partitions.set(id, before | more);
@@ -81,10 +84,10 @@ export function decodeScope(encoded: EncodedScope | undefined): RemovalScope | u
 function encodePartitions(bits: bigint): string {
   const bitmap = BITMAP_MARK + bits.toString(16);
   const digits = bits.toString(2);
-  let listed = '';
-  for (let at = digits.indexOf('1'); at >= 0 && listed.length < bitmap.length; at = digits.indexOf('1', at + 1))
-    listed += (digits.length - 1 - at).toString(32).padStart(2, '0');
-  return listed.length < bitmap.length ? listed : bitmap;
+  let listText = '';
+  for (let at = digits.indexOf('1'); at >= 0 && listText.length < bitmap.length; at = digits.indexOf('1', at + 1))
+    listText += (digits.length - 1 - at).toString(32).padStart(2, '0');
+  return listText.length < bitmap.length ? listText : bitmap;
 }
 
 function decodePartitions(encoded: string): bigint {

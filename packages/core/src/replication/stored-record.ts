@@ -49,15 +49,15 @@ export function unseenFromMs(bytes: Uint8Array): number | undefined {
 
 /**
  * The time from which a row is no longer needed. Usually that is when readers can see nothing in it any more (`unseenFromMs`). But a
- * deleted register is needed for as long as it remembers idempotency keys.
+ * deleted register is needed for as long as it remembers idempotency keys. 0 means at once, and `undefined` never.
  */
 export function deadFromMs(bytes: Uint8Array): number | undefined {
   return measureIfReadable(bytes, isRegisterBytes(bytes) ? registerNeededUntilMs : recordDeadFromMs);
 }
 
 /**
- * The time until which a row counts toward its namespace's quota. A transaction's idempotency record
- * counts too, although no reader sees it.
+ * The time until which a row counts toward its namespace's quota. A transaction's idempotency record, which
+ * remembers its outcome for retries, counts too, although no reader sees it.
  */
 export function countedUntilMs(key: RecordKey, bytes: Uint8Array): number {
   return (isIdempotencyRecordKey(key) ? deadFromMs(bytes) : unseenFromMs(bytes)) ?? Number.POSITIVE_INFINITY;

@@ -8,11 +8,11 @@ export type Amendment<Result = unknown> = (draft: CommitDraft) => Result;
 
 /**
  * Gives the store a new id, and records a replication position stating that the store has all writes
- * made under the old id. Does nothing if the store's id is no longer `former`.
+ * made under the old id. Does nothing if the store's id is no longer `formerId`.
  */
-export function withRenewedId(former: StoreId, id: StoreId): Amendment<void> {
+export function withRenewedId(formerId: StoreId, id: StoreId): Amendment<void> {
   return (draft) => {
-    if (draft.id !== former) return;
+    if (draft.id !== formerId) return;
     const sequence = draft.sequence as Sequence;
     draft.positions = extended(draft.positions, draft.id, { cursor: sequence, applied: sequence, isFilled: true });
     draft.id = id;

@@ -13,7 +13,7 @@ export interface BatcherOptions<Item, Result> {
   readonly bytesMax?: number;
 }
 
-interface Waiting<Item, Result> {
+interface QueuedItem<Item, Result> {
   readonly item: Item;
   readonly bytes: number;
   readonly resolve: (result: Result | undefined) => void;
@@ -23,7 +23,7 @@ interface Waiting<Item, Result> {
 /** Batches the requests of one event loop iteration, so that they share the cost of a round trip. */
 export class Batcher<Item, Result> {
   readonly #options: BatcherOptions<Item, Result>;
-  readonly #waiting = new PendingBatch<Waiting<Item, Result>[]>({
+  readonly #waiting = new PendingBatch<QueuedItem<Item, Result>[]>({
     create: () => [],
     schedule: (send) => this.#options.clock.soon(send),
     send: (waiting) => this.#sendAll(waiting),
@@ -40,27 +40,27 @@ export class Batcher<Item, Result> {
     });
   }
 
-  #sendAll(waiting: readonly Waiting<Item, Result>[]): void {
+  #sendAll(waiting: readonly QueuedItem<Item, Result>[]): void {
     const { bytesMax = Number.POSITIVE_INFINITY } = this.#options;
     const itemsMax = this.#options.itemsMax();
     let from = 0;
     let bytes = 0;
     for (let at = 0; at < waiting.length; at++) {
-      const next = (waiting[at] as Waiting<Item, Result>).bytes;
-      if (at > from && (at - from >= itemsMax || bytes + next > bytesMax)) {
+      const itemBytes = (waiting[at] as QueuedItem<Item, Result>).bytes;
+      if (at > from && (at - from >= itemsMax || bytes + itemBytes > bytesMax)) {
         this.#send(waiting.slice(from, at));
         from = at;
         bytes = 0;
       }
-      bytes += next;
+      bytes += itemBytes;
     }
     this.#send(from === 0 ? waiting : waiting.slice(from));
   }
 
-  #send(batch: readonly Waiting<Item, Result>[]): void {
+  #send(batch: readonly QueuedItem<Item, Result>[]): void {
     this.#options.send(batch.map(({ item }) => item)).then(
       (results) => {
-        for (let at = 0; at < batch.length; at++) (batch[at] as Waiting<Item, Result>).resolve(results?.[at]);
+        for (let at = 0; at < batch.length; at++) (batch[at] as QueuedItem<Item, Result>).resolve(results?.[at]);
       },
       (failure: unknown) => {
         for (const { reject } of batch) reject(failure);

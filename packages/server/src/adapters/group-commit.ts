@@ -102,7 +102,7 @@ export class GroupCommit implements UpdateQueue {
 
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused && !this.#isClosed;
-    if (!this.#isBusy && this.#hasReady) this.#schedule();
+    if (!this.#isBusy && this.#hasReadyRequest) this.#schedule();
   }
 
   updateFirst(decide: Decide<void>): Promise<void> {
@@ -160,7 +160,7 @@ export class GroupCommit implements UpdateQueue {
       else this.#queue = appended(this.#queue, request);
       const prefetched = this.#target.prefetch?.(keys);
       if (prefetched) this.#holdUntil(prefetched, request);
-      if (!this.#isBusy && this.#hasReady) this.#schedule();
+      if (!this.#isBusy && this.#hasReadyRequest) this.#schedule();
     });
   }
 
@@ -168,11 +168,11 @@ export class GroupCommit implements UpdateQueue {
     request.isPrefetching = true;
     void prefetched.then(() => {
       request.isPrefetching = false;
-      if (!this.#isBusy && this.#hasReady) this.#schedule();
+      if (!this.#isBusy && this.#hasReadyRequest) this.#schedule();
     });
   }
 
-  get #hasReady(): boolean {
+  get #hasReadyRequest(): boolean {
     const next = this.#queue[0];
     return next !== undefined && this.#isReady(next);
   }
@@ -184,19 +184,19 @@ export class GroupCommit implements UpdateQueue {
   #schedule(): void {
     this.#isBusy = true;
     this.#soon(() => {
-      if (!this.#isHalted) this.#await(this.#begin());
+      if (!this.#isHalted) this.#finishWhenCommitted(this.#begin());
     });
   }
 
   /** Runs the next batch of queued updates, and starts to write their commit. */
   #begin(): CommitInFlight {
     const batch = new CommitBatch(this.#target, this.#state);
-    const requests = this.#take(batch);
+    const requests = this.#runQueued(batch);
     const changes = batch.changes();
     return { requests, changes, committed: changes && this.#target.commit(changes) };
   }
 
-  #await({ requests, changes, committed }: CommitInFlight): void {
+  #finishWhenCommitted({ requests, changes, committed }: CommitInFlight): void {
     if (committed === undefined) {
       this.#finish(requests, undefined, undefined);
       return;
@@ -210,7 +210,7 @@ export class GroupCommit implements UpdateQueue {
   /**
    * Runs queued requests in `batch` until it is full or one is not ready. Retried removals get a batch of their own.
    */
-  #take(batch: CommitBatch): Request[] {
+  #runQueued(batch: CommitBatch): Request[] {
     let requests: Request[] = [];
     const queue = this.#queue;
     while (requests.length < queue.length && !batch.isLarge && !batch.hasReadMuch) {
@@ -229,18 +229,18 @@ export class GroupCommit implements UpdateQueue {
     if (failure instanceof StoreFullError) requests = this.#requeueRemovals(requests);
     if (changes && !failure) this.#state = changes.after;
     // Start the next commit before settling this commit's requests, so that the disk works in the meantime.
-    const next = this.#hasReady ? this.#begin() : undefined;
+    const next = this.#hasReadyRequest ? this.#begin() : undefined;
     for (const request of requests) {
       if (failure) request.reject(failure);
       else if (request.hasFailed) request.reject(request.result);
       else request.resolve(request.result as never);
     }
-    if (changes && !failure) this.#announce(changes);
+    if (changes && !failure) this.#notifyOfCommit(changes);
     if (next) {
-      this.#await(next);
+      this.#finishWhenCommitted(next);
       return;
     }
-    if (this.#hasReady) {
+    if (this.#hasReadyRequest) {
       this.#schedule();
       return;
     }
@@ -260,7 +260,7 @@ export class GroupCommit implements UpdateQueue {
     return requests.filter((request) => !removals.includes(request));
   }
 
-  #announce({ before, after, rows, removed }: CommitChanges): void {
+  #notifyOfCommit({ before, after, rows, removed }: CommitChanges): void {
     if (removed.length > 0) this.#notify(this.#rowListeners, removed);
     if (after.sequence === before.sequence) return;
     this.#notify(this.#rowListeners, rows);

@@ -40,8 +40,8 @@ const parsedCache = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) 
 });
 
 /**
- * Parses a collection. Only a collection in the format of release 0.3.0 can have several `versions`,
- * which are then merged field by field.
+ * Parses a collection. `versions` normally has one stored value. Only in the format of release 0.3.0 can it have
+ * several concurrently written siblings, which are then merged field by field.
  */
 export function collectionBaseOf(
   versions: readonly StoredCollection[],
@@ -75,9 +75,9 @@ function parseCollection(versions: readonly StoredCollection[], decompress: Deco
 }
 
 /**
- * A large collection that is searched and modified as bytes. In a strong namespace each change creates
+ * A large collection that is searched and modified as bytes. In a strong namespace each write creates
  * a new collection, and allocating a string per member name would cost several times as much as the
- * change. So only a reader of all members pays for those strings.
+ * write. So only a reader of all members pays for those strings.
  */
 class IndexedBase extends MembersBase {
   readonly json: Uint8Array;

@@ -1,7 +1,8 @@
 // Counts the entries of a hash or set, which consists of a stored value (the *base*) and field changes (CRDT entries).
-// The changes are stored in pages. Each page's summary counts its `changes`, and the `names` to which they give a
-// value. Where the summaries suffice, no page is decoded. They do not if `mayHaveSeenChanges` is set: the put that
-// wrote the base may then have superseded some of the changes that they count.
+// The changes are stored in pages, each with a summary: a page that sets `a` and removes `b` has 2 `changes`, and 1 in
+// `names`, the number of fields that get a value. Where these numbers suffice, no page is decoded.
+// They can be too high if `mayHaveSeenChanges` is set: the put that wrote the base may then have overwritten changes
+// that are still in the pages.
 
 import { totalOf } from '../entries/crdt-table.ts';
 import type { MembersBase } from '../values/object-base.ts';

@@ -20,6 +20,7 @@ export class Memo<Result> {
   readonly #bytesMax: number;
   readonly #bytesOf: (result: Result) => number;
   #bytes = 0;
+  /** The process-wide limits under which the entries were cached. Replacing those limits clears the cache. */
   #limits = memoLimits;
 
   constructor(bytesMax: number, bytesOf: (result: Result) => number) {
@@ -35,19 +36,19 @@ export class Memo<Result> {
   get(label: string, inputs: readonly Uint8Array[], compute: () => Result): Result {
     if (this.#limits !== memoLimits) this.#reset();
     const bytesMax = this.#bytesMax * memoLimits.memoryShare;
-    const known = this.#entries.get(label);
+    const cachedEntry = this.#entries.get(label);
     const isSame =
-      known?.inputs.length === inputs.length &&
-      inputs.every((input, at) => sameBytes(input, known.inputs[at] as Uint8Array));
-    const entry = isSame ? known : entryOf(inputs, compute(), this.#bytesOf);
+      cachedEntry?.inputs.length === inputs.length &&
+      inputs.every((input, at) => sameBytes(input, cachedEntry.inputs[at] as Uint8Array));
+    const entry = isSame ? cachedEntry : entryOf(inputs, compute(), this.#bytesOf);
     if (entry.bytes > bytesMax / 2) return entry.result;
     this.#entries.delete(label);
     this.#entries.set(label, entry);
-    this.#bytes += entry.bytes - (known?.bytes ?? 0);
-    for (const [oldest, { bytes: freed }] of this.#entries) {
+    this.#bytes += entry.bytes - (cachedEntry?.bytes ?? 0);
+    for (const [oldestLabel, { bytes: freedBytes }] of this.#entries) {
       if (this.#bytes <= bytesMax) break;
-      this.#entries.delete(oldest);
-      this.#bytes -= freed;
+      this.#entries.delete(oldestLabel);
+      this.#bytes -= freedBytes;
     }
     return entry.result;
   }

@@ -1,9 +1,15 @@
 // Computes the object that readers see: a stored base value with the field changes (CRDT entries)
 // applied and per-field conflicts resolved. "The put" is the write that stored the base. A change sets or removes a
 // field, or is a *count* (one store's sum of increments) or a *mark* (how much of a count a later write has replaced).
-// A put does not say which fields its client modified. So each change records a digest of the field's previous content
-// (`was`), which reveals what the client of a concurrent put had read. If fields conflict, readers get several
-// *versions* of the object: one with all the winning values, and others with the losing values.
+//
+// A put does not say which fields its client modified. Suppose that a client reads `status: new` and puts the object
+// back, while a concurrent change sets `status: paid`. The change records a digest of `new` in `was`. The put still has
+// `new`, so it left the field alone, and `paid` shows. Had the put written `cancelled`, the two would conflict.
+// Readers then get several *versions* of the object: one with all winning values, and others with the losing values.
+//
+// Throughout, `here` holds the changes at a field's own path, and `below` or `deeper` those of its nested fields. A
+// change's `earlier` lists the field's previous changes, and `over` the dots of the puts that it overwrites.
+// The put's `causal.seen` covers the writes that its client had read.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -139,10 +145,10 @@ export class ShownObject {
     const baseMembers = base.find(members.map(({ name }) => name));
     for (const member of members) {
       const { name, here, deeper } = member;
-      const before = baseMembers.get(name);
-      const value = this.jsonOf(this.#field(path + name, before, here, deeper ?? NONE, choose), choose, lost);
-      if (lost && value) this.#addLostRemovals(lost, object, member, before);
-      if (value !== before) changed.set(name, value);
+      const baseValue = baseMembers.get(name);
+      const value = this.jsonOf(this.#field(path + name, baseValue, here, deeper ?? NONE, choose), choose, lost);
+      if (lost && value) this.#addLostRemovals(lost, object, member, baseValue);
+      if (value !== baseValue) changed.set(name, value);
     }
     return changed;
   }
@@ -192,16 +198,16 @@ export class ShownObject {
     below: Iterable<CrdtEntry>,
     choose: Choose,
   ): FieldValue {
-    const [only] = here;
+    const [onlyChange] = here;
     // Most fields have one change and no rival, or no change at all.
-    if (below === NONE && !only) return baseValue;
+    if (below === NONE && !onlyChange) return baseValue;
     if (
       below === NONE &&
       here.length === 1 &&
-      only?.kind === 'field' &&
-      (baseValue ? this.#hasSeenPut(only) : !this.#isSeenByPut(only))
+      onlyChange?.kind === 'field' &&
+      (baseValue ? this.#hasSeenPut(onlyChange) : !this.#isSeenByPut(onlyChange))
     )
-      return only.value ?? undefined;
+      return onlyChange.value ?? undefined;
     const value = this.#withoutCounts(path, baseValue, here, below, choose);
     const counts = liveCounts(here);
     const [latest] = counts;
@@ -211,17 +217,17 @@ export class ShownObject {
     if (start !== undefined) {
       const total = fieldOfAmount(this.type, start + sum);
       // If a write replaced an unknown part of a count, the sum may be wrong. That count is then shown as a conflict.
-      const inexact = choose === WINNER ? [] : counts.filter((count) => isMarkedInexactly(count, here));
-      if (inexact.length === 0) return total;
-      const alone = inexact.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
-      return this.#chosen(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...alone], choose);
+      const inexactCounts = choose === WINNER ? [] : counts.filter((count) => isMarkedInexactly(count, here));
+      if (inexactCounts.length === 0) return total;
+      const countRivals = inexactCounts.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
+      return this.#chosen(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...countRivals], choose);
     }
     // The chosen value is not a number, so the counts compete with it. The exception is a losing version of a field
     // whose winner is a number: the counts were added to that winner, so this version shows its losing value.
     if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, baseValue, here, below, WINNER)) !== undefined)
       return value;
-    const counted = rivalOf(latest, fieldOfAmount(this.type, sum));
-    return choose(path, [{ ...counted, party: PUT_PARTY, value }, counted]).value;
+    const countsRival = rivalOf(latest, fieldOfAmount(this.type, sum));
+    return choose(path, [{ ...countsRival, party: PUT_PARTY, value }, countsRival]).value;
   }
 
   /** The number that counts are added to, or `undefined` if the field's value is not a number. */
@@ -267,18 +273,18 @@ export class ShownObject {
   #rivals(
     path: Path,
     baseValue: Uint8Array | undefined,
-    all: readonly FieldEntry[],
+    changesOfField: readonly FieldEntry[],
     below: Iterable<CrdtEntry>,
   ): readonly Rival[] {
-    const fields = this.mayHaveSeenChanges ? all.filter((one) => !this.#isSeenByPut(one)) : all;
+    const fields = this.mayHaveSeenChanges ? changesOfField.filter((one) => !this.#isSeenByPut(one)) : changesOfField;
     const baseObject = baseValue && isObject(baseValue) ? { path, base: new JsonBase(baseValue), below } : undefined;
-    if (fields.length === 0 && baseObject) return [alone(baseObject)];
+    if (fields.length === 0 && baseObject) return [unopposedRival(baseObject)];
     const hasRival = fields.length > 0 || baseValue !== undefined;
     const unseenBelow = this.mayHaveSeenChanges ? [...below].filter((one) => !this.#isSeenByPut(one)) : below;
     const objectCreator =
       fields.find(({ value }) => value && isObject(value)) ?? latestWithValue(unseenBelow, hasRival);
     const latest = fields[0] ?? objectCreator;
-    if (!latest) return [alone(baseValue)];
+    if (!latest) return [unopposedRival(baseValue)];
     invariant(latest.timeMs >= (fields[1]?.timeMs ?? 0), 'rule 7 of merging: the latest change of a field comes first');
 
     // The put competes only if no change has overwritten its value, and if its client modified the field.
@@ -310,10 +316,11 @@ export class ShownObject {
       const isStale = fields.some(({ earlier }) =>
         earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.was === putDigest)),
       );
-      const mayHaveWon = (against: Dot) => (win: number) =>
-        win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, against);
-      // An earlier put may have won this field against a predecessor of one of the changes. If this put merely wrote
-      // that value back, it has in effect missed several changes too, and loses.
+      const mayHaveWon = (changeDot: Dot) => (win: number) =>
+        win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, changeDot);
+      // Say that an earlier put's `cancelled` won against the change `paid`, and this put merely wrote `cancelled`
+      // back. When `shipped`, the successor of `paid`, arrives, this put has in effect missed several changes too, and
+      // loses. `causal.wins` has the digests of such earlier wins. With `UNKNOWN_DIGEST`, any field may be one.
       const isInheritedWin = fields.some(({ earlier }) =>
         earlier.some((one) => causal?.wins.some(mayHaveWon(one.dot))),
       );
@@ -325,7 +332,8 @@ export class ShownObject {
   }
 
   /**
-   * Whether the put has left the field unchanged, or has written the same value as the change. `digest` is the digest of the put's field.
+   * Whether the put has left the field unchanged, or has written the same value as the change. `digest` is the digest
+   * of the put's field. A field in `disputed` only looks unchanged: the client modified it, and then set it back.
    */
   #agreesWithPut(change: FieldEntry, digest: number): boolean {
     const isUnchanged =
@@ -343,8 +351,9 @@ export class ShownObject {
     // A change that overwrites a member of the put's object may *blank* it: replace its stored content with a
     // placeholder. Only some replicas may have done so. Applying those changes first gives all replicas the same
     // digest.
-    const after = baseObject && [...baseObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
-    return digestOfJson(after ? this.json(WINNER, { ...baseObject, below: after }) : baseValue);
+    const overwrites =
+      baseObject && [...baseObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
+    return digestOfJson(overwrites ? this.json(WINNER, { ...baseObject, below: overwrites }) : baseValue);
   }
 
   #isSeenByPut({ kind, dot }: CrdtEntry): boolean {
@@ -401,7 +410,7 @@ function isMarkedInexactly({ dot, start }: Count, here: readonly CrdtEntry[]): b
 }
 
 /** The stored value of a field that no change competes for. It cannot lose a conflict, so its writer need not be known. */
-function alone(value: FieldValue): Rival {
+function unopposedRival(value: FieldValue): Rival {
   return { value, party: PUT_PARTY, writer: NO_DOT.store, timeMs: 0, dot: NO_DOT };
 }
 
@@ -428,7 +437,7 @@ interface MemberGroup {
   /** The changes at the member's path. `deeper` has the changes below that path. */
   readonly here: CrdtEntry[];
   deeper: CrdtEntry[] | undefined;
-  /** The member's position in insertion order, or 0 if no change has one. */
+  /** The member's position in insertion order, counted from 1. It is 0 if no change records a position. */
   place: number;
 }
 

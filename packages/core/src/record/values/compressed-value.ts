@@ -89,12 +89,12 @@ function checksumOf(view: DataView): number {
   const end = view.byteLength;
   let sum = end;
   let at = CHECKSUM_BYTES;
-  for (; at + 4 <= end; at += 4) sum = mixed(sum ^ view.getInt32(at, true));
-  for (; at < end; at++) sum = mixed(sum ^ view.getUint8(at));
+  for (; at + 4 <= end; at += 4) sum = mixBits(sum ^ view.getInt32(at, true));
+  for (; at < end; at++) sum = mixBits(sum ^ view.getUint8(at));
   return sum >>> 0;
 }
 
-function mixed(word: number): number {
+function mixBits(word: number): number {
   const product = Math.imul(word, 0x9e3779b1);
   return product ^ (product >>> 15);
 }

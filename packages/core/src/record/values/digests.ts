@@ -1,6 +1,6 @@
-// Short hashes that let changes and contexts identify a value or a path without storing it. Records and tokens
-// store these digests, so the hash functions must never change. They are not cryptographic: a client that
-// forges a collision only disturbs writes to a key that it may write anyway.
+// Short hashes that let field changes (CRDT entries) and contexts identify a value or a field's path without storing
+// it. Records and tokens store these digests, so the hash functions must never change. They are not cryptographic: a
+// client that forges a collision only disturbs writes to a key that it may write anyway.
 
 import { utf8BytesOf } from '../../base/texts.ts';
 
@@ -70,26 +70,27 @@ export function digestOfJson(json: Uint8Array | undefined): number {
   if (!json) return NO_DIGEST;
   let digest = new Digest();
   /** For each open object, the enclosing digest and the sum of its members' digests. `undefined` for an open array. */
-  const open: ({ readonly outer: Digest; sum: number } | undefined)[] = [];
+  const openContainers: ({ readonly outer: Digest; sum: number } | undefined)[] = [];
   let isInString = false;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at] as number;
     if (byte <= SPACE && !isInString) continue;
-    const object = !isInString && (byte === COMMA || byte === CLOSE_OBJECT) ? open.at(-1) : undefined;
+    const object = !isInString && (byte === COMMA || byte === CLOSE_OBJECT) ? openContainers.at(-1) : undefined;
     if (object) {
       object.sum = (object.sum + digest.mixed) % 2 ** 48;
       digest = byte === COMMA ? new Digest() : object.outer;
       if (byte === COMMA) continue;
-      for (let left = object.sum; left > 0; left = Math.floor(left / 256)) digest.add(left % 256);
+      for (let remainingSum = object.sum; remainingSum > 0; remainingSum = Math.floor(remainingSum / 256))
+        digest.add(remainingSum % 256);
     }
     digest.add(byte);
     if (byte === BACKSLASH) digest.add(json[++at] ?? 0);
     else if (byte === QUOTE) isInString = !isInString;
     else if (isInString) continue;
-    else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) open.pop();
-    else if (byte === OPEN_ARRAY) open.push(undefined);
+    else if (byte === CLOSE_OBJECT || byte === CLOSE_ARRAY) openContainers.pop();
+    else if (byte === OPEN_ARRAY) openContainers.push(undefined);
     else if (byte === OPEN_OBJECT) {
-      open.push({ outer: digest, sum: 0 });
+      openContainers.push({ outer: digest, sum: 0 });
       digest = new Digest();
     }
   }

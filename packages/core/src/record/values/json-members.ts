@@ -64,8 +64,8 @@ export function readName(scanner: JsonScanner): Name {
 /** Like `readName`, but returns the name as a string, which is the same regardless of how the name was escaped. */
 export function readQuotedName(scanner: JsonScanner): QuotedName {
   if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
-  const written = textOfUtf8(readValue(scanner));
-  const name = scanner.hasEscapes ? JSON.stringify(JSON.parse(written)) : written;
+  const nameAsWritten = textOfUtf8(readValue(scanner));
+  const name = scanner.hasEscapes ? JSON.stringify(JSON.parse(nameAsWritten)) : nameAsWritten;
   scanner.take(COLON, 'a colon');
   return name;
 }
@@ -81,8 +81,8 @@ export function readObject(scanner: JsonScanner, readMember: () => void): void {
 
 export function nameOfQuoted(quoted: QuotedName): Name {
   const bytes = utf8BytesOf(quoted);
-  const inner = { bytes, from: 1, to: bytes.length - 1 };
-  return bytes.includes(BACKSLASH) ? unescaped(inner) : inner;
+  const unquotedName = { bytes, from: 1, to: bytes.length - 1 };
+  return bytes.includes(BACKSLASH) ? unescaped(unquotedName) : unquotedName;
 }
 
 /**
@@ -90,12 +90,12 @@ export function nameOfQuoted(quoted: QuotedName): Name {
  * @throws JsonError
  */
 export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
-  const wanted = new MemberTable<QuotedName>();
-  for (const name of names) wanted.set(nameOfQuoted(name), name);
+  const wantedNames = new MemberTable<QuotedName>();
+  for (const name of names) wantedNames.set(nameOfQuoted(name), name);
   const found = new Map<QuotedName, Uint8Array>();
   const scanner = new JsonScanner(object);
   readObject(scanner, () => {
-    const name = wanted.get(readName(scanner));
+    const name = wantedNames.get(readName(scanner));
     if (name === undefined) skipValue(scanner);
     else found.set(name, readValue(scanner));
   });

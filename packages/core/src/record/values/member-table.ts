@@ -31,9 +31,9 @@ export class MemberTable<Member> {
   /** Adds a member, or replaces the one that has the same name. */
   set(name: Name, member: Member): void {
     const hash = hashOf(name);
-    const known = this.#find(name, hash);
-    if (known) {
-      known.member = member;
+    const existingEntry = this.#find(name, hash);
+    if (existingEntry) {
+      existingEntry.member = member;
       return;
     }
     const entry = { name, member, next: this.#byHash.get(hash) };
@@ -73,22 +73,22 @@ const ESCAPES = /(?:\\u[0-9a-f]{4})+|\\./gi;
 export function unescaped({ bytes, from, to }: Name): Name {
   let binary = '';
   for (let at = from; at < to; at++) binary += String.fromCharCode(bytes[at] as number);
-  const plain = binary.replace(ESCAPES, (escapes) =>
+  const unescapedBinary = binary.replace(ESCAPES, (escapes) =>
     utf8Of(JSON.parse(`"${escapes}"`) as string)
       .map((byte) => String.fromCharCode(byte))
       .join(''),
   );
-  return { bytes: Uint8Array.from(plain, (byte) => byte.charCodeAt(0)), from: 0, to: plain.length };
+  return { bytes: Uint8Array.from(unescapedBinary, (byte) => byte.charCodeAt(0)), from: 0, to: unescapedBinary.length };
 }
 
 /** Encodes a string as UTF-8. Unlike `TextEncoder`, it also encodes a lone surrogate, which JSON allows in an escape. */
 function utf8Of(text: string): readonly number[] {
   return Array.from(text).flatMap((character) => {
     const code = character.codePointAt(0) as number;
-    const rest = (bits: number): number => 0x80 | ((code >> bits) & 0x3f);
+    const continuationByte = (bits: number): number => 0x80 | ((code >> bits) & 0x3f);
     if (code < 0x80) return [code];
-    if (code < 0x800) return [0xc0 | (code >> 6), rest(0)];
-    if (code < 0x10000) return [0xe0 | (code >> 12), rest(6), rest(0)];
-    return [0xf0 | (code >> 18), rest(12), rest(6), rest(0)];
+    if (code < 0x800) return [0xc0 | (code >> 6), continuationByte(0)];
+    if (code < 0x10000) return [0xe0 | (code >> 12), continuationByte(6), continuationByte(0)];
+    return [0xf0 | (code >> 18), continuationByte(12), continuationByte(6), continuationByte(0)];
   });
 }

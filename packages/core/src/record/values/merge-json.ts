@@ -31,8 +31,8 @@ interface Member {
   readonly members: Members | undefined;
   readonly isRemoval: boolean;
   /**
-   * Shows whether the target object that is being merged already has a member of this name. The target's objects are numbered, and this is
-   * the number of the last one in which the name was found. If the current object lacks the name, this member is appended to it.
+   * The number of the last target object that had a member of this name, or 0 if none had. Objects are numbered from 1
+   * as they are merged. If the current object lacks the name, this member is appended to it.
    */
   foundIn: number;
 }
@@ -57,9 +57,9 @@ export function removesField(json: Uint8Array, removeWith: string | undefined): 
  * @throws JsonError if the patch is not a JSON object, RangeError if the patch or the result is too large
  */
 export function mergeJson(target: Uint8Array, patch: Uint8Array, removeWith?: string): Uint8Array | undefined {
-  const merging = new MergeBuilder(patch, MERGE_BYTES_MAX);
+  const builder = new MergeBuilder(patch, MERGE_BYTES_MAX);
   const members = readPatch(new JsonScanner(patch), true, (json) => removesField(json, removeWith));
-  return patched(target, merging, members);
+  return applyPatch(target, builder, members);
 }
 
 /**
@@ -73,22 +73,22 @@ export function replaceMembers(
   removals: readonly boolean[],
 ): Uint8Array | undefined {
   const members = readPatch(new JsonScanner(patch), false, (_json, at) => removals[at] === true);
-  return patched(target, new MergeBuilder(patch, Number.POSITIVE_INFINITY), members);
+  return applyPatch(target, new MergeBuilder(patch, Number.POSITIVE_INFINITY), members);
 }
 
-function patched(target: Uint8Array, merging: MergeBuilder, members: Members): Uint8Array | undefined {
+function applyPatch(target: Uint8Array, builder: MergeBuilder, members: Members): Uint8Array | undefined {
   try {
     const scanner = new JsonScanner(target);
-    merging.merge(scanner, members);
+    builder.merge(scanner, members);
     scanner.end();
-    return merging.result();
+    return builder.result();
   } catch (error) {
     if (error instanceof JsonError) return undefined;
     throw error;
   }
 }
 
-function readPatch(scanner: JsonScanner, isMerge: boolean, removes: IsRemoval): Members {
+function readPatch(scanner: JsonScanner, isMerge: boolean, isRemovalMember: IsRemoval): Members {
   let fields = 0;
   const readObject = (depth: number): Members => {
     if (depth > JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
@@ -104,7 +104,7 @@ function readPatch(scanner: JsonScanner, isMerge: boolean, removes: IsRemoval): 
       const isObject = scanner.peek() === BRACE_OPEN && isMerge;
       const from = scanner.at;
       const members = isObject ? readObject(depth + 1) : skipValue(scanner);
-      const isRemoval = removes(scanner.bytes.subarray(from, scanner.at), at);
+      const isRemoval = isRemovalMember(scanner.bytes.subarray(from, scanner.at), at);
       table.set(name, { nameFrom, from, to: scanner.at, members, isRemoval, foundIn: 0 });
     } while (scanner.takeIf(COMMA));
     scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
@@ -121,7 +121,7 @@ class MergeBuilder {
   readonly #bytesMax: number;
   readonly #pieces: { readonly bytes: Uint8Array; readonly from: number; to: number }[] = [];
   #length = 0;
-  #objects = 0;
+  #objectCount = 0;
 
   constructor(patch: Uint8Array, bytesMax: number) {
     this.#bytesMax = bytesMax;
@@ -150,7 +150,7 @@ class MergeBuilder {
   /** Reads the next object from `scanner`, and appends it to the result with `patch` applied. */
   merge(scanner: JsonScanner, patch: Members): void {
     const { bytes } = scanner;
-    const object = ++this.#objects;
+    const objectNumber = ++this.#objectCount;
     scanner.take(BRACE_OPEN, 'an object');
     const start = scanner.at;
     const isEmpty = scanner.peek() === BRACE_CLOSE;
@@ -160,13 +160,13 @@ class MergeBuilder {
     this.#add(bytes, start - 1, start);
     for (let from = start; !isEmpty; from = scanner.at) {
       const change = patch.get(readName(scanner));
-      if (change) change.foundIn = object;
+      if (change) change.foundIn = objectNumber;
       if (this.#mergeMember(scanner, from, change, count === 0)) count++;
       end = scanner.at;
       if (!scanner.takeIf(COMMA)) break;
     }
     for (const member of patch.members) {
-      if (member.foundIn === object || member.isRemoval) continue;
+      if (member.foundIn === objectNumber || member.isRemoval) continue;
       if (count++ > 0) this.#add(COMMA_BYTES, 0, 1);
       // Repeat the white space before the object's first member, so that a new member is indented like the others.
       this.#add(bytes, start, spaceEnd);

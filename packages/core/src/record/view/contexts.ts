@@ -1,8 +1,15 @@
 // Builds the causal contexts that clients receive along with the values that they read. The client's next write
-// replaces what its context covers. For counters, a version vector is not enough: each store keeps its sum of
-// increments in a *count*, and a *mark* records how much of a count was replaced. So a context also carries the
-// *totals* of the counts and marks (together, *tallies*) that its client saw. It also names the key's *incarnation*
-// (one lifetime, from creation to deletion or expiry), and the *inherited* writes: those that the values' writers saw.
+// replaces what its context covers.
+//
+// For counters, a version vector is not enough. Store A has added 3 when the client reads, and then adds 2 more. A
+// keeps only the sum, 5, which is its *count*. So the context carries the *total* that the client saw, 3. The client's
+// put stores that as a *mark*, which readers subtract, so 2 survive. *Tallies* means counts and marks together.
+//
+// Besides its vector and totals, a context can have:
+// - `own`: the dot of one more write that the client saw, beyond the vector;
+// - `shownAs`: set if the client replaces only one of several values. It is that value's digest, or `BY_DOT`;
+// - `incarnation`: which lifetime of the key, from creation to deletion or expiry, the client read;
+// - `inherited`: the writes that the writers of the values had seen.
 
 import type { StoreId } from '../../base/ids.ts';
 import {
@@ -73,12 +80,16 @@ class ContextOfChanges implements Context {
   }
 }
 
+/** `endMs` is when the key expires: 0 if it is deleted, and infinity if it never expires. */
 function incarnationIn(record: VersionedRecord): SeenIncarnation | undefined {
-  const only = record.siblings[0];
+  const firstSibling = record.siblings[0];
   // A fast path for the common single-sibling record, because this runs for every read.
-  if (only && record.siblings.length === 1 && isPlainRecord(record))
+  if (firstSibling && record.siblings.length === 1 && isPlainRecord(record))
     return (
-      only.causal && { firstMs: only.causal.incarnation.firstMs, endMs: only.body ? endOfExpiry(only.expiresAtMs) : 0 }
+      firstSibling.causal && {
+        firstMs: firstSibling.causal.incarnation.firstMs,
+        endMs: firstSibling.body ? endOfExpiry(firstSibling.expiresAtMs) : 0,
+      }
     );
   if (!hasCausalMetadata(record)) return undefined;
   const { incarnation, ends } = new KeyParts(record);
@@ -154,25 +165,31 @@ export function digestOfValue(value: WholeValue, decompress: Decompress): number
 
 /**
  * The context to return to a client after its put or delete `dot`. `record` is the result of the
- * write, and `before` is the context that the client sent.
+ * write, and `sentContext` is the context that the client sent.
  * Values and changes that the client had not seen are left out, or its next write would replace data that it never saw. Writes
  * that the client saw at another replica, and that this record lacks, are only `inherited` (see `updateRecord`).
  */
-export function contextAfter(record: VersionedRecord, before: Context | undefined, dot: Dot): Context {
+export function contextAfter(record: VersionedRecord, sentContext: Context | undefined, dot: Dot): Context {
   const hasOthers = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
-  if (!before || !hasOthers) {
+  if (!sentContext || !hasOthers) {
     const all = contextOfAll(record, false);
     // Returning the totals that the client has sent reveals nothing new, and a store that lacks this write needs them.
-    if (!before?.fieldTotals?.size || !all.fieldTotals?.size) return all;
+    if (!sentContext?.fieldTotals?.size || !all.fieldTotals?.size) return all;
     const { vector, totals, inherited, incarnation } = all;
-    return { vector, totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals), inherited, incarnation };
+    return {
+      vector,
+      totals,
+      fieldTotals: withAmountsOf(sentContext.fieldTotals, all.fieldTotals),
+      inherited,
+      incarnation,
+    };
   }
   return {
-    vector: meet(before.vector, record.vector),
+    vector: meet(sentContext.vector, record.vector),
     own: dot,
-    totals: before.totals,
-    fieldTotals: before.fieldTotals,
-    shownAs: before.shownAs === BY_DOT ? BY_DOT : undefined,
+    totals: sentContext.totals,
+    fieldTotals: sentContext.fieldTotals,
+    shownAs: sentContext.shownAs === BY_DOT ? BY_DOT : undefined,
     inherited: inheritedIn({ ...record, siblings: record.siblings.filter((one) => sameDot(one.dot, dot)) }),
     incarnation: incarnationIn(record),
   };
@@ -199,6 +216,7 @@ function withAmountsOf(sentTotals: FieldTotals, withoutAmounts: FieldTotals): Fi
  * whole record has seen these amounts, so its next write replaces them.
  */
 export function totalsIn(record: VersionedRecord): Totals {
+  // `former` has the changes from earlier lifetimes of the key.
   const { changes, former } = new KeyParts(record);
   return totalsOf([...changes, ...former.filter(({ path }) => path === KEY_PATH)]);
 }
@@ -223,8 +241,9 @@ interface OneObject {
 /**
  * The totals of counter fields, by path digest. Without `withAmounts`, counts are omitted, and marks carry
  * only the sequence that they cover. That is enough for a store that has the marks.
+ * Returns `undefined` if no field is a counter, and an empty map if there are too many totals for a context.
  */
-function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, only?: OneObject): Context['fieldTotals'] {
+function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, shownObject?: OneObject): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   if (pages.length === 0) return undefined;
   const byDigest = new Map<number, Totals>();
@@ -235,13 +254,16 @@ function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, only?: OneObjec
       withAmounts ? group : group.flatMap((one) => (one.kind === 'mark' ? { ...one, total: 0n } : [])),
     );
     if (!withAmounts && group.some(({ kind }) => kind === 'count')) continue;
-    const isOfOtherType = only && group.some(({ path }) => !path.startsWith(only.root) && !isEarlyPath(path));
+    const isOfOtherType =
+      shownObject && group.some(({ path }) => !path.startsWith(shownObject.root) && !isEarlyPath(path));
     const isOfOther = ([store, { sequence }]: readonly [StoreId, Total]) =>
-      isOfOtherType || (only?.isOfSibling({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
+      isOfOtherType || (shownObject?.isOfSibling({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
     // Totals that belong to another of the key's values get a flagged digest, so that the client's write does not
     // mark them as replaced at a store that lacks their counts.
-    for (const [name, some] of Map.groupBy(totals, (total) => (isOfOther(total) ? digest + OF_OTHER_VALUE : digest)))
-      byDigest.set(name, new Map(some));
+    for (const [name, totalsOfValue] of Map.groupBy(totals, (total) =>
+      isOfOther(total) ? digest + OF_OTHER_VALUE : digest,
+    ))
+      byDigest.set(name, new Map(totalsOfValue));
   }
   return byDigest;
 }

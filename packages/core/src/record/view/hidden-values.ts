@@ -1,7 +1,9 @@
 // Finds hidden values: values that have lost a conflict under last-writer-wins, and that no write has moved to the ledger yet.
-// There are three kinds: losing siblings, losing *versions* of an object (the object with one writer's losing values in
-// its conflicting fields), and values produced by *late changes* (field changes that arrived after the write that
-// replaced them).
+// There are three kinds:
+// - Losing siblings.
+// - Losing *versions* of an object. If A sets `size` to 1 and B concurrently sets it to 2 and wins, the whole object
+//   with `size` 1 is A's losing version.
+// - Values produced by *late changes*: field changes (CRDT entries) that arrived after the write that replaced them.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
@@ -28,8 +30,8 @@ export function hiddenValues(key: ShownKey): readonly WholeValue[] {
 export function lateValues(key: ShownKey): readonly WholeValue[] {
   const { late } = key.parts;
   if (late.length === 0) return [];
-  const all = wholeValuesOf(key.withLate());
-  const values = [...changedWinner(key, all), ...all].filter(({ dot }) =>
+  const allValues = wholeValuesOf(key.withLate());
+  const values = [...changedWinner(key, allValues), ...allValues].filter(({ dot }) =>
     late.some((change) => sameDot(change.dot, dot)),
   );
   // The ledger keeps one value per dot. Of values that share a dot, keep the last: the loser, which no client has read.
@@ -41,24 +43,24 @@ export function lateValues(key: ShownKey): readonly WholeValue[] {
  * no difference. The ledger needs this value because the changes may have lost a conflict before any client read them.
  */
 function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly WholeValue[]): readonly WholeValue[] {
-  const changed = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
+  const winnerWithLate = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
   const change = parts.late.find((one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)));
-  if (!changed || !change || sameBytes(changed.body, winnerOf(winner).body)) return [];
-  return [{ ...changed, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
+  if (!winnerWithLate || !change || sameBytes(winnerWithLate.body, winnerOf(winner).body)) return [];
+  return [{ ...winnerWithLate, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
 }
 
 /**
  * All values of a key except the winner. A loser that needs a new dot is omitted if the ledger already
  * has it, or each write would add it again.
  */
-export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly WholeValue[] {
-  return all.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, all));
+export function losersOf(key: ShownKey, allValues = wholeValuesOf(key)): readonly WholeValue[] {
+  return allValues.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, allValues));
 }
 
 /**
  * Whether a losing version needs a new dot to enter the ledger, which keeps one value per dot. It does if other content
  * can have the same dot: a put's losing version borrows the dot of the change that it lost to, and a losing nested
- * object has members from several writes.
+ * object has members from several writes. `isOutermostOf` holds only for the main losing version of the dot's store.
  * Releases up to 0.5.0 may also have stored a put under the dot of a merge.
  */
 export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
@@ -67,8 +69,8 @@ export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: Whol
   return record.ledger.some(({ sibling }) => sameDot(sibling.dot, dot) && sibling.timeMs !== timeMs);
 }
 
-function isInLedger(key: ShownKey, loser: WholeValue, all: readonly WholeValue[]): boolean {
-  const winner = all.find(({ version }) => version && loser.version && sameDot(version.of, loser.version.of));
+function isInLedger(key: ShownKey, loser: WholeValue, allValues: readonly WholeValue[]): boolean {
+  const winner = allValues.find(({ version }) => version && loser.version && sameDot(version.of, loser.version.of));
   if (!winner?.conflicts || winner === loser || ledgerEntriesWithSameTime(key, loser).length === 0) return false;
   return !hasOnlyCopy(key, loser, winner, winner.conflicts);
 }
@@ -78,12 +80,15 @@ function isInLedger(key: ShownKey, loser: WholeValue, all: readonly WholeValue[]
  * ledger entry that an earlier write made for the same loser.
  */
 export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
-  const [won, lost] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
-  const forms = [
-    won,
+  const [winnerDigests, loserDigests] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
+  const survivingDigests = [
+    winnerDigests,
     ...ledgerEntriesWithSameTime(key, loser).map(({ sibling }) => digestsAt(key, sibling as StoredValue, fields)),
   ];
-  return !forms.some((kept) => lost.every((digest, at) => [NO_DIGEST, won[at], kept[at]].includes(digest)));
+  // `NO_DIGEST` means that the loser lacks the field, so it has no content there to preserve.
+  return !survivingDigests.some((digests) =>
+    loserDigests.every((digest, at) => [NO_DIGEST, winnerDigests[at], digests[at]].includes(digest)),
+  );
 }
 
 /** The ledger entries that have the same timestamp as a value, and will survive the next write. */
@@ -91,8 +96,8 @@ function ledgerEntriesWithSameTime(
   { record, viewOptions: { nowMs } }: ShownKey,
   { timeMs }: WholeValue,
 ): readonly LedgerEntry[] {
-  const kept = record.ledger.filter(({ keepUntilMs }) => keepUntilMs > nextTimeMs(nowMs, record));
-  return kept.filter(({ sibling }) => sibling.timeMs === timeMs && isLive(sibling, nowMs));
+  const unexpiredEntries = record.ledger.filter(({ keepUntilMs }) => keepUntilMs > nextTimeMs(nowMs, record));
+  return unexpiredEntries.filter(({ sibling }) => sibling.timeMs === timeMs && isLive(sibling, nowMs));
 }
 
 function digestsAt(key: ShownKey, value: StoredValue, fields: Fields): readonly number[] {

@@ -1,8 +1,16 @@
-// Splits a record into values and key-level changes (CRDT entries), and computes when each of them ends, that is, expires (rules
-// 6 and 9 of docs/internals/changes.md). Nothing here inspects a value's content, so stores can use it to index their rows.
-// Key-level changes are *counts* (one store's sum of increments), *marks* (how much of a count was replaced), TTLs, and
-// *stamps* (the last edit of an object's fields). A *creation* is a stamp that makes an object exist without a value.
-// An *incarnation* is one lifetime of the key: a write that finds the key absent starts a new one.
+// Splits a record into values and key-level changes (CRDT entries), and computes when each of them expires (rules 6 and
+// 9 of docs/internals/changes.md). An *end* is an expiry time. Nothing here inspects a value's content, so stores can
+// use it to index their rows.
+//
+// The key-level changes are:
+// - TTLs;
+// - *counts*: a store that has added 2 and then 3 to the key has a count of 5;
+// - *marks*: a put whose client saw that count at 2 leaves a mark of 2, which readers subtract;
+// - *stamps*: the time of the last edit of an object's fields. An edit that may create the key, such as `HSET`, writes
+//   a *creation*: a stamp that makes the object exist without a stored value.
+//
+// A key that is created, deleted and created again has had two lifetimes, or *incarnations*. Each is identified by the
+// time of the write that started it. Concurrent creations count as one incarnation, from `firstMs` to `lastMs`.
 
 import {
   EARLIEST_INCARNATION,
@@ -34,7 +42,10 @@ import { plainBytesOf } from '../values/compressed-value.ts';
 import { KEY_PATH, rootOf } from '../values/paths.ts';
 import { lateChanges } from './late-changes.ts';
 
-/** A count or a mark that release 0.3.0 stored as a sibling. It stays a sibling until a write replaces it. */
+/**
+ * A count or a mark that release 0.3.0 stored as a sibling, flagged by `isReleased`. It stays a sibling until a write
+ * replaces it.
+ */
 export type LegacyChange = (Count | Mark) & { readonly isReleased: true };
 
 export function isLegacyChange(change: CrdtEntry): change is LegacyChange {
@@ -116,19 +127,20 @@ export class KeyParts {
       );
       [table, changes] = [table.with(new Set(this.former), NONE), this.#changesInIncarnation(changes)];
     }
-    const resolved = resolvedMarks(table);
-    if (resolved.length > 0) table = table.with(new Set(), resolved);
-    const implied = isLww ? impliedMarks(siblings, table) : [];
-    if (implied.length > 0) {
-      table = table.with(new Set(), implied);
-      changes = [...changes, ...implied.filter(({ path }) => path === KEY_PATH)];
+    const resolvedEarlyMarks = resolvedMarks(table);
+    if (resolvedEarlyMarks.length > 0) table = table.with(new Set(), resolvedEarlyMarks);
+    const marksImpliedByPuts = isLww ? impliedMarks(siblings, table) : [];
+    if (marksImpliedByPuts.length > 0) {
+      table = table.with(new Set(), marksImpliedByPuts);
+      changes = [...changes, ...marksImpliedByPuts.filter(({ path }) => path === KEY_PATH)];
     }
     this.late = hidesLate ? lateChanges(siblings, table) : NONE;
     if (this.late.length > 0) {
       const late = new Set(this.late);
       [table, changes] = [table.with(late, NONE), changes.filter((change) => !late.has(change))];
     }
-    this.resolvedMarks = implied.length > 0 ? [...resolved, ...implied] : resolved;
+    this.resolvedMarks =
+      marksImpliedByPuts.length > 0 ? [...resolvedEarlyMarks, ...marksImpliedByPuts] : resolvedEarlyMarks;
     this.table = table;
     this.siblings = siblings;
     this.changes = changes;
@@ -168,10 +180,10 @@ export class KeyParts {
     const values = this.values(isLww);
     if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
     if (this.#ttlEndMs !== undefined) return this.#ttlEndMs;
-    const deletedEnds = this.siblings.flatMap((one) =>
+    const tombstoneExpiries = this.siblings.flatMap((one) =>
       one.body || !this.#isInIncarnation(one) ? [] : (one.expiresAtMs ?? []),
     );
-    return deletedEnds.length > 0 ? Math.max(...deletedEnds) : lastEnd(changes);
+    return tombstoneExpiries.length > 0 ? Math.max(...tombstoneExpiries) : lastEnd(changes);
   }
 
   /** The creations that make an object exist. A hash or set also needs at least one entry. */
@@ -205,10 +217,13 @@ export class KeyParts {
     return changes.filter((change) => change.kind === 'mark' || this.#isInIncarnation(change));
   }
 
-  /** When a value or count expires: with the key's TTL if a TTL's writer had seen it, else at the later of the two. */
-  #withTtl(name: Dot, ownEndMs: number): number {
+  /**
+   * When the value or count with `valueDot` expires. If a TTL's writer had seen it (the TTL lists it in `over`), it
+   * expires with the key's TTL. Otherwise it expires with that TTL or at `ownEndMs`, whichever is later.
+   */
+  #withTtl(valueDot: Dot, ownEndMs: number): number {
     if (this.#ttlEndMs === undefined || this.#ttls.length === 0) return ownEndMs;
-    const isSeen = this.#ttls.some(({ over }) => over.some((dot) => sameDot(dot, name)));
+    const isSeen = this.#ttls.some(({ over }) => over.some((dot) => sameDot(dot, valueDot)));
     return isSeen ? this.#ttlEndMs : Math.max(ownEndMs, this.#ttlEndMs);
   }
 }
@@ -223,7 +238,10 @@ function incarnationsOf(siblings: readonly Sibling[], changes: readonly CrdtEntr
   return incarnations;
 }
 
-/** An incarnation that had nothing visible when the next incarnation started has ended. Otherwise the two count as one. */
+/**
+ * The key's current incarnation. If a key expired at noon and was created again at one, the first incarnation is over.
+ * If something in it was still visible at one, the two count as a single incarnation.
+ */
 function presentIncarnation(record: VersionedRecord, incarnations: readonly Incarnation[]): Incarnation {
   if (incarnations.length < 2) return incarnations[0] ?? EARLIEST_INCARNATION;
   const firstMs = startTimesOf(incarnations).reduce((fromMs, beforeMs) =>

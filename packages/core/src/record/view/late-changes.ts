@@ -1,8 +1,9 @@
 // Finds *late changes*: field changes (CRDT entries) that arrive after the write that replaced them.
-// Under last-writer-wins, a put removes only the changes that its own store has, because that store must first move any
-// losing values among them to the ledger. Changes that the put's client had read elsewhere arrive later, and the put
-// hides them. If the put has meanwhile been deleted, or has lost to a write that has not seen those changes, they would
-// become visible. So readers ignore the changes that a tombstone or a losing value lists as seen.
+// A client reads the change `status: paid` at store A, and puts a new value at B, which lacks that change. Under
+// last-writer-wins, the put removes only the changes that B has, because B must first move any losing values among them
+// to the ledger. When `paid` reaches B, the put merely hides it. If the put has meanwhile been deleted, or has lost a
+// conflict to a write that has not seen `paid`, the change would become visible again.
+// So readers ignore the changes that a tombstone or a losing value lists as seen (in `causal.seen`).
 
 import { incarnationOf } from '../causality/causal-metadata.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
@@ -28,11 +29,14 @@ const emptySearches = new WeakMap<CrdtTable, string>();
 
 /**
  * The field edits that a delete or a losing value has seen, but that the record still contains. TTLs are excluded: without its
- * TTL, the key could outlive the time at which stores remove its record. Key-level counts are handled by `impliedMarks`.
+ * TTL, the key could outlive the time at which stores remove its record. Increments of the key itself, rather than
+ * of a field, are handled by `impliedMarks`.
  */
 export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): readonly CrdtEntry[] {
   const seen = seenByDeletesAndLosers(siblings, table.ofKey);
   if (seen.size === 0) return NONE;
+  // A key-level entry with a `type` records the last edit of an object's fields. A *mark* records how much of a counter
+  // was overwritten, and must stay.
   const isOfFields = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
   const isLate = (one: CrdtEntry): boolean => isOfFields(one) && covers(seen, one.dot);
   const label = [...seen].join();
@@ -49,8 +53,8 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
  * must stay a sibling, because the ledger has no causal metadata.
  */
 export function awaitsLateChanges({ vector, siblings }: VersionedRecord, loser: Dot): boolean {
-  const known = join(vector, recordedAsSeen(siblings[0]));
-  return !descends(known, recordedAsSeen(siblings.find(({ dot }) => sameDot(dot, loser))));
+  const seenByRecordOrWinner = join(vector, recordedAsSeen(siblings[0]));
+  return !descends(seenByRecordOrWinner, recordedAsSeen(siblings.find(({ dot }) => sameDot(dot, loser))));
 }
 
 function recordedAsSeen(sibling: Sibling | undefined): VersionVector {

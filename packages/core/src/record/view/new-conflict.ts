@@ -9,24 +9,25 @@ import { shownValues } from './whole-values.ts';
  * missed, because `mergeRecords` detects those much more cheaply.
  */
 export function isNewConflict(
-  after: VersionedRecord,
-  before: readonly VersionedRecord[],
+  resultRecord: VersionedRecord,
+  inputRecords: readonly VersionedRecord[],
   nowMs: number,
   decompress: Decompress,
 ): boolean {
   // CRDT entries can form values without any sibling: a counter, and one object per type. Together with the siblings,
   // that bounds the number of values, so most records need no closer inspection.
-  const kinds = new Set<string>();
-  for (const one of after.changes?.ofKey ?? [])
-    if ('type' in one || one.kind === 'count') kinds.add('type' in one ? one.type : 'number');
-  if (after.siblings.length + kinds.size < 2) return false;
+  // `ofKey` has the key-level entries: a `count` belongs to a counter, and an entry with a `type` to an edited object.
+  const crdtValueKinds = new Set<string>();
+  for (const one of resultRecord.changes?.ofKey ?? [])
+    if ('type' in one || one.kind === 'count') crdtValueKinds.add('type' in one ? one.type : 'number');
+  if (resultRecord.siblings.length + crdtValueKinds.size < 2) return false;
   // Concurrent edits of one object are very common, and must not cause the object to be serialized.
-  if (kinds.size < 2 && before.every((record) => hasSiblingsOf(after, record))) return false;
+  if (crdtValueKinds.size < 2 && inputRecords.every((record) => hasSiblingsOf(resultRecord, record))) return false;
   const valuesIn = (record: VersionedRecord): number => shownValues(record, { nowMs, isLww: false, decompress }).length;
-  const values = valuesIn(after);
-  return values > 1 && before.every((record) => valuesIn(record) < values);
+  const values = valuesIn(resultRecord);
+  return values > 1 && inputRecords.every((record) => valuesIn(record) < values);
 }
 
-function hasSiblingsOf(after: VersionedRecord, { siblings }: VersionedRecord): boolean {
-  return after.siblings.every(({ dot }) => siblings.some((one) => sameDot(one.dot, dot)));
+function hasSiblingsOf(resultRecord: VersionedRecord, { siblings }: VersionedRecord): boolean {
+  return resultRecord.siblings.every(({ dot }) => siblings.some((one) => sameDot(one.dot, dot)));
 }

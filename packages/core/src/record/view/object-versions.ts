@@ -1,7 +1,9 @@
 // Serializes an object with field changes: the winning version, and one version per party that lost a field conflict.
-// A *party* is the put that stored the object, or a store that edited it. A *rival* is one of the values that compete
-// for a field. A party that has lost both a field and a field nested inside it gets a further version for the inner
-// loss, because one version cannot show both. Its *outermost* version shows the losses that are not nested.
+// Stores A and B concurrently set `size` to 1 and 2, and B wins. The two values are *rivals*. The winning version has
+// `size` 2, and A's version has `size` 1. A *party* is a writer: a store that edited fields, or the put that stored the
+// object. "Lost" and "loss" always refer to such a conflict.
+// If A's `a = 5` and A's `a.x = 1` both lose, one version cannot show both. `a = 5` is then in A's main, or
+// *outermost*, version, and `a.x = 1` gets a further version.
 
 import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
@@ -83,8 +85,8 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
     const lostObject = isEditedObject(first)
       ? undefined
       : others.find((one) => one.party !== PUT_PARTY && isEditedObject(one));
-    object.jsonOf(lostObject?.value, (inner, rivals) => {
-      for (const loser of rivals.slice(1)) losses.add(inner, loser, path);
+    object.jsonOf(lostObject?.value, (innerPath, rivals) => {
+      for (const loser of rivals.slice(1)) losses.add(innerPath, loser, path);
       return rivals[0] as Rival;
     });
     return first as Rival;
@@ -117,16 +119,17 @@ interface Loss {
 class Losses {
   readonly all: Loss[] = [];
   /** Per party, the paths of its losses from the root down to its latest loss. */
-  readonly #outer = new Map<string, readonly Path[]>();
-  readonly #outerInLostObjects = new Map<string, readonly Path[]>();
+  readonly #lossPaths = new Map<string, readonly Path[]>();
+  readonly #lossPathsInLostObjects = new Map<string, readonly Path[]>();
   /** By party and path, the version of each rival that is not in its party's outermost version. */
-  readonly #inner = new Map<string, Loss>();
+  readonly #nestedLosses = new Map<string, Loss>();
 
   /** Must be called for a field before the fields inside it. `within` is the path of an enclosing object that has lost. */
   add(path: Path, rival: Rival, within?: Path): void {
     const isInLostObject = Boolean(within);
     const loss = this.#lossOf(rival, isInLostObject, this.#descend(rival.party, path, isInLostObject));
-    if (!isOutermostOf(rival.party, loss.loser) && within !== path) this.#inner.set(`${rival.party} ${path}`, loss);
+    if (!isOutermostOf(rival.party, loss.loser) && within !== path)
+      this.#nestedLosses.set(`${rival.party} ${path}`, loss);
     if (isEditedObject(rival)) loss.hasLostObject = true;
     if (within) loss.within = (loss.within ?? new Set<Path>()).add(within);
     if (rival.timeMs >= loss.latest.timeMs) loss.latest = rival;
@@ -139,7 +142,9 @@ class Losses {
   /** Chooses the values of one losing version: its own rival, else a lost object that contains one, else the winner. */
   choiceOf(loss: Loss): Choose {
     return (path, rivals) =>
-      rivals.findLast(({ party }) => (this.#inner.get(`${party} ${path}`) ?? this.outermostOf(party)) === loss) ??
+      rivals.findLast(
+        ({ party }) => (this.#nestedLosses.get(`${party} ${path}`) ?? this.outermostOf(party)) === loss,
+      ) ??
       rivals.find((one) => isEditedObject(one) && loss.within?.has(path)) ??
       (rivals[0] as Rival);
   }
@@ -147,16 +152,16 @@ class Losses {
   /** Remembers the path of a loss, and returns its `LosingParty.depth`. */
   #descend(party: string, path: Path, isInLostObject: boolean): number {
     if (party === PUT_PARTY && !isInLostObject) return 0;
-    const paths = isInLostObject ? this.#outerInLostObjects : this.#outer;
-    const outer = paths.get(party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
-    paths.set(party, [...outer, path]);
-    return outer.length;
+    const paths = isInLostObject ? this.#lossPathsInLostObjects : this.#lossPaths;
+    const enclosingLossPaths = paths.get(party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
+    paths.set(party, [...enclosingLossPaths, path]);
+    return enclosingLossPaths.length;
   }
 
   #lossOf(rival: Rival, isInLostObject: boolean, depth: number): Loss {
     const { party } = rival;
-    const known = this.#find(party, isInLostObject, depth);
-    if (known) return known;
+    const existingLoss = this.#find(party, isInLostObject, depth);
+    if (existingLoss) return existingLoss;
     const loss = { loser: { party, isInLostObject, depth }, latest: rival, hasLostObject: false, within: undefined };
     this.all.push(loss);
     return loss;
@@ -179,14 +184,14 @@ function isEditedObject(rival: Rival | undefined): boolean {
 function versionOf(
   object: ShownObject,
   choose: Choose,
-  lost?: Removal[],
+  lostRemovals?: Removal[],
 ): { readonly body: Uint8Array; readonly digest: number } {
-  const chosen: string[] = [];
+  const choiceTexts: string[] = [];
   const chooseAndRecord: Choose = (path, rivals) => {
     const rival = choose(path, rivals);
-    chosen.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
+    choiceTexts.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
     return rival;
   };
-  const body = object.json(chooseAndRecord, object.root, lost);
-  return { body, digest: digestOfText(chosen.sort().join()) };
+  const body = object.json(chooseAndRecord, object.root, lostRemovals);
+  return { body, digest: digestOfText(choiceTexts.sort().join()) };
 }

@@ -36,6 +36,7 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
     tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));
   // A fast path for a counter or a hash that was deleted and created again.
   if (tombstones.length === record.siblings.length && outlivedBy(record.changes?.ofKey).length === 0) return NONE;
+  // `sources` are stored values. `counts` are increments, and `creations` are field edits that may create the key.
   const { values, counts, parts } = new ShownKey(record, viewOptions);
   return values.some(({ sources }) => sources.length > 0) ? tombstones : outlivedBy([...counts, ...parts.creations]);
 }
@@ -46,6 +47,7 @@ function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonl
  * incarnation, that is, a new lifetime of the key (rule 9).
  */
 function isOfDeletedKey({ kind, timeMs, incarnation }: CrdtEntry, { timeMs: deletedMs, causal }: Sibling): boolean {
+  // A mark only records how much of a counter was overwritten. It shows no data, so it cannot overrule a delete.
   if (kind === 'mark') return false;
   return (
     timeMs <= deletedMs ||

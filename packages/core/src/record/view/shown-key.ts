@@ -1,6 +1,8 @@
-// Computes what readers see of an eventual key, from its stored values and its changes (CRDT entries). Besides field
-// changes and TTLs, those are *counts* (one store's sum of increments) and *stamps* (the last edit of an object's
-// fields). A *creation* is a stamp that makes the object exist without a stored value. An *end* is an expiry time.
+// Computes what readers see of an eventual key, from its stored values and its changes (CRDT entries).
+// If a put stored 10, and stores A and B have since added 2 and 3, readers see 15. Each store's sum is its *count*.
+// Other changes set fields or TTLs. A field edit also leaves a *stamp*, which records its time and writer. An edit that
+// may create the key, such as `HSET`, leaves a *creation*: a stamp that makes the object exist without a stored value.
+// An *end* (`endMs`, `endOfValue`) is an expiry time.
 
 import type { StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -69,8 +71,11 @@ export class ShownKey {
     this.counts = this.parts.counts.filter((count) => this.parts.endOfCount(count, isLww) > nowMs);
     const storedValues = this.#storedValues();
     const isLive = ({ expiresAtMs }: ShownValue): boolean => expiresAtMs === null || expiresAtMs > nowMs;
-    const live = storedValues.filter((value) => isLive(value) && !this.#isEmptyCollection(value));
-    const values = [...this.#withCounts(live), ...this.#objectsWithoutValue(storedValues, live).filter(isLive)];
+    const liveValues = storedValues.filter((value) => isLive(value) && !this.#isEmptyCollection(value));
+    const values = [
+      ...this.#withCounts(liveValues),
+      ...this.#objectsWithoutValue(storedValues, liveValues).filter(isLive),
+    ];
     this.values = values.length > 1 ? values.sort((one, other) => this.#compare(one, other)) : values;
   }
 
@@ -137,13 +142,13 @@ export class ShownKey {
   /** The stored values that are part of the key, expired or not, with their field changes. */
   #storedValues(): readonly ShownValue[] {
     const { parts } = this;
-    const merged = new Set<Sibling>();
+    const usedSiblings = new Set<Sibling>();
     return (parts.values(this.viewOptions.isLww) as readonly StoredValue[]).flatMap((stored) => {
-      if (merged.has(stored)) return [];
+      if (usedSiblings.has(stored)) return [];
       const contentType = typeOfValue(stored);
       const isLegacy = legacyCollectionOf(contentType) !== undefined;
       const sources = isLegacy ? this.#legacyVersionsOf(stored) : [stored];
-      for (const source of sources) merged.add(source);
+      for (const source of sources) usedSiblings.add(source);
       const value = {
         ...stored,
         expiresAtMs: expiryOfEnd(parts.endOfValue(stored)),
@@ -178,28 +183,35 @@ export class ShownKey {
   /** Adds the counts to every value that is a number. If no value is a number, the sum of the counts becomes a separate value. */
   #withCounts(values: readonly ShownValue[]): readonly ShownValue[] {
     const { counts, parts } = this;
-    const [latest] = counts;
-    if (!latest) return values;
+    const [latestCount] = counts;
+    if (!latestCount) return values;
     const sum = sumOf(counts, parts.changes);
     const endMs = Math.max(...counts.map((count) => parts.endOfCount(count, this.viewOptions.isLww)));
     const isLegacy = counts.every(isLegacyChange);
     let isAdded = false;
-    const counted = values.map((value) => {
+    const valuesWithCounts = values.map((value) => {
       const amount = this.amountOf(value, isLegacy);
       if (amount === undefined) return value;
       isAdded = true;
       // A number expires at its own time. Only release 0.3.0 reported the expiry time of the counts instead, if that was later.
       const expiresAtMs = isLegacy ? expiryOfEnd(Math.max(endOfExpiry(value.expiresAtMs), endMs)) : value.expiresAtMs;
-      return { ...value, body: bodyOfAmount(amount + sum), timeMs: Math.max(value.timeMs, latest.timeMs), expiresAtMs };
+      return {
+        ...value,
+        body: bodyOfAmount(amount + sum),
+        timeMs: Math.max(value.timeMs, latestCount.timeMs),
+        expiresAtMs,
+      };
     });
-    return isAdded ? counted : [...counted, valueOfChange(latest, bodyOfAmount(sum), JSON_MEDIA, endMs)];
+    return isAdded
+      ? valuesWithCounts
+      : [...valuesWithCounts, valueOfChange(latestCount, bodyOfAmount(sum), JSON_MEDIA, endMs)];
   }
 
   /**
    * The objects that consist only of field changes, because no stored value has their type. Such an object is visible
    * only if it has a creation, or if the key has another live value.
    */
-  #objectsWithoutValue(storedValues: readonly ShownValue[], live: readonly ShownValue[]): readonly ShownValue[] {
+  #objectsWithoutValue(storedValues: readonly ShownValue[], liveValues: readonly ShownValue[]): readonly ShownValue[] {
     const { parts } = this;
     if (parts.stamps.length === 0) return [];
     const { creations, table } = parts;
@@ -208,11 +220,11 @@ export class ShownKey {
       if (!stamp || storedValues.some(({ object }) => object?.type === type)) return [];
       const creationsOfType = creations.filter((creation) => creation.type === type);
       const hasFields = (): boolean => table.pagesOfFields(rootOf(type)).some(({ summary }) => summary.names > 0);
-      if (creationsOfType.length === 0 && !(live.length > 0 && hasFields())) return [];
+      if (creationsOfType.length === 0 && !(liveValues.length > 0 && hasFields())) return [];
       // Without a creation, the object gets the earliest timestamp, so that it never wins over the value that has replaced it.
-      const written = creationsOfType.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
+      const dotAndTime = creationsOfType.length > 0 ? stamp : { dot: stamp.dot, timeMs: 0 };
       const value = valueOfChange(
-        written,
+        dotAndTime,
         EMPTY_OBJECT,
         mediaOf(type),
         parts.endOfChanges(creationsOfType, this.viewOptions.isLww),

@@ -1,6 +1,7 @@
 // Serializes the visible values of a key in full, for every reader that does not select single fields.
-// If concurrent writes conflict in fields of an object, the object appears in several *versions*: the winner, and one
-// for each losing *party* (the put that stored the object, or a store that edited it).
+// If stores A and B concurrently set the field `size` to 1 and 2, the object appears in two *versions*: the winner with
+// 2, and a losing version with 1. There is one for each losing writer, or *party*: a store that edited fields, or the
+// put that stored the object. A *change* is a CRDT entry, which such an edit adds to the record.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';

@@ -17,15 +17,20 @@ const EARLIER_TOTALS_MAX = 8;
 
 /**
  * Adds to the writing store's count at a path, or starts a new count. The record must have that store's last count: otherwise the
- * new count starts at zero, and replaces the earlier increments on other replicas. With `keepsEarlier`, the count keeps its last
- * totals, for objects with more counts than a context can carry totals for. Once a count keeps them, it does so even
- * without `keepsEarlier`, because clients may still hold contexts without totals.
+ * new count starts at zero, and replaces the earlier increments on other replicas.
+ *
+ * A put must replace only the increments that its client had read, so a context normally carries the totals that the
+ * client saw. If an object has too many counters for that, pass `keepsEarlier`: the count then remembers its own last
+ * totals in `earlier`. It goes on doing so even without the flag, because clients may still hold contexts without
+ * totals.
+ *
+ * `properties` has the field's position in its object (`place`), the key's expiry time, and the writer's session token.
  */
 export function addCount(
   draft: Draft,
   path: Path,
-  by: Amount,
-  rest: Pick<Count, 'place' | 'endMs' | 'session'>,
+  increment: Amount,
+  properties: Pick<Count, 'place' | 'endMs' | 'session'>,
   keepsEarlier = false,
 ): void {
   const { dot, incarnation } = draft.writing;
@@ -44,13 +49,13 @@ export function addCount(
     timeMs: draft.timeMs,
     incarnation,
     start: ownCount?.start ?? dot.sequence,
-    total: (ownCount?.total ?? 0n) + by,
+    total: (ownCount?.total ?? 0n) + increment,
     earlier:
       ownCount && (keepsEarlier || ownCount.earlier.length > 0)
         ? [...ownCount.earlier, { sequence: ownCount.dot.sequence, total: ownCount.total }].slice(-EARLIER_TOTALS_MAX)
         : [],
-    place: rest.place,
-    endMs: rest.endMs,
-    session: ownCount ? join(ownCount.session, rest.session) : rest.session,
+    place: properties.place,
+    endMs: properties.endMs,
+    session: ownCount ? join(ownCount.session, properties.session) : properties.session,
   });
 }

@@ -1,7 +1,7 @@
 // The mutable builder from which one write produces the next record of an eventual key.
 // Besides siblings, a record has *changes* (CRDT entries). A *count* is one store's sum of increments. Only that store
-// can reset it, and it may still be incrementing. So a write that replaces another store's count leaves a *mark*: the
-// replaced total, which readers subtract.
+// can reset it, and it may still be incrementing. So a write at B that replaces A's count of 3 leaves a *mark* of 3,
+// which readers subtract. If A has meanwhile reached 5, the other 2 survive.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -51,6 +51,9 @@ export interface WrittenRecord {
 export class Draft {
   /** The view of the key before this write. */
   readonly key: ShownKey;
+  /**
+   * The write's dot, wall-clock time and session token, and the lifetime of the key (incarnation) that it belongs to.
+   */
   readonly writing: WriteStamp;
   readonly rules: WriteRules;
   readonly timeMs: number;
@@ -62,7 +65,7 @@ export class Draft {
   readonly #addedFields: CrdtEntry[] = [];
   /** The marks that this write creates, by store and path. */
   readonly #marks = new Map<string, CrdtEntry>();
-  readonly #hidden: LedgerEntry[] = [];
+  readonly #newLedgerEntries: LedgerEntry[] = [];
 
   /** `losers` go to the ledger. Losers that need a new dot take the first dots, and the write gets the next dot. */
   constructor(key: ShownKey, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
@@ -140,13 +143,16 @@ export class Draft {
     }
   }
 
-  /** Records that this write replaces a store's count up to the given total, unless an existing mark already covers it. */
+  /**
+   * Records that this write replaces the count of the store `of` up to the given total, unless an existing mark already
+   * covers it. `isInexact` means that the client may have seen less than that total.
+   */
   mark(path: Path, of: StoreId, { sequence: upTo, total }: Total, isInexact?: boolean): void {
     const name = `${of} ${path}`;
-    const made = this.#marks.get(name);
-    const former = this.at(path).filter((one) => one.kind === 'mark' && one.of === of);
-    if ((lastMarkOf(of, made ? [made, ...former] : former)?.upTo ?? 0) >= upTo) return;
-    for (const mark of former) this.#remove(mark);
+    const newMark = this.#marks.get(name);
+    const existingMarks = this.at(path).filter((one) => one.kind === 'mark' && one.of === of);
+    if ((lastMarkOf(of, newMark ? [newMark, ...existingMarks] : existingMarks)?.upTo ?? 0) >= upTo) return;
+    for (const mark of existingMarks) this.#remove(mark);
     this.#marks.set(name, {
       kind: 'mark',
       path,
@@ -174,7 +180,7 @@ export class Draft {
     if (!ledgerPolicy) return;
     for (const { dot, timeMs, body, contentType, expiresAtMs, session } of values) {
       const sibling = { dot, timeMs, ...storedFormOf({ body, contentType }, compression), expiresAtMs, session };
-      this.#hidden.push(ledgerEntryOf(sibling, this.timeMs, this.writing.wallMs, ledgerPolicy));
+      this.#newLedgerEntries.push(ledgerEntryOf(sibling, this.timeMs, this.writing.wallMs, ledgerPolicy));
     }
   }
 
@@ -199,11 +205,11 @@ export class Draft {
     // Release 0.3.0 stored counts (*subtotals*) as siblings. Keep the siblings of those that this write has not
     // dropped.
     const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLegacyChange(change));
-    const kept =
+    const subtotalSiblings =
       subtotals.length === 0
         ? []
         : record.siblings.filter((one) => subtotals.some((count) => sameDot(count.dot, one.dot)));
-    const siblings = [...this.siblings, ...kept].sort(compareSiblings);
+    const siblings = [...this.siblings, ...subtotalSiblings].sort(compareSiblings);
     const removed = new Set([...parts.table.ofKey, ...this.#droppedFields]);
     const changes = parts.table.with(removed, [
       ...this.#ofKey.filter((change) => !isLegacyChange(change)),
@@ -211,7 +217,9 @@ export class Draft {
     ]);
     const vector = withDot(join(record.vector, seen), dot);
     // A value that is kept may also be listed as hidden, and a record must not contain the same dot twice.
-    const hidden = this.#hidden.filter((entry) => !siblings.some((one) => sameDot(one.dot, entry.sibling.dot)));
+    const hidden = this.#newLedgerEntries.filter(
+      (entry) => !siblings.some((one) => sameDot(one.dot, entry.sibling.dot)),
+    );
     const ledger = mergeLedgers(record.ledger, hidden, this.timeMs);
     return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
   }
@@ -239,13 +247,13 @@ export class Draft {
     if (this.siblings.length === 0) return;
     const losers = key.viewOptions.isLww ? hiddenSiblings(key) : [];
     this.#hide(losers);
-    const staying = [
+    const keptSiblings = [
       ...key.values.flatMap(({ sources }) => sources),
       ...key.parts.siblings.filter(({ body }) => body === null),
       ...losers.filter(({ dot }) => key.values.length > 0 && awaitsLateChanges(key.record, dot)),
     ];
     this.siblings = this.siblings.filter(({ dot, contentType }) =>
-      contentType === LIFETIME ? key.values.length > 0 : staying.some((one) => sameDot(one.dot, dot)),
+      contentType === LIFETIME ? key.values.length > 0 : keptSiblings.some((one) => sameDot(one.dot, dot)),
     );
   }
 

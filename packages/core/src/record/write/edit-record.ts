@@ -59,17 +59,18 @@ export function editRecord(
 function increment(draft: Draft, edit: Increment): EditedRecord | EditRejection {
   const { key } = draft;
   let number: ShownValue | undefined;
-  let before: Amount | undefined = key.values.length === 0 ? 0n : undefined;
+  let currentAmount: Amount | undefined = key.values.length === 0 ? 0n : undefined;
   for (const value of key.viewOptions.isLww ? key.values.slice(0, 1) : key.values) {
-    [number, before] = [value, key.amountOf(value, edit.needsWhole)];
-    if (before !== undefined) break;
+    [number, currentAmount] = [value, key.amountOf(value, edit.needsWhole)];
+    if (currentAmount !== undefined) break;
   }
-  if (before === undefined) return 'no-number';
-  const by = stepOf(edit, before);
-  if (by === undefined) return 'out-of-range';
+  if (currentAmount === undefined) return 'no-number';
+  const step = stepOf(edit, currentAmount);
+  if (step === undefined) return 'out-of-range';
   const expiresAtMs = applyTtl(draft, edit, number);
-  addCount(draft, KEY_PATH, by, { place: 0, endMs: endOfExpiry(expiresAtMs), session: draft.writing.session });
-  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs, counter: amountText(before + by) };
+  // `place` is a field's position in its object. The key's own counter has none.
+  addCount(draft, KEY_PATH, step, { place: 0, endMs: endOfExpiry(expiresAtMs), session: draft.writing.session });
+  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs, counter: amountText(currentAmount + step) };
 }
 
 function editFields(
@@ -106,28 +107,29 @@ function editFields(
  * tokens are merged into the new stamp.
  */
 function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): void {
-  const replaced = draft.ofKey.filter(
+  const replacedStamps = draft.ofKey.filter(
     (one): one is Stamp =>
       'type' in one && one.type === stamp.type && (one.kind === 'stamp' || stamp.kind === 'creation'),
   );
-  draft.drop(replaced);
-  const session = replaced.reduce((seen, one) => join(seen, one.session), draft.writing.session);
+  draft.drop(replacedStamps);
+  const session = replacedStamps.reduce((seen, one) => join(seen, one.session), draft.writing.session);
   draft.add({ ...stamp, ...draft.writtenAt(KEY_PATH), session });
 }
 
 /**
  * Writes a TTL if the edit specifies one. An edit that creates the key without one writes an *implied* TTL: a default,
- * which any explicit TTL overrides. Returns the resulting expiry time of `edited`.
+ * which any explicit TTL overrides. Returns the resulting expiry time of `editedValue`, which is `undefined`
+ * if the key was absent.
  */
-function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): number | null {
+function applyTtl(draft: Draft, edit: Edit, editedValue: ShownValue | undefined): number | null {
   const { key, writing } = draft;
-  const isExplicit = explicitExpiryOf(edit, !edited, writing.wallMs) !== undefined;
-  const expiresAtMs = expiryAfter(edit, edited, writing.wallMs);
-  if (edited && !isExplicit) return expiresAtMs;
+  const isExplicit = explicitExpiryOf(edit, !editedValue, writing.wallMs) !== undefined;
+  const expiresAtMs = expiryAfter(edit, editedValue, writing.wallMs);
+  if (editedValue && !isExplicit) return expiresAtMs;
   draft.drop(draft.ofKey.filter(({ kind }) => kind === 'ttl'));
   draft.siblings = draft.siblings.filter(({ contentType }) => contentType !== LIFETIME);
   // The values and legacy counts that this edit has seen. They expire with the new TTL, even if their own is longer.
-  const over = [
+  const seenDots = [
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
     ...key.counts.filter(isLegacyChange).map(firstDotOf),
   ];
@@ -137,7 +139,7 @@ function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): num
     ...draft.writtenAt(KEY_PATH),
     endMs: endOfExpiry(expiresAtMs),
     isImplied: !isExplicit,
-    over,
+    over: seenDots,
     session,
   });
   return expiresAtMs;
@@ -147,13 +149,13 @@ function applyTtl(draft: Draft, edit: Edit, edited: ShownValue | undefined): num
  * Whether an object exceeds the size limit for merges, or its changes take too much space. Upper bounds
  * on the size are checked first, so that few objects have to be serialized.
  */
-function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
-  const { siblings, changes = CrdtTable.EMPTY } = after;
+function hasOutgrown(key: ShownKey, editedRecord: VersionedRecord): boolean {
+  const { siblings, changes = CrdtTable.EMPTY } = editedRecord;
   const changeBytes = changes.bytes;
   if (changeBytes > CHANGES_BYTES_MAX) return true;
   const storedBytes = Math.max(0, ...siblings.map(plainBytesOf));
   if (storedBytes + changeBytes <= MERGE_BYTES_MAX) return false;
   if (storedBytes + changeBytes - CHANGE_OVERHEAD_BYTES_MIN * totalOf(changes.pages, 'changes') <= MERGE_BYTES_MAX)
     return false;
-  return (new ShownKey(after, key.viewOptions).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
+  return (new ShownKey(editedRecord, key.viewOptions).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
 }

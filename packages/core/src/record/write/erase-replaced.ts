@@ -30,9 +30,9 @@ export function withoutReplaced(key: ShownKey, { compress }: Compression): Versi
 }
 
 /**
- * A *folded* value, which was stored again with its changes applied, must not be blanked. Among copies with the same
- * dot, the one folded last wins a merge, regardless of length. So a blanked copy could win over a copy whose fold has
- * removed the changes that hide the blanks, and readers would see the placeholders.
+ * A *folded* value, which was stored again with its changes applied, must not be blanked. Suppose that replicas A and B
+ * have each folded one value, A later than B, so that A's form wins their merge regardless of length. If A blanked a
+ * field, and B's fold has removed the change that hides this field, readers would see the placeholder.
  */
 function mayBeBlanked(stored: Sibling): boolean {
   return isPlain(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
@@ -47,8 +47,11 @@ function blankedBody(key: ShownKey, stored: Sibling): Uint8Array | undefined {
   const value = stored as StoredValue;
   const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
   if (typeof object !== 'object' || object.type === 'set') return undefined;
-  const replacing = fieldsOf(key, object.type).filter(({ over }) => over.some((dot) => sameDot(dot, value.dot)));
-  const paths = replacing.map(({ path }) => path);
+  // A change lists in `over` the dots of the stored values whose field it overwrites.
+  const overwritingChanges = fieldsOf(key, object.type).filter(({ over }) =>
+    over.some((dot) => sameDot(dot, value.dot)),
+  );
+  const paths = overwritingChanges.map(({ path }) => path);
   return blanked(object, storedAt(object, paths), BLANK.length);
 }
 
@@ -66,6 +69,7 @@ export function mayHaveHiddenData(key: ShownKey): boolean {
   return (
     record.ledger.length > 0 ||
     parts.siblings.some((one) => one.body && hidesSome(one)) ||
+    // Changes from an earlier lifetime of the key, and those that arrived after the write that replaced them.
     [...parts.former, ...parts.late].some((change) => change.kind === 'field') ||
     OBJECT_TYPES.some(hasStrayFields) ||
     fieldsOf(key, 'set').some(({ value }) => !value) ||

@@ -1,8 +1,12 @@
 // Turns the steps of an edit into field changes (CRDT entries), and keeps their number bounded (docs/internals/changes.md, "Size").
-// A change hides the field's content in the stored values that it lists in `over`. If that content was removed or is
-// large, the write also *blanks* it: replaces it with a placeholder in the stored value, to free its space.
-// An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count was
-// replaced.
+//
+// A put stores a whole object, say `{"a":1,"b":2}`. A later edit that sets `a` to 3 is stored beside it as a separate
+// change, and readers see `{"a":3,"b":2}`. The change lists in `over` the dots of the puts whose `a` it overrides.
+// If the edit removes the field, or the old content is large, the write also *blanks* that content: replaces it with a
+// placeholder in the stored object, to free its space.
+//
+// An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count a later
+// write has overwritten. *Tallies* means counts and marks together.
 
 import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
@@ -26,8 +30,9 @@ import { addCount } from './add-count.ts';
 import type { Draft } from './draft.ts';
 
 /**
- * The number of recent spare removals (removals of fields that no value has) that a record keeps. It drops the rest when
- * it has twice as many. They matter only to a concurrent put, which is rare for a hash or set.
+ * If one edit adds a field and another removes it, no stored value has that field, so the removal hides nothing: it is
+ * *spare*. It matters only if a concurrent put has the field, which is rare for a hash or set. A record keeps this many
+ * recent spare removals, and drops the rest when it has twice as many.
  */
 export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
 /**
@@ -65,45 +70,46 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const sets = steps.filter((step): step is SetStep => step.kind === 'set');
   const pathsToBlank = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
   const stored = objects.map((one) => storedAt(one, pathsToBlank));
-  const over = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
+  const storedDots = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
 
   const pages = key.parts.table.pagesOfFields();
   const hasManyCountsAndMarks = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
   const earlierMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
-  let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
-  const spare: FieldEntry[] = [];
-  const written = new Set<Path>();
+  // A `place` is a field's position in insertion order, counted from 1. A removal has none, and stores 0.
+  let lastPosition = pages.reduce((max, { summary }) => Math.max(max, summary.lastPlace), 0);
+  const spareRemovals: FieldEntry[] = [];
+  const writtenPaths = new Set<Path>();
   // The members of a replaced object are gone, whether or not this store has blanked them.
   const isReplaced = (path: Path): boolean =>
-    written.has(path) || (over[0] !== undefined && wasReplaced(over[0], draft.at(path)));
+    writtenPaths.has(path) || (storedDots[0] !== undefined && wasReplaced(storedDots[0], draft.at(path)));
   for (const step of steps) {
     const { path } = step;
-    const here = draft.at(path);
-    const place = step.kind === 'set' && !step.value ? 0 : (placeAmong(here) ?? ++lastPlace);
+    const changesAtPath = draft.at(path);
+    const position = step.kind === 'set' && !step.value ? 0 : (positionAmong(changesAtPath) ?? ++lastPosition);
     if (step.kind === 'count') {
-      addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR }, hasManyCountsAndMarks);
+      addCount(draft, path, step.by, { place: position, endMs: NEVER, session: EMPTY_VECTOR }, hasManyCountsAndMarks);
       continue;
     }
     // A field that is already missing may still be in conflict, if a removal won that conflict.
     const isPlainlyAbsent =
-      step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
+      step.before === undefined && others.length === 0 && !changesAtPath.some(({ kind }) => kind === 'field');
     // Skip the removal of such an absent field, unless the stored value still has the field and no change of an
     // enclosing object hides it. The field is about to be blanked, and every blanked field must be hidden by a change.
     if (!step.value && isPlainlyAbsent && (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced)))
       continue;
-    written.add(path);
-    draft.drop(here);
+    writtenPaths.add(path);
+    draft.drop(changesAtPath);
     // A step with `EMPTY_OBJECT` makes the winner's field an object. A sibling value may already have an object there.
     // That object must keep its members, so the change does not list that sibling in `over`.
     const valuesWithObject =
       step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
     // An object created in a missing field may merge with the object of a concurrent put. So earlier removals of its members must stay.
     const isNewObject = step.value === EMPTY_OBJECT && step.before === undefined;
-    const stays = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
+    const mustStay = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
     const below =
       object.type === 'json' && valuesWithObject.length === 0
-        ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !stays(one))
+        ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !mustStay(one))
         : [];
     draft.drop(below);
     const isSpare = !step.value && !stored.some((fields) => fields.has(path));
@@ -114,21 +120,24 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       timeMs: draft.timeMs,
       incarnation,
       value: step.value,
-      place,
+      place: position,
+      // The digest of the field's content before this change. `NO_DIGEST` stands for a missing field.
       was: valuesWithObject.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
-      earlier: earlierOf(here, below, earlierMax),
+      earlier: earlierOf(changesAtPath, below, earlierMax),
       over:
         valuesWithObject.length > 0
-          ? over.filter((dot) => wasReplaced(dot, here) || !valuesWithObject.some((other) => sameDot(other.dot, dot)))
-          : over,
+          ? storedDots.filter(
+              (dot) => wasReplaced(dot, changesAtPath) || !valuesWithObject.some((other) => sameDot(other.dot, dot)),
+            )
+          : storedDots,
       isSpare,
     };
-    if (isSpare) spare.push(change);
+    if (isSpare) spareRemovals.push(change);
     else draft.add(change);
   }
-  const kept = spare.slice(-SPARE_REMOVALS_KEPT[object.type]);
-  for (const change of kept) draft.add(change);
-  if (kept.length > 0) dropSpareRemovals(draft, objects, kept.length);
+  const keptRemovals = spareRemovals.slice(-SPARE_REMOVALS_KEPT[object.type]);
+  for (const change of keptRemovals) draft.add(change);
+  if (keptRemovals.length > 0) dropSpareRemovals(draft, objects, keptRemovals.length);
   blankStored(draft, object, stored[0] as ReadonlyMap<Path, Uint8Array>);
 }
 
@@ -136,14 +145,15 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
  * Whether a change has replaced a stored value's content in this field. That content may be blanked,
  * so it must never become visible again.
  */
-function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boolean {
-  return here.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
+function wasReplaced(value: CrdtEntry['dot'], changesAtPath: readonly CrdtEntry[]): boolean {
+  return changesAtPath.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
 }
 
 /** The paths of the objects that enclose a field, excluding the root object. */
 function enclosingPaths(type: ObjectType, path: Path): readonly Path[] {
   const paths: Path[] = [];
-  for (let outer = rootOf(type); outer !== path; outer += nameBelow(outer, path)) paths.push(outer);
+  for (let enclosingPath = rootOf(type); enclosingPath !== path; enclosingPath += nameBelow(enclosingPath, path))
+    paths.push(enclosingPath);
   return paths.slice(1);
 }
 
@@ -152,14 +162,23 @@ function isLarge(before: SetStep['before']): boolean {
 }
 
 /**
- * Builds the `earlier` list of a new change. It retains the previous content's digest (`was`) for `countMax` changes,
- * always including the first change, which saw the content of the stored value. Of all other changes it keeps
- * only the last dot per store, which reveals whether a put has missed any.
+ * Builds the field's history (`earlier`) for a new change. Each entry has a previous change's dot, and in `was` the
+ * digest of the content that this previous change overwrote. So if a field went from 1 to 2 to 3, and a concurrent put
+ * has 1 there, the history shows that the put left the field unchanged.
+ * At most `countMax` entries keep their digests: the first, which overwrote the stored value's content, and the latest
+ * ones. Of all other changes, only the last dot per store is kept, which reveals whether a put has missed any.
  */
-function earlierOf(here: readonly CrdtEntry[], below: readonly CrdtEntry[], countMax: number): FieldEntry['earlier'] {
-  const last = here.find((change) => change.kind === 'field');
-  const others = [...here, ...below].filter((one) => one !== last && one.kind !== 'mark');
-  const all = [...(last ? [...last.earlier, { dot: last.dot, was: last.was }] : []), ...lastDotPerStore(others)];
+function earlierOf(
+  changesAtPath: readonly CrdtEntry[],
+  below: readonly CrdtEntry[],
+  countMax: number,
+): FieldEntry['earlier'] {
+  const previousChange = changesAtPath.find((change) => change.kind === 'field');
+  const others = [...changesAtPath, ...below].filter((one) => one !== previousChange && one.kind !== 'mark');
+  const all = [
+    ...(previousChange ? [...previousChange.earlier, { dot: previousChange.dot, was: previousChange.was }] : []),
+    ...lastDotPerStore(others),
+  ];
   if (all.length <= countMax) return all;
   const [from, count] = [Math.min(1, countMax), all.length - countMax + 1];
   return all.toSpliced(from, count, ...lastDotPerStore(all.slice(from, from + count)));
@@ -171,14 +190,15 @@ function lastDotPerStore(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry
 }
 
 /** A field keeps its position when it is written again. */
-function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
-  const places = changes.flatMap((change) => ('place' in change && change.place > 0 ? change.place : []));
-  return places.length > 0 ? Math.min(...places) : undefined;
+function positionAmong(changes: readonly CrdtEntry[]): number | undefined {
+  const positions = changes.flatMap((change) => ('place' in change && change.place > 0 ? change.place : []));
+  return positions.length > 0 ? Math.min(...positions) : undefined;
 }
 
 /**
- * Under last-writer-wins, the losing versions of the object (the object with the losing values of conflicting fields)
- * that must go to the ledger, because these steps overwrite a conflicting field, or a member of a losing nested object.
+ * Returns the values that these steps would destroy, and that must therefore go to the ledger under last-writer-wins.
+ * Say that `size` 1 has lost a conflict to `size` 2, and a step now sets `size` to 3. The result has the whole object
+ * with `size` 1. The same applies if a step overwrites a member of a nested object that has lost a conflict.
  */
 export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
@@ -187,20 +207,26 @@ export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly F
   const values = wholeValuesOf(key);
   const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
   if (paths.some((path) => sets.some((set) => path.startsWith(set.path)))) return losersOf(key, values);
-  const inside = sets.filter((set) => paths.some((path) => set.path.startsWith(path))).map(({ path }) => namesIn(path));
-  return values.slice(1).filter((one) => inside.length > 0 && hasOnlyCopy(key, one, values[0] as WholeValue, inside));
+  const nestedFields = sets
+    .filter((set) => paths.some((path) => set.path.startsWith(path)))
+    .map(({ path }) => namesIn(path));
+  return values
+    .slice(1)
+    .filter((one) => nestedFields.length > 0 && hasOnlyCopy(key, one, values[0] as WholeValue, nestedFields));
 }
 
 /**
  * Drops the oldest spare removals. A value that has the removed field may have arrived after the removal was written.
  * Such a removal is kept, or the field would reappear.
  */
-function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added: number): void {
+function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], addedCount: number): void {
   const { type, root } = objects[0] as ShownObject;
   const pages = draft.key.parts.table.pagesOfFields(root.path).filter(({ summary }) => summary.spareRemovals > 0);
-  if (totalOf(pages, 'spareRemovals') + added <= 2 * SPARE_REMOVALS_KEPT[type]) return;
-  const spare = changesIn(pages).filter((change) => change.kind === 'field' && change.isSpare);
-  const oldest = spare.sort((one, other) => other.timeMs - one.timeMs).slice(SPARE_REMOVALS_KEPT[type] - added);
+  if (totalOf(pages, 'spareRemovals') + addedCount <= 2 * SPARE_REMOVALS_KEPT[type]) return;
+  const spareRemovals = changesIn(pages).filter((change) => change.kind === 'field' && change.isSpare);
+  const oldest = spareRemovals
+    .sort((one, other) => other.timeMs - one.timeMs)
+    .slice(SPARE_REMOVALS_KEPT[type] - addedCount);
   const paths = oldest.map(({ path }) => path);
   const stored = objects.map((object) => storedAt(object, paths));
   draft.drop(oldest.filter(({ path }) => !stored.some((fields) => fields.has(path))));

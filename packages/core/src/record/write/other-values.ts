@@ -1,9 +1,13 @@
-// Preserves the other values of a key when a write replaces only one of them (rule 8 of docs/internals/changes.md). All values
-// of a key share its changes (CRDT entries). So a write that replaces changes, but not all values, must preserve the effect of
-// those changes on the other values. It either *folds* the changes into a value (stores the value with the changes
-// applied, under the same dot), or *rewrites* the value under a new dot.
+// Preserves the other values of a key when a write replaces only one of them (rule 8 of docs/internals/changes.md).
+//
+// X and Y are siblings, and an edit sets the field `paid`. That change (CRDT entry) shows in both. A client now
+// replaces X, and with it the change, but Y must still show `paid`. So the write either *folds* the change into Y
+// (stores Y with `paid` applied, under Y's dot), or *rewrites* Y under a new dot.
+//
 // Changes set fields, or are *counts* (one store's sum of increments) or *marks* (how much of a count was replaced).
-// An object with conflicting fields is read as several *versions*. A *root* is the path prefix of a value's changes.
+// A field change lists in `over` the dots of the stored values whose field it overwrites.
+// If concurrent writes set `size` to 1 and 2, the object is read as two *versions*, one with each of these *rivals*.
+// A *root* is the path prefix shared by all changes that apply to one type of value: JSON object, hash, set or number.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
@@ -57,15 +61,17 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
   const hasDigest = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
   const replacedValue =
     shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(hasDigest);
-  const owner = replacedValue && key.values.find((value) => versions.get(value)?.includes(replacedValue));
-  const others = key.values.filter((value) => value !== owner);
-  const kept = mayFold ? keepingDots(key, others, new Set()) : [];
+  const replacedSibling = replacedValue && key.values.find((value) => versions.get(value)?.includes(replacedValue));
+  const others = key.values.filter((value) => value !== replacedSibling);
+  const keptValues = mayFold ? keepingDots(key, others, new Set()) : [];
   return {
     context: undefined,
     isFound: replacedValue !== undefined,
     ...savedValues(
-      kept,
-      [...versions].flatMap(([value, all]) => (kept.includes(value) ? [] : all.filter((one) => one !== replacedValue))),
+      keptValues,
+      [...versions].flatMap(([value, all]) =>
+        keptValues.includes(value) ? [] : all.filter((one) => one !== replacedValue),
+      ),
     ),
   };
 }
@@ -74,23 +80,26 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
  * Computes the other values for a write whose context identifies its value by a dot (`BY_DOT`). The write replaces
  * the changes that the client has seen, and the remaining changes still apply to all values.
  */
-export function othersByDot(present: ShownKey, context: Context, isPut: boolean): OtherValues {
-  const key = withoutUnseenRivals(present, context);
-  const matching = key.values.filter(({ dot, object, sources }) =>
+export function othersByDot(currentKey: ShownKey, context: Context, isPut: boolean): OtherValues {
+  const key = withoutUnseenRivals(currentKey, context);
+  const matchingValues = key.values.filter(({ dot, object, sources }) =>
     context.own ? sameDot(dot, context.own) : object && sources.length === 0,
   );
-  const found = matching.length === 1 ? matching[0] : undefined;
-  const versions = found && !mayShowMore(key, found, context) ? otherVersions(present, key, found, context) : undefined;
-  const replacedValue = versions && found;
+  const clientValue = matchingValues.length === 1 ? matchingValues[0] : undefined;
+  const versions =
+    clientValue && !mayShowMore(key, clientValue, context)
+      ? otherVersions(currentKey, key, clientValue, context)
+      : undefined;
+  const replacedValue = versions && clientValue;
 
   // The write replaces every count that is left in `key`. The context's vector is no test for counts: the client may
   // know a count only from a mark that reached its store before the count did.
-  const replaced = changesIn(key.record.changes?.pages ?? []).filter(
+  const replacedChanges = changesIn(key.record.changes?.pages ?? []).filter(
     ({ dot, kind }) => kind === 'count' || (kind === 'field' && covers(context.vector, dot)),
   );
   const isUntouched = (value: ShownValue): boolean =>
-    !replaced.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
-  const saved = [
+    !replacedChanges.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
+  const valuesPreservingChanges = [
     ...key.values.filter(isUntouched),
     ...(replacedValue && (isPut || versions.length > 0) ? [replacedValue] : []),
   ];
@@ -98,13 +107,18 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   const others = key.values.filter(
     (one) => one !== replacedValue && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
   );
-  const roots = saved.filter((value) => showsAllChanges(key, value)).map((value) => rootOfChanges(key, value));
-  const kept = keepingDots(key, others, new Set(roots));
+  const roots = valuesPreservingChanges
+    .filter((value) => showsAllChanges(key, value))
+    .map((value) => rootOfChanges(key, value));
+  const keptValues = keepingDots(key, others, new Set(roots));
   return {
     context,
     isFound: replacedValue !== undefined,
-    isInDoubt: found !== replacedValue,
-    ...savedValues(kept, [...(versions ?? []), ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)]),
+    isInDoubt: clientValue !== replacedValue,
+    ...savedValues(keptValues, [
+      ...(versions ?? []),
+      ...others.filter((value) => !keptValues.includes(value)).flatMap(versionsOf),
+    ]),
   };
 }
 
@@ -113,13 +127,13 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
  * an empty collection counts as absent, but would be visible if it were stored as a value.
  */
 function savedValues(
-  kept: readonly ShownValue[],
+  keptValues: readonly ShownValue[],
   rewritten: readonly WholeValue[],
 ): Pick<OtherValues, 'folded' | 'rewritten'> {
   const isEmpty = ({ contentType, body }: WholeValue): boolean =>
     collectionOf(contentType) !== undefined && sameBytes(body, EMPTY_OBJECT);
   return {
-    folded: kept.map(foldedOf).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
+    folded: keptValues.map(foldedOf).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
     rewritten: rewritten.filter((one) => !(one.version && isEmpty(one))),
   };
 }
@@ -127,17 +141,17 @@ function savedValues(
 /**
  * The values that keep their dots. A concurrent write can replace such a value without having seen the
  * changes folded into it. So the changes under each root must also be preserved in one value with a new
- * dot. `saved` holds the roots for which that is already ensured.
+ * dot. `preservedRoots` holds the roots for which that is already ensured.
  */
 function keepingDots(
   key: ShownKey,
   values: readonly ShownValue[],
-  saved: Set<Path | undefined>,
+  preservedRoots: Set<Path | undefined>,
 ): readonly ShownValue[] {
   return values.filter((value) => {
     const root = rootOfChanges(key, value);
-    const isSaved = root === undefined || saved.has(root);
-    if (showsAllChanges(key, value)) saved.add(root);
+    const isSaved = root === undefined || preservedRoots.has(root);
+    if (showsAllChanges(key, value)) preservedRoots.add(root);
     return isSaved && value.sources.length > 0;
   });
 }
@@ -165,9 +179,9 @@ function foldedOf(value: ShownValue): Folded {
 }
 
 /**
- * Whether `value` may include changes at this store that it did not include at the store where the client
- * read. At that store, a put that this store lacks had moved those changes into a sibling. Replacing them
- * with the client's value would make them invisible until that put arrives.
+ * Whether the value may show changes here that the client did not see in it. Say that a put at store A absorbed the
+ * change `paid` into a new sibling Y, and the client then read X at A, without `paid`. This store lacks Y, so its X
+ * still shows `paid`. Replacing the change along with X would make `paid` invisible until Y arrives.
  */
 function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vector, inherited }: Context): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
@@ -191,7 +205,7 @@ function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vect
  * version: the winner here may be a version that had lost at the store where the client read.
  */
 function otherVersions(
-  present: ShownKey,
+  currentKey: ShownKey,
   key: ShownKey,
   value: ShownValue,
   { vector, version }: Context,
@@ -212,14 +226,14 @@ function otherVersions(
     const isReversed = losers.length < Math.min(read.length, all.length) - 1;
     return isReversed ? [all[0] as WholeValue, ...losers] : losers;
   }
-  return isConflictResolved(present, key, value, vector) ? [] : undefined;
+  return isConflictResolved(currentKey, key, value, vector) ? [] : undefined;
 }
 
 /**
  * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a
  * removal replaces only one of the rivals. The visible version may then be one that the client has not chosen.
  */
-function isConflictResolved(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
+function isConflictResolved(currentKey: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
   const { vector, siblings } = key.record;
   if (!descends(vector, read) || siblings.some(({ dot }) => !covers(read, dot)) || value.sources[0]?.causal?.foldedMs)
     return false;
@@ -230,13 +244,13 @@ function isConflictResolved(present: ShownKey, key: ShownKey, value: ShownValue,
     ...group.filter(isSeenValue),
     ...liveCounts(group),
   ]);
-  const edits = changesIn(present.parts.table.pagesOfFields()).filter(
+  const edits = changesIn(currentKey.parts.table.pagesOfFields()).filter(
     (one): one is FieldEntry => one.kind === 'field' && !isSeen(one),
   );
   // The stored value may be one of the rivals.
   const [stored] = value.sources;
   if (stored && !edits.every(({ over }) => over.some((dot) => sameDot(dot, stored.dot)))) return false;
-  return versionsIn(present, value).length === 1 && !hasWithin(seen, edits) && !hasWithin(edits, seen);
+  return versionsIn(currentKey, value).length === 1 && !hasWithin(seen, edits) && !hasWithin(edits, seen);
 }
 
 /** Whether one of `inner` is at or below the path of one of `outer`. Both are sorted by path. */

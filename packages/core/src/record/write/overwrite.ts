@@ -1,8 +1,8 @@
 // Applies puts and deletes to keys that have changes (CRDT entries). The simpler case of keys without changes is in merge/update.ts.
-// A *count* is one store's sum of increments. That store may still be incrementing, so a write that replaces a count
-// leaves a *mark*: the total that its client had read, which readers subtract. An *early mark* is written for a count
-// that has not arrived yet. A *folded* value is a sibling that the write keeps, with the replaced changes applied to
-// it.
+// A *count* is one store's sum of increments. If A's count is 5 and the client saw 3, its put leaves a *mark* of 3.
+// Readers subtract the mark, so 2 survive. An *early mark* is written for a count that has not arrived here yet.
+// If the write replaces only one sibling, the others must still show the changes that it removes. So they are
+// *folded*: stored again with those changes applied.
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, NO_PATHS } from '../causality/causal-metadata.ts';
@@ -42,31 +42,31 @@ export function overwrite(
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.viewOptions.isLww);
   // Under last-writer-wins, a put cannot replace writes that its store lacks, and only hides them when they
   // arrive. So a delete of that put must remove them too, or they would become visible again.
-  const readBefore = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
-  const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
+  const seenByDelete = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
+  const replaced = seenByDelete ? { ...seen, vector: join(seen.vector, seenByDelete) } : seen;
   const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
   const { dot } = draft.writing;
 
-  const ofFields = changesIn(key.parts.table.pagesOfFields());
-  const all = [...draft.ofKey, ...ofFields];
+  const fieldChanges = changesIn(key.parts.table.pagesOfFields());
+  const all = [...draft.ofKey, ...fieldChanges];
   // The client may have read, at another store, a write that replaced this record's marks with its own. When that write
   // arrives, the merge would drop both sets of marks, and the increments would count twice. So the marks get a new dot.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
-  if (readBefore) draft.drop(all.filter((one) => covers(readBefore, one.dot)));
+  if (seenByDelete) draft.drop(all.filter((one) => covers(seenByDelete, one.dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
-  for (const group of byPath(ofFields)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
+  for (const group of byPath(fieldChanges)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
   for (const [digest, store, total] of context ? countsBeyond(key.record.vector, context) : [])
     draft.mark(earlyPathOf(digest), store, total);
 
   // Tombstones are dropped even if the context has not seen them, as in `updateRecord`.
-  const kept =
+  const keptSiblings =
     folded?.map((one) => foldedSibling(draft, one, seen.vector)) ??
     draft.siblings.filter(
       (sibling) =>
         !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
     );
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
-  draft.siblings = [{ dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...kept];
+  draft.siblings = [{ dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...keptSiblings];
   return { record: draft.result(seen.vector), dot };
 }
 
@@ -109,7 +109,9 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
 }
 
 /**
- * The ledger gets the replaced values that had lost, and also the winner if the writer may have read a different winner (see `hiddenBy`).
+ * The replaced values that go to the ledger: those that had lost a conflict, and also the winner if the client may
+ * never have seen it. If fields of an object conflict, each losing writer has its own `version` of the object. The
+ * version of the put (`PUT_PARTY`) counts as replaced along with the stored value, whose dot is `version.of`.
  */
 function replacedLosers(key: ShownKey, context: Context | undefined, seen: Context): readonly WholeValue[] {
   const { record, values, parts } = key;

@@ -1,7 +1,9 @@
 // The entry point for applying a client's puts, deletes and edits to the record of an eventual key.
-// An edit (partial update) adds *changes* (CRDT entries). Among them are *counts*, one store's sum of increments. A put
-// or delete replaces the totals that its client had read, and records them in *marks*, which readers subtract.
-// An *incarnation* is one lifetime of the key. A context with `shownAs` replaces only one of the key's values.
+// An edit (partial update) adds *changes* (CRDT entries). Among them are *counts*, one store's sum of increments.
+// If A's count is 5 and the client saw a *total* of 3, its put leaves a *mark* of 3. Readers subtract it, so 2 survive.
+// A key that is created, deleted and created again has had two lifetimes, or *incarnations*.
+// A context with `shownAs` replaces only one of the key's values. It names that value by a digest, or, if `shownAs` is
+// `BY_DOT`, by the dot in `own`.
 
 import { invariant } from '../../base/invariant.ts';
 import {
@@ -89,14 +91,15 @@ export class RecordWriter {
    * determine what the client has seen, a value is kept as a conflict, and a delete is rejected. With `rejectsOverlap`,
    * a write that would create a conflict is rejected, so that the client can read again.
    */
-  overwrite(sent: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
+  overwrite(sentContext: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
     const { firstDot, wallMs } = this.#parameters;
-    const context = sent && withoutHiddenTotals(sent, record.vector);
+    const context = sentContext && withoutHiddenTotals(sentContext, record.vector);
     if (context && rejectsOverlap) {
       if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isRecreatedSince(context))
         return 'overtaken';
       if (this.#hasShorterTtlSince(context, value)) return 'overtaken';
+      // An empty `fieldTotals` means that the client read more counter fields than a context can carry totals for.
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
     const table = context && record.changes && this.#shown.parts.table;
@@ -169,6 +172,7 @@ export class RecordWriter {
 
   /** Whether the key that the client read has expired, and was created again. Its old content would mix with the changes of the new key. */
   #isRecreatedSince({ incarnation }: Context): boolean {
+    // `endMs` is the expiry time that the client read, or 0 if it found the key deleted.
     const hasExpired =
       incarnation !== undefined && incarnation.endMs > 0 && incarnation.endMs <= this.#parameters.wallMs;
     return hasExpired && this.hasValue && this.#incarnationOf(false).firstMs > incarnation.firstMs;
@@ -188,11 +192,11 @@ export class RecordWriter {
     return this.#record?.changes?.ofKey.some((change) => isShorter(change) && isUnseen(change)) ?? false;
   }
 
-  #replace(context: Context | undefined, given: NewValue, causal: CausalMetadata, folded?: readonly Folded[]): void {
+  #replace(context: Context | undefined, newValue: NewValue, causal: CausalMetadata, folded?: readonly Folded[]): void {
     const record = this.#record;
     const rules = this.#parameters;
     const writing = this.#nextWriting(causal.incarnation);
-    const { body, contentType, expiresAtMs, session } = given;
+    const { body, contentType, expiresAtMs, session } = newValue;
     const value = { body, contentType, expiresAtMs, session, causal };
     const { dot, wallMs } = writing;
     const mayLeaveMarks = context?.totals?.size || context?.fieldTotals;
@@ -220,6 +224,10 @@ export class RecordWriter {
     for (const one of later) this.#replace(NOTHING_SEEN, one, one === value ? causal : ofOthers);
   }
 
+  /**
+   * What the client knew, for later merges: the writes that it had `seen`, the fields that count as modified although
+   * they look unchanged (`disputed`), and the field conflicts that earlier puts have won (`wins`).
+   */
   #causalMetadataOf(
     context: Context | undefined,
     { body }: NewValue,
@@ -245,9 +253,13 @@ export class RecordWriter {
   /** The incarnation that the next step belongs to. A step that `creates` the key starts a new incarnation if the key is absent. */
   #incarnationOf(creates: boolean): Incarnation {
     const { siblings, changes } = this.#record ?? EMPTY_RECORD;
-    const only = siblings[0];
+    const onlySibling = siblings[0];
     const incarnation =
-      changes || siblings.length > 1 ? this.#shown.incarnation : only ? incarnationOf(only) : EARLIEST_INCARNATION;
+      changes || siblings.length > 1
+        ? this.#shown.incarnation
+        : onlySibling
+          ? incarnationOf(onlySibling)
+          : EARLIEST_INCARNATION;
     if (!creates || this.hasValue) return incarnation;
     const next = incarnationAfter(incarnation, this.#parameters.wallMs);
     invariant(

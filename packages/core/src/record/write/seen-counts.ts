@@ -1,6 +1,12 @@
-// Determines from a client's context how much of each count (one store's share of a counter) the client has seen.
-// A put or delete replaces exactly that much, and records it in a *mark*. Counts and marks together are *tallies*.
-// A context carries the totals of field counts by path digest. An empty `fieldTotals` means that there were too many.
+// Determines from a client's context how many increments the client has seen, so that its put or delete replaces
+// exactly those.
+//
+// Store A has added 5 to a counter: that sum is A's *count*. The client read when it was 3, so its context carries a
+// *total* of 3 for A. Its put records a *mark* of 3, which readers subtract, so 2 survive.
+//
+// A context has the totals of the key's own counter in `totals`, and those of counter fields in `fieldTotals`, keyed by
+// a digest of the field's path. If there were too many to carry, `fieldTotals` is an empty map.
+// A record stores counts and marks in pages, and a page's `summary.tallies` says how many of both it has.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, OF_OTHER_VALUE } from '../causality/context.ts';
@@ -17,13 +23,18 @@ import { firstDotOf } from '../view/key-parts.ts';
 /** The totals that the client has seen at a path, including those that belong to another of the key's values. */
 export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
   const ofField = (digest: number) => {
-    const [own, other] = [fieldTotals?.get(digest), fieldTotals?.get(digest + OF_OTHER_VALUE)];
-    return own && other ? new Map([...own, ...other]) : (own ?? other);
+    const [ofClientValue, ofOtherValues] = [fieldTotals?.get(digest), fieldTotals?.get(digest + OF_OTHER_VALUE)];
+    return ofClientValue && ofOtherValues
+      ? new Map([...ofClientValue, ...ofOtherValues])
+      : (ofClientValue ?? ofOtherValues);
   };
   return path === KEY_PATH ? totals : ofField(digestOfText(path));
 }
 
-/** How much of a count the client has seen, if the context carries that total or the count has retained it. */
+/**
+ * How much of a count the client has seen. If the context has no total for it, this falls back on `earlier`, where a
+ * count may remember its totals before its last few increments. `undefined` if neither has the answer.
+ */
 export function seenTotalOf({ path, dot, earlier }: Count, context: Context): Total | undefined {
   return (
     totalsAt(path, context)?.get(dot.store) ??
@@ -46,18 +57,18 @@ export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean 
 }
 
 /**
- * Whether the client has read a single value that the store lacks, and that value may include counts
- * of this store's record. At the store where the client read, the put that created the value had
- * replaced those counts, so the context has no information about them.
+ * Whether the client may have seen increments that its context does not mention. Say that a put at store A replaced a
+ * count of 5 with the value 5. The client read only that value, so its context has just the put's dot (`own`). This
+ * store lacks the put and still has the count, and cannot tell whether the client's value includes it.
  */
 export function mayHaveSeenCounts(
   table: CrdtTable,
   recordVector: VersionVector,
-  { vector, own, totals }: Context,
+  { vector, own: valueDot, totals }: Context,
 ): boolean {
-  if (!own || vector.size > 0 || totals?.size || covers(recordVector, own)) return false;
-  const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
-  return [table.ofKey, ...byPath(tallied)].some((changes) => liveCounts(changes).length > 0);
+  if (!valueDot || vector.size > 0 || totals?.size || covers(recordVector, valueDot)) return false;
+  const entriesOfCounterPages = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
+  return [table.ofKey, ...byPath(entriesOfCounterPages)].some((changes) => liveCounts(changes).length > 0);
 }
 
 /**
@@ -78,15 +89,18 @@ export function* countsBeyond(
 }
 
 /**
- * Removes from a context the field totals that may have been redacted (set to 0), so that no mark gets a false total.
- * That is unnecessary if the store has all writes of the context, because it then has marks with the true totals.
- * Totals of counts that the record lacks are kept too, for `countsBeyond`.
+ * A client that may write the key but not read it gets 0 for every field total. This removes totals of 0 from the
+ * context, so that its put does not record a mark of 0 for a count that was really 5. There are two exceptions:
+ * - If the store has all writes of the context, nothing is removed, because it already has marks with the true totals.
+ * - A total whose increments have not reached this store stays, because `countsBeyond` must report it.
  */
 export function withoutHiddenTotals(context: Context, recordVector: VersionVector): Context {
   const { vector, own, totals, fieldTotals, shownAs, version, inherited, incarnation } = context;
   if (!fieldTotals || descends(recordVector, vector)) return context;
   const isKept = ([store, { sequence, total }]: readonly [StoreId, Total]): boolean =>
     total !== 0n || !covers(recordVector, { store, sequence });
-  const kept = [...fieldTotals].map(([digest, ofField]) => [digest, new Map([...ofField].filter(isKept))] as const);
-  return { vector, own, totals, fieldTotals: new Map(kept), shownAs, version, inherited, incarnation };
+  const keptTotals = [...fieldTotals].map(
+    ([digest, ofField]) => [digest, new Map([...ofField].filter(isKept))] as const,
+  );
+  return { vector, own, totals, fieldTotals: new Map(keptTotals), shownAs, version, inherited, incarnation };
 }

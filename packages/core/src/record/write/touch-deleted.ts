@@ -1,6 +1,6 @@
-// Handles a touch (TTL change) of a deleted key. A client that creates a key with an edit, and then sets its TTL,
-// may find the key deleted. Other stores may have continued editing that key, and their edits survive the delete.
-// Without the TTL they would never expire (law 7 of docs/internals/changes.md).
+// Handles a touch (TTL change) of a deleted key. A client sends `INCR` and then `EXPIRE`, and somebody deletes the key
+// in between. Concurrent increments at other stores survive that delete. If the `EXPIRE` were simply ignored, they
+// would never expire (law 7 of docs/internals/changes.md).
 
 import type { Edit } from '../edits/edit.ts';
 import { explicitExpiryOf } from '../edits/edit-value.ts';
@@ -12,7 +12,7 @@ import { Draft, type WriteRules } from './draft.ts';
 import type { EditedRecord } from './edit-record.ts';
 
 /**
- * Stores the TTL of a touch alongside the tombstones of a key that had changes and no expiry. Returns
+ * Stores the TTL of a touch alongside the tombstones of a key that had CRDT entries and no expiry. Returns
  * `undefined` for any other edit or key, so a delete is followed by at most one such write. The TTL is flagged as
  * *implied*, a mere fallback: it extends no value's life, and any other TTL overrides it.
  */
@@ -30,6 +30,7 @@ export function touchDeleted(
     ...draft.writtenAt(KEY_PATH),
     endMs,
     isImplied: true,
+    // The dots of the values that this TTL applies to. The deleted key has none.
     over: [],
     session: writing.session,
   });
@@ -37,14 +38,15 @@ export function touchDeleted(
 }
 
 /**
- * Whether the key once had changes (only then does a tombstone record what it has `seen`), and now has only tombstones
- * without an expiry time. Marks and stamps may remain: they are bookkeeping of earlier edits, and show no value.
+ * Whether the key once had CRDT entries (only then does a tombstone record what it has `seen`), and now has only
+ * tombstones without an expiry time. Marks and stamps may remain: they are bookkeeping of earlier edits, and show no
+ * value.
  */
 function isDeletedWithoutExpiry({ record, parts }: ShownKey): boolean {
-  const isEndless = ({ body, expiresAtMs }: Sibling): boolean => body === null && expiresAtMs === null;
+  const isTombstoneWithoutExpiry = ({ body, expiresAtMs }: Sibling): boolean => body === null && expiresAtMs === null;
   return (
     record.siblings.some(({ causal }) => causal?.seen.size) &&
-    record.siblings.every(isEndless) &&
+    record.siblings.every(isTombstoneWithoutExpiry) &&
     parts.changes.every(({ kind }) => kind === 'mark' || kind === 'stamp')
   );
 }

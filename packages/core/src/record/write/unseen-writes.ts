@@ -18,13 +18,13 @@ export type RejectedOverlap = boolean | 'region' | 'all';
 
 /** Whether the record has anything that the client has not seen. */
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
-  const { vector, own } = context;
+  const { vector, own: valueDot } = context;
   if (vector.size > 0) return !descends(coveringVector(context), record.vector);
-  // The context of a single value does not show which other values its client has read.
+  // A context without a vector names a single value, and does not show which other values its client has read.
   const isReplaced =
-    own !== undefined &&
+    valueDot !== undefined &&
     descends(record.vector, coveringVector(context)) &&
-    !record.siblings.some(({ dot }) => sameDot(dot, own));
+    !record.siblings.some(({ dot }) => sameDot(dot, valueDot));
   return isReplaced || unseenChanges(record, context).some(({ kind }) => kind === 'field');
 }
 
@@ -34,35 +34,38 @@ export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, contex
 }
 
 /**
- * A merge (a partial update of fields) replaces all changes that its store has for those fields, even changes that its
- * client has not read. Given the records `before` and `after` a merge, this restores those unread changes. They are
+ * A merge (a partial update of fields) replaces all changes (CRDT entries) that its store has for those fields, even
+ * changes that its client has not read. Given the records before and after a merge, this restores those. They are
  * then concurrent with the merge, as if they had arrived a moment later. Returns `undefined` if the record has an
  * unread value, or the merge replaced unread increments: only a put can then replace exactly what the client has read.
  */
 export function keepUnseenChanges(
-  before: VersionedRecord,
-  after: VersionedRecord,
+  beforeMerge: VersionedRecord,
+  afterMerge: VersionedRecord,
   context: Context,
 ): VersionedRecord | undefined {
   const isUnseenValue = ({ body, dot }: Sibling): boolean => body !== null && !hasSeen(context, dot);
-  if (after.siblings.some(isUnseenValue) || replacesUnseenCount(before, after, context)) return undefined;
-  const { changes } = after;
-  const dropped = unseenChanges(before, context).filter(
+  if (afterMerge.siblings.some(isUnseenValue) || replacesUnseenCount(beforeMerge, afterMerge, context))
+    return undefined;
+  const { changes } = afterMerge;
+  const droppedChanges = unseenChanges(beforeMerge, context).filter(
     ({ kind, path, dot }) =>
       kind === 'field' && !changes?.at(path).some((one) => one.kind === kind && sameDot(one.dot, dot)),
   );
-  return changes && dropped.length > 0 ? { ...after, changes: changes.with(new Set(), dropped) } : after;
+  return changes && droppedChanges.length > 0
+    ? { ...afterMerge, changes: changes.with(new Set(), droppedChanges) }
+    : afterMerge;
 }
 
 /** Whether the merge dropped an unread count (one store's sum of increments), or marked it as replaced. */
-function replacesUnseenCount(before: VersionedRecord, after: VersionedRecord, context: Context): boolean {
+function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: VersionedRecord, context: Context): boolean {
   const isKept = (entries: readonly CrdtEntry[], dot: Dot): boolean =>
     entries.some((one) => one.kind === 'count' && sameDot(one.dot, dot)) &&
     !entries.some((one) => one.kind === 'mark' && one.of === dot.store && one.upTo >= dot.sequence);
   const isKeptIn = ({ changes }: VersionedRecord, { path, dot }: CrdtEntry): boolean =>
     isKept(changes?.at(path) ?? [], dot);
-  return unseenChanges(before, context).some(
-    (one) => one.kind === 'count' && isKeptIn(before, one) && !isKeptIn(after, one),
+  return unseenChanges(beforeMerge, context).some(
+    (one) => one.kind === 'count' && isKeptIn(beforeMerge, one) && !isKeptIn(afterMerge, one),
   );
 }
 

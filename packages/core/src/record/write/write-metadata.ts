@@ -1,9 +1,14 @@
 // Computes the causal metadata of a write (causality/causal-metadata.ts): what its client knew, for later merges.
 // - the *incarnation*: the lifetime of the key, from its creation to its deletion or expiry, that the write belongs to;
 // - `seen`: the writes that the client had seen;
-// - `disputed`: fields that count as modified by a put, even if they look unchanged to a concurrent field change;
-// - `wins`: conflicts that earlier puts won against field changes. A put that merely writes such a winning value back
-//   loses to the successors of that change. `UNKNOWN_DIGEST` among them means that any field may be such a win.
+// - `disputed`: fields that only look unchanged. A client puts `status` from `new` to `cancelled`, and then back to
+//   `new`. A concurrent field change (CRDT entry) that also started from `new` must still conflict with the second put;
+// - `wins`: conflicts that earlier puts won. A put's `cancelled` wins against the change `paid`, and the next put
+//   merely writes `cancelled` back. That put must lose to `shipped`, the change that follows `paid`. `UNKNOWN_DIGEST`
+//   in the list means that any field may be such a win.
+//
+// A field change lists in `over` the dots of the values that it overwrote, and has in `was` a digest of the field's
+// previous content. A context's `own` is the dot of the client's previous put, or of the single value that it read.
 
 import { type Incarnation, NO_PATHS } from '../causality/causal-metadata.ts';
 import { type Context, coveringVector, hasSeen, type SeenIncarnation } from '../causality/context.ts';
@@ -71,8 +76,8 @@ export function seenBy(record: VersionedRecord, context: Context | undefined, is
  */
 export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
-  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
-  if (!object || !replaced) return NO_PATHS;
+  const { object, sources: [replacedValue] = [] } = valueReadWith(key, context) ?? {};
+  if (!object || !replacedValue) return NO_PATHS;
   const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
     (change): change is FieldEntry => change.kind === 'field' && !covers(context.vector, change.dot),
   );
@@ -80,61 +85,64 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
     object,
     unseen.map(({ path }) => path),
   );
-  const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.causal ?? {};
+  const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replacedValue.causal ?? {};
   const isDisputed = (change: FieldEntry): boolean => {
     // If both the value and the change are in the format of release 0.4.0, there is no record of whether
     // the client has read an earlier change.
-    if (!change.incarnation && !replaced.causal) return false;
-    const first = firstUnseen(change, context.vector);
+    if (!change.incarnation && !replacedValue.causal) return false;
+    const firstUnseenChange = firstUnseen(change, context.vector);
     // The client has read the field again since the replaced value was written.
-    if (first !== firstUnseen(change, seen)) return false;
+    if (firstUnseenChange !== firstUnseen(change, seen)) return false;
     // The change was made after that value, not concurrently with it.
-    if (change.over.some((dot) => sameDot(dot, replaced.dot)) && (first === change || !context.own)) return false;
-    return disputed.includes(digestOfText(change.path)) || first?.was !== digestOfJson(stored.get(change.path));
+    if (change.over.some((dot) => sameDot(dot, replacedValue.dot)) && (firstUnseenChange === change || !context.own))
+      return false;
+    return (
+      disputed.includes(digestOfText(change.path)) || firstUnseenChange?.was !== digestOfJson(stored.get(change.path))
+    );
   };
   return [...new Set(unseen.filter(isDisputed).map(({ path }) => digestOfText(path)))];
 }
 
 /**
  * Computes `CausalMetadata.wins`: the wins of the replaced value, and the fields in which that value won against
- * changes that the client has seen. `hidden` covers the changes that the put hides. If the client has not read them
- * all, any field that the put leaves unchanged may be a win against one of them.
+ * changes that the client has seen. `hiddenWrites` covers the changes that the put hides. If the client has not read
+ * them all, any field that the put leaves unchanged may be a win against one of them.
  */
 export function winsBefore(
   { vector, changes, siblings }: VersionedRecord,
   context: Context,
-  hidden: VersionVector,
+  hiddenWrites: VersionVector,
   shown: () => ShownKey,
 ): readonly number[] {
   const identifiedWins =
     changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
   // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are this put's wins.
   const { own, shownAs } = context;
-  const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
-  const isKnown = descends(vector, coveringVector(context)) && !previous?.causal?.wins.includes(UNKNOWN_DIGEST);
+  const previousPut = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
+  const isKnown = descends(vector, coveringVector(context)) && !previousPut?.causal?.wins.includes(UNKNOWN_DIGEST);
   // The context of a single value does not show what else its client has read.
-  const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hidden);
+  const hasReadHidden = descends(context.vector.size > 0 ? coveringVector(context) : vector, hiddenWrites);
   return isKnown && hasReadHidden ? identifiedWins : [...identifiedWins, UNKNOWN_DIGEST];
 }
 
 function knownWins(key: ShownKey, context: Context): readonly number[] {
-  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
-  const former = replaced?.causal?.wins.filter((win) => win !== UNKNOWN_DIGEST) ?? NO_PATHS;
-  if (object?.type !== 'json' || !replaced) return former;
+  const { object, sources: [replacedValue] = [] } = valueReadWith(key, context) ?? {};
+  const inheritedWins = replacedValue?.causal?.wins.filter((win) => win !== UNKNOWN_DIGEST) ?? NO_PATHS;
+  if (object?.type !== 'json' || !replacedValue) return inheritedWins;
   const mayHaveLost = (one: CrdtEntry): boolean =>
-    one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replaced.dot));
+    one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replacedValue.dot));
   const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
-  if (rivals.length === 0) return former;
-  const won: Path[] = [];
+  if (rivals.length === 0) return inheritedWins;
+  const wonPaths: Path[] = [];
   const shown = object.json((path, [winner]) => {
-    if (winner?.party === PUT_PARTY) won.push(path);
+    if (winner?.party === PUT_PARTY) wonPaths.push(path);
     return winner as Rival;
   });
-  const read = storedAt({ root: { path: object.root.path, base: new JsonBase(shown) } }, won);
+  const read = storedAt({ root: { path: object.root.path, base: new JsonBase(shown) } }, wonPaths);
   const wins = rivals.flatMap(({ path, dot }) =>
     read.has(path) ? digestOfWin(path, digestOfJson(read.get(path)), dot) : [],
   );
-  return [...former, ...wins].slice(-WINS_MAX);
+  return [...inheritedWins, ...wins].slice(-WINS_MAX);
 }
 
 function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {

@@ -17,7 +17,7 @@ export interface Chunk {
   expiring: number;
   /** A wall-clock time before which none of these values expires. Infinite if none has had a TTL since the last scan. */
   expiresAtMs: number;
-  /** When the chunk's rows were last scanned to compute these stats, on the monotonic clock. */
+  /** When the chunk's rows were last scanned to compute these stats, on the monotonic clock. -Infinity if never. */
   readonly scannedAtMs: number;
 }
 
@@ -58,7 +58,7 @@ export class ChunkList {
   readonly #chunks: Chunk[];
   readonly #stale = new Set<Chunk>();
   /** By how many bytes each chunk has grown since it was last scanned, according to the calls of `onGrowth`. */
-  readonly #grown = new Map<Chunk, number>();
+  readonly #growthByChunk = new Map<Chunk, number>();
   readonly #start: RecordKey;
   #keys = 0;
   #bytes = 0;
@@ -152,13 +152,13 @@ export class ChunkList {
   onGrowth(key: RecordKey, bytes: number): void {
     const chunk = this.#chunks[this.placeOf(key)] as Chunk;
     this.#stale.add(chunk);
-    this.#setGrown(chunk, (this.#grown.get(chunk) ?? 0) + bytes);
+    this.#setGrowth(chunk, (this.#growthByChunk.get(chunk) ?? 0) + bytes);
   }
 
-  #setGrown(chunk: Chunk, bytes: number): void {
-    this.#grownBytes += bytes - (this.#grown.get(chunk) ?? 0);
-    if (bytes === 0) this.#grown.delete(chunk);
-    else this.#grown.set(chunk, bytes);
+  #setGrowth(chunk: Chunk, bytes: number): void {
+    this.#grownBytes += bytes - (this.#growthByChunk.get(chunk) ?? 0);
+    if (bytes === 0) this.#growthByChunk.delete(chunk);
+    else this.#growthByChunk.set(chunk, bytes);
   }
 
   /** Flags as stale every chunk that has keys above `after` and up to `upTo`. */
@@ -176,18 +176,18 @@ export class ChunkList {
     const from = after === this.#start ? 0 : this.placeOf(after) + 1;
     let to = from;
     while (to < this.#chunks.length && compareKeys((this.#chunks[to] as Chunk).upTo, scanned.upTo) <= 0) to++;
-    const replaced = this.#chunks.splice(from, to - from, scanned);
+    const replacedChunks = this.#chunks.splice(from, to - from, scanned);
     const bytesBefore = this.#bytes + this.#grownBytes;
-    for (const chunk of replaced) {
+    for (const chunk of replacedChunks) {
       this.#stale.delete(chunk);
-      this.#setGrown(chunk, 0);
+      this.#setGrowth(chunk, 0);
       this.#addStats(chunk, -1);
     }
     this.#addStats(scanned, 1);
     if (isStale) this.#stale.add(scanned);
     const next = this.#chunks[from + 1];
     // If `scanned` ends inside the next chunk, the stats of that chunk still include keys that now belong to `scanned`.
-    if (next && replaced.at(-1)?.upTo !== scanned.upTo) {
+    if (next && replacedChunks.at(-1)?.upTo !== scanned.upTo) {
       this.#stale.add(next);
       this.#subtractScanned(next, this.#bytes + this.#grownBytes - bytesBefore);
     }
@@ -198,8 +198,8 @@ export class ChunkList {
    * twice until `chunk` is scanned again.
    */
   #subtractScanned(chunk: Chunk, bytes: number): void {
-    const grown = (this.#grown.get(chunk) ?? 0) - bytes;
+    const growthBytes = (this.#growthByChunk.get(chunk) ?? 0) - bytes;
     // A chunk that was never scanned has no measured size, only the growth that writes have reported. Subtract at most that much.
-    this.#setGrown(chunk, chunk.scannedAtMs === Number.NEGATIVE_INFINITY ? Math.max(0, grown) : grown);
+    this.#setGrowth(chunk, chunk.scannedAtMs === Number.NEGATIVE_INFINITY ? Math.max(0, growthBytes) : growthBytes);
   }
 }

@@ -50,17 +50,20 @@ export function countRow(
   wallMs: number,
 ): void {
   // Only the part of a row on which all replicas must agree is digested. A register without a value has no such part.
-  const agreed = agreedBytes(record);
-  if (!agreed) return;
-  const digest = rowDigest(keyHash, agreed, hashes);
+  const comparedBytes = agreedBytes(record);
+  if (!comparedBytes) return;
+  const digest = rowDigest(keyHash, comparedBytes, hashes);
   digests.add(chunk, replicas(key), sign > 0 ? digest : -digest);
 
-  // The stats include exactly the values that expire at `chunk.expiresAtMs` or later. So a row that expires earlier is
-  // not subtracted, because it was never counted. It is added only if it is still live, which lowers that time.
+  // `untilMs` is the row's expiry time: 0 if it is deleted, and infinity if it has no TTL. The stats include exactly
+  // the rows that expire at `chunk.expiresAtMs` or later. Say that this is 12:00, and the row expires at 11:00:
+  // - The row is not subtracted, because it was never counted.
+  // - The row is added only if it is not yet 11:00. `chunk.expiresAtMs` then becomes 11:00.
   const untilMs = countedUntilMs(key, record);
   if (untilMs < chunk.expiresAtMs && (sign < 0 || untilMs <= wallMs)) return;
   chunk.expiresAtMs = Math.min(chunk.expiresAtMs, untilMs);
   chunk.bytes += sign * bytesOfRow(key, record);
+  // A row that only remembers a transaction's outcome for retries takes space, but is not a client's key.
   if (isIdempotencyRecordKey(key)) return;
   chunk.keys += sign;
   if (Number.isFinite(untilMs)) chunk.expiring += sign;

@@ -27,9 +27,9 @@ export class PeerDigests {
       if (store === this.self) continue;
       const slot = this.#slotOf(store);
       if (slot >= chunk.digests.length) {
-        const longer = new BigUint64Array(this.#slots.size);
-        longer.set(chunk.digests);
-        chunk.digests = longer;
+        const grownDigests = new BigUint64Array(this.#slots.size);
+        grownDigests.set(chunk.digests);
+        chunk.digests = grownDigests;
       }
       // The array keeps the sum modulo 2^64.
       chunk.digests[slot] = (chunk.digests[slot] as bigint) + digest;

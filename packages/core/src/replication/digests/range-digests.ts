@@ -64,13 +64,13 @@ export function differingRanges(
   const differing: DigestRange[] = [];
   let rangeStart = after;
   let digest = 0n;
-  let next = 0;
+  let nextPeerIndex = 0;
   for (const chunk of chunks) {
     digest += pair.digestOf(chunk);
     const peerIndex = indexByEnd.get(pair.hash(chunk.upTo));
-    if (peerIndex === undefined || peerIndex < next) continue;
+    if (peerIndex === undefined || peerIndex < nextPeerIndex) continue;
     let peerDigest = 0n;
-    for (; next <= peerIndex; next++) peerDigest += (peerRanges[next] as RangeDigest).digest;
+    for (; nextPeerIndex <= peerIndex; nextPeerIndex++) peerDigest += (peerRanges[nextPeerIndex] as RangeDigest).digest;
     if (BigInt.asUintN(64, digest - peerDigest) !== 0n) differing.push({ after: rangeStart, upTo: chunk.upTo });
     rangeStart = chunk.upTo;
     digest = 0n;

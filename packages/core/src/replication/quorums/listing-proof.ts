@@ -64,9 +64,9 @@ function registerIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | unde
   if (!chosen) return undefined;
   const { ballot, value } = chosen;
   // A row with only a Paxos promise does not count. Its replica may have accepted a later tombstone, garbage-collected
-  // that row, and then created this one.
-  const notAbove = states.filter(({ accepted }) => accepted && compareBallots(accepted.ballot, ballot) <= 0);
-  if (!isEnough(quorum, new Set(notAbove.map(({ store }) => store)))) return undefined;
+  // the tombstone's row, and then made a promise in a new, empty row.
+  const withoutHigherBallot = states.filter(({ accepted }) => accepted && compareBallots(accepted.ballot, ballot) <= 0);
+  if (!isEnough(quorum, new Set(withoutHigherBallot.map(({ store }) => store)))) return undefined;
   // A value with an expiry time needs a quorum read, because the replicas' clocks decide whether it has
   // expired, and listing responses do not include those clocks.
   if (value && value.body !== null && value.expiresAtMs !== null) return undefined;

@@ -45,8 +45,8 @@ export function isReadDecided(read: QuorumRead): boolean {
 /** Whether so many replicas have failed that the read can no longer reach its quorum. */
 export function isReadImpossible(read: QuorumRead): boolean {
   const { replicas, failed, quorum } = read;
-  const others = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
-  return !isReadDecided(read) && !isEnough(quorum, others);
+  const remainingReplicas = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
+  return !isReadDecided(read) && !isEnough(quorum, remainingReplicas);
 }
 
 /** The replicas whose reply lacks something that another reply had. They need read repair. */

@@ -11,7 +11,7 @@ import type { VersionedRecord } from '../../record/entries/record.ts';
 export type SessionToken = VersionVector;
 
 /**
- * In a token, this entry represents *settled* writes that were omitted because every store had them. A store
+ * Writes that every store has are *settled*. A token omits them, and has this entry with sequence 1 instead. A store
  * that still has its data satisfies this entry, but a store with a new or rolled-back disk does not. The entry
  * has the form of a store id, so that tokens and exports keep their formats.
  */
@@ -19,9 +19,10 @@ export const SETTLED = '0.settled' as StoreId;
 
 /** Replaces the entries that `settled` covers with the single entry `SETTLED`. */
 export function withoutSettled(token: SessionToken, settled: VersionVector): SessionToken {
-  const left = new Map<StoreId, Sequence>();
-  for (const [store, sequence] of token) if (sequence > sequenceIn(settled, store)) left.set(store, sequence);
-  return left.size === token.size ? token : left.set(SETTLED, 1 as Sequence);
+  const unsettledEntries = new Map<StoreId, Sequence>();
+  for (const [store, sequence] of token)
+    if (sequence > sequenceIn(settled, store)) unsettledEntries.set(store, sequence);
+  return unsettledEntries.size === token.size ? token : unsettledEntries.set(SETTLED, 1 as Sequence);
 }
 
 /**

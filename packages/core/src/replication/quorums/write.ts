@@ -37,6 +37,6 @@ export function isWriteDecided(write: QuorumWrite): boolean {
 /** Whether so many replicas have failed that the write can no longer reach its quorum. */
 export function isWriteImpossible(write: QuorumWrite): boolean {
   const { replicas, failed, quorum } = write;
-  const others = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
-  return !isWriteDecided(write) && !isEnough(quorum, others);
+  const remainingReplicas = { size: replicas.length - failed.size, has: (store: StoreName) => !failed.has(store) };
+  return !isWriteDecided(write) && !isEnough(quorum, remainingReplicas);
 }

@@ -21,7 +21,7 @@ export type ResetReason = (typeof RESET_REASONS)[number];
 /** For each store, a sequence up to which the watcher has all of that store's data, or newer data. */
 export interface Watermark {
   readonly sequences: VersionVector;
-  /** The layout epoch in which the watermark was determined. */
+  /** The layout epoch (the layout's version number, raised by layout changes) in which the watermark was determined. */
   readonly epoch: number;
 }
 
@@ -47,8 +47,8 @@ export interface Checkpoint extends Basis {
   readonly offsets: ReadonlyMap<StoreId, SourceOffset>;
   readonly watermark: Watermark | undefined;
   /**
-   * Until this time, part of a key that the watcher has received, such as one sibling, may expire while the rest of
-   * the key remains. Cursors of release 0.4.0 lack this field.
+   * A key that the watcher has received may expire in part: one sibling at noon, while another remains. After this
+   * time, no such partial expiry is pending. Cursors of release 0.4.0 lack this field, so for them one always may be.
    */
   readonly partsUntilMs?: number | undefined;
 }
@@ -101,8 +101,8 @@ export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focu
   const isAssignedAlike = checkpoint.assignment === view.assignment || checkpoint.assignment === focus?.wholeAssignment;
   const hasSameSources = isAssignedAlike && view.sources.every((id) => offsets.has(id));
   if (hasSameSources && checkpoint.epoch >= view.staysFromEpoch) {
-    const kept = new Map([...offsets].filter(([id]) => view.sources.includes(id)));
-    return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets: kept, watermark } };
+    const keptOffsets = new Map([...offsets].filter(([id]) => view.sources.includes(id)));
+    return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets: keptOffsets, watermark } };
   }
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
   if (watermark.epoch < view.movesFromEpoch) return reset('layout');
@@ -126,9 +126,13 @@ function reset(reason: ResetReason): CursorAction {
   return { kind: 'reset', reason };
 }
 
+/** Whether the disk with this id is gone: its store is retired, or now has another id. */
 function isLost(id: StoreId, view: View): boolean {
   const name = storeNameOf(id);
-  return view.standingOf(id) === 'retired' || view.ids.some((now) => now !== id && storeNameOf(now) === name);
+  return (
+    view.standingOf(id) === 'retired' ||
+    view.ids.some((currentId) => currentId !== id && storeNameOf(currentId) === name)
+  );
 }
 
 export function basisOf({ namespace, isLww, file, epoch, assignment, ids }: Basis): Basis {

@@ -41,10 +41,10 @@ export function isBeyond({ list, sequence, timeMs }: RowOffset, offset: SourceOf
 
 /** The offset of a watcher that has received the page from `from` to `to` only up to, but excluding, `row`. */
 export function offsetBefore(row: RowOffset, from: SourceOffset, to: SourceOffset): SourceOffset {
-  const before = (row.sequence - 1) as Sequence;
-  if (row.list === WRITTEN) return { ...from, sequence: before };
+  const previousSequence = (row.sequence - 1) as Sequence;
+  if (row.list === WRITTEN) return { ...from, sequence: previousSequence };
   if (row.list === EXISTING) return { ...to, walkFrom: plainKeyOf(row.key) };
-  return { ...laterOf(from, to), timeMs: row.timeMs, expiredUpTo: before, walkFrom: from.walkFrom };
+  return { ...laterOf(from, to), timeMs: row.timeMs, expiredUpTo: previousSequence, walkFrom: from.walkFrom };
 }
 
 /**

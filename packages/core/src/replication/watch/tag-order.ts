@@ -11,8 +11,8 @@ const ID_LENGTH = 4;
 const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 
 /** The first part of a record's tag: the last write per store that the client has seen, each followed by `~`. */
-export function writesInTag({ vector, own }: Context): string {
-  let text = own ? writeText(own.store, own.sequence) : '';
+export function writesInTag({ vector, own: extraDot }: Context): string {
+  let text = extraDot ? writeText(extraDot.store, extraDot.sequence) : '';
   // A record merged during a read has its stores in arbitrary order, but must get the same tag as when it is stored.
   for (const store of storesIn(vector)) text += writeText(store, vector.get(store) as number);
   return text;
@@ -24,8 +24,8 @@ function writeText(store: StoreId, sequence: number): string {
 
 /**
  * Whether the response with `tag` lacks a write that the response with `other` had. This is also true
- * for a key that has since been deleted and removed; only the replica's freshness can distinguish that
- * case. Returns `false` for tags that cannot be compared.
+ * if the key has since been deleted and garbage-collected. To tell the two apart, the caller must check whether the
+ * replica is up to date. Returns `false` for tags that cannot be compared.
  */
 export function lacksWriteOf(tag: string, other: string): boolean {
   const [register, otherRegister] = [REGISTER_TAG.exec(tag), REGISTER_TAG.exec(other)];
@@ -46,6 +46,6 @@ function writesOf(tag: string): readonly (readonly [store: string, sequence: num
  * replica's clock is behind. Once a value has expired, a record's tag ends with the number of live values.
  */
 export function showsExpiredOf(tag: string, values: number, other: string): boolean {
-  const [, version, live] = /^(.*~[^~.]+)\.(\d+)$/.exec(other) ?? [];
-  return version !== undefined && (tag === version || tag.startsWith(`${version}.`)) && values > Number(live);
+  const [, version, liveValueCount] = /^(.*~[^~.]+)\.(\d+)$/.exec(other) ?? [];
+  return version !== undefined && (tag === version || tag.startsWith(`${version}.`)) && values > Number(liveValueCount);
 }

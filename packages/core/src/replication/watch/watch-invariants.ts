@@ -21,19 +21,19 @@ export function assertInOrder(rows: readonly RowOffset[], from: SourceOffset): v
   }
 }
 
-/** Checks the decision to let a watcher resume from `before`, rather than sending it the full state again. */
+/** Checks the decision to let a watcher resume from `oldCheckpoint`, rather than sending it the full state again. */
 export function assertValidContinuation(
-  before: Checkpoint,
+  oldCheckpoint: Checkpoint,
   { kind, checkpoint }: Exclude<CursorAction, { kind: 'reset' }>,
   view: View,
 ): void {
   invariant(
-    before.namespace === view.namespace && view.sources.every((id) => checkpoint.offsets.has(id)),
+    oldCheckpoint.namespace === view.namespace && view.sources.every((id) => checkpoint.offsets.has(id)),
     'rule 9 of watch: a watcher goes on only in the same namespace, and with an offset in every source',
   );
   if (kind === 'stays') return;
   invariant(
-    view.sources.every((id) => checkpoint.offsets.get(id)?.sequence === before.watermark?.sequences.get(id)),
+    view.sources.every((id) => checkpoint.offsets.get(id)?.sequence === oldCheckpoint.watermark?.sequences.get(id)),
     'rule 8 of watch: after a move, each source begins at the watermark',
   );
   invariant(checkpoint.watermark === undefined, 'rule 8 of watch: a move uses up the watermark');

@@ -59,20 +59,20 @@ export function awsCredentials(
  */
 function fromLibrary(): () => Promise<AwsCredentials> {
   let provider: Promise<() => Promise<AwsCredentials & { readonly expiration?: Date }>> | undefined;
-  let untilMs = 0;
+  let cachedUntilMs = 0;
   return async () => {
-    if (!provider || Date.now() > untilMs) {
+    if (!provider || Date.now() > cachedUntilMs) {
       provider = import('@aws-sdk/credential-provider-node').then(({ defaultProvider }) =>
         defaultProvider({ ignoreCache: true }),
       );
-      untilMs = Date.now() + NO_EXPIRATION_CACHE_MS;
+      cachedUntilMs = Date.now() + NO_EXPIRATION_CACHE_MS;
     }
     const found = await (await provider)().catch(({ name }: Error) => {
       // The error's message may quote a response, which may contain a secret.
       const places = 'the environment, the profile AWS_PROFILE in ~/.aws, and the roles of EKS, ECS and EC2';
       throw new BackupTargetError('DENIED', `The AWS SDK found no credentials (${name}). It searches ${places}.`);
     });
-    if (found.expiration) untilMs = Number.POSITIVE_INFINITY;
+    if (found.expiration) cachedUntilMs = Number.POSITIVE_INFINITY;
     return validCredentials('The AWS SDK', found.accessKeyId, found.secretAccessKey, found.sessionToken);
   };
 }
@@ -99,9 +99,10 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
   const [program = '', ...args] = [...commandLine.matchAll(/"([^"]*)"|(\S+)/g)].map(
     ([, quoted, word]) => quoted ?? word!,
   );
-  let last: { readonly credentials: Promise<AwsCredentials>; untilMs: number } | undefined;
+  let latestRun: { readonly credentials: Promise<AwsCredentials>; untilMs: number } | undefined;
   const run = async (): Promise<AwsCredentials> => {
-    let untilMs = 0;
+    // This stays 0 if the command fails, so that the next request runs it again.
+    let cachedUntilMs = 0;
     try {
       const output = parseJsonObject(await outputOf(program, args));
       if (output.Version !== 1)
@@ -117,16 +118,17 @@ function fromCommand(commandLine: string): () => Promise<AwsCredentials> {
         SessionToken,
       );
       const expiresMs = typeof Expiration === 'string' ? Date.parse(Expiration) : Number.POSITIVE_INFINITY;
-      untilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + CACHED_MS_MAX);
+      cachedUntilMs = Math.min(expiresMs - RENEWED_BEFORE_MS, Date.now() + CACHED_MS_MAX);
       return credentials;
     } finally {
-      if (last) last.untilMs = untilMs;
+      if (latestRun) latestRun.untilMs = cachedUntilMs;
     }
   };
   return () => {
     // Requests that arrive while the command is running wait for that run.
-    if (!last || !(Date.now() < last.untilMs)) last = { credentials: run(), untilMs: Number.POSITIVE_INFINITY };
-    return last.credentials;
+    if (!latestRun || !(Date.now() < latestRun.untilMs))
+      latestRun = { credentials: run(), untilMs: Number.POSITIVE_INFINITY };
+    return latestRun.credentials;
   };
 }
 

@@ -35,6 +35,7 @@ export class CodedBackup implements Backup {
   readonly target: BackupTarget;
   readonly #keys: BackupKeys;
   #decrypter: ReturnType<typeof decrypterOf> | undefined;
+  /** The header that new segments share, until `untilMs` or until it has been used `left` more times. */
   #currentHeader: { readonly header: AgeHeader; readonly untilMs: number; left: number } | undefined;
   #lastDecryptedHeader: AgeHeader | undefined;
 

@@ -83,7 +83,7 @@ function directoryModeIn(rootMode: number): number {
 /** Several processes may share one directory, even over NFS. */
 class DirectoryTarget implements BackupTarget {
   readonly #root: string;
-  readonly #partials: string;
+  readonly #partialDirectory: string;
   readonly #directoryMode: number;
   readonly #run: Run;
   #isPrepared = false;
@@ -94,14 +94,15 @@ class DirectoryTarget implements BackupTarget {
     this.#run = run;
     this.#directoryMode = directoryMode;
     this.#root = root;
-    this.#partials = join(root, PARTIAL_DIRECTORY);
+    this.#partialDirectory = join(root, PARTIAL_DIRECTORY);
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
     return this.#use(name, async (path) => {
       if (!(await isExistingFile(path))) await this.#create(path, bytes);
       // Sync even if the object already existed, because its writer may have crashed before syncing.
-      await syncDirectories(dirname(path), dirname(path) === this.#durableDirectory ? path : this.#partials);
+      // The second argument limits how far up the ancestors are synced.
+      await syncDirectories(dirname(path), dirname(path) === this.#durableDirectory ? path : this.#partialDirectory);
       this.#durableDirectory = dirname(path);
     });
   }
@@ -142,9 +143,9 @@ class DirectoryTarget implements BackupTarget {
 
   async #create(path: string, bytes: Uint8Array): Promise<void> {
     if (!this.#isPrepared) await this.#prepare();
-    const partial = join(this.#partials, randomUUID());
+    const partialPath = join(this.#partialDirectory, randomUUID());
     try {
-      const handle = await open(partial, 'wx', this.#directoryMode & 0o666);
+      const handle = await open(partialPath, 'wx', this.#directoryMode & 0o666);
       try {
         // `writeFile` needs one event loop iteration per 512 KiB, which is slow on a busy node.
         for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten;
@@ -152,11 +153,11 @@ class DirectoryTarget implements BackupTarget {
       } finally {
         await handle.close();
       }
-      const created = await mkdir(dirname(path), { recursive: true, mode: this.#directoryMode });
-      if (created !== undefined) this.#durableDirectory = undefined;
-      await rename(partial, path);
+      const createdDirectory = await mkdir(dirname(path), { recursive: true, mode: this.#directoryMode });
+      if (createdDirectory !== undefined) this.#durableDirectory = undefined;
+      await rename(partialPath, path);
     } catch (error) {
-      await rm(partial, { force: true }).catch(() => undefined);
+      await rm(partialPath, { force: true }).catch(() => undefined);
       throw error;
     }
   }
@@ -166,9 +167,9 @@ class DirectoryTarget implements BackupTarget {
    * is missing later, the disk has been unmounted, and writes must fail.
    */
   async #prepare(): Promise<void> {
-    await mkdir(this.#partials, this.#directoryMode).catch(ignoreCode('EEXIST'));
-    for (const file of await readdir(this.#partials)) {
-      const path = join(this.#partials, file);
+    await mkdir(this.#partialDirectory, this.#directoryMode).catch(ignoreCode('EEXIST'));
+    for (const file of await readdir(this.#partialDirectory)) {
+      const path = join(this.#partialDirectory, file);
       const mtimeMs = (await stat(path).catch(ignoreCode('ENOENT')))?.mtimeMs ?? Number.POSITIVE_INFINITY;
       // Errors are ignored, because the file may belong to another user.
       if (mtimeMs < Date.now() - ABANDONED_AFTER_MS) await rm(path, { force: true }).catch(() => undefined);
@@ -191,8 +192,8 @@ class DirectoryTarget implements BackupTarget {
       if (name.endsWith('/')) yield* this.#walk(name, prefix);
       else {
         // The file may have been removed since the directory was read.
-        const found = await this.#run(() => stat(join(this.#root, name))).catch(ignoreCode('ENOENT'));
-        if (found) yield { name, bytes: found.size };
+        const fileStats = await this.#run(() => stat(join(this.#root, name))).catch(ignoreCode('ENOENT'));
+        if (fileStats) yield { name, bytes: fileStats.size };
       }
     }
   }

@@ -6,7 +6,7 @@ import { xxh64 } from '@node-rs/xxhash';
 import { Decompress } from 'fzstd';
 import { expand, hasZstd, withoutEmptyFrame } from '../compression/codings.ts';
 
-/** Larger than any object. A corrupt or foreign object must not exhaust memory. */
+/** Larger than any object. A corrupt object, or one that Meridian did not write, must not exhaust memory. */
 const OBJECT_BYTES_MAX = 256 * 1024 * 1024;
 /** Large, because the compression thread waits for the event loop after each output buffer. */
 const chunkSize = 2 * 1024 * 1024;

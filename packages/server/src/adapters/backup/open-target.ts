@@ -28,7 +28,7 @@ export interface PlaceRules {
 }
 
 /** A parsed backup location: a directory, or an S3 bucket with a prefix that is empty or ends with a slash. */
-type Place = { readonly folder: string } | { readonly bucket: string; readonly prefix: string };
+type BackupLocation = { readonly folder: string } | { readonly bucket: string; readonly prefix: string };
 
 const NOT_LISTED =
   'The cluster file does not allow backups in this location. Use one of its backup.targets, or a location in backup.places.';
@@ -42,15 +42,15 @@ const NO_ENDPOINT = 'The storage endpoint is not a URL. Example: https://minio.e
  * @throws BackupTargetError, which never quotes a URL that could contain a secret
  */
 export async function openBackupTarget(url: string, options: BackupTargetOptions = {}): Promise<BackupTarget> {
-  const place = placeOf(url);
-  if ('folder' in place) return openDirectoryTarget(place.folder, options.isRead);
+  const location = parseLocation(url);
+  if ('folder' in location) return openDirectoryTarget(location.folder, options.isRead);
   const { environment = process.env } = options;
   const endpoint = options.endpoint ?? (environment.AWS_ENDPOINT_URL_S3 || environment.AWS_ENDPOINT_URL);
   const region = environment.AWS_REGION || environment.AWS_DEFAULT_REGION || 'us-east-1';
   if (!REGION.test(region))
     throw new BackupTargetError('INVALID', 'AWS_REGION is not a valid region. Example: eu-west-1.');
   const bucket = new S3Target({
-    ...place,
+    ...location,
     region,
     addressing: options.addressing,
     credentials: awsCredentials(options, environment),
@@ -65,23 +65,23 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
  * @throws BackupTargetError INVALID, with the same message whether or not the location exists
  */
 export async function ensureAllowed(url: string, { stores, places }: PlaceRules): Promise<void> {
-  const place = placeOf(url);
-  if (places && !(await isInAny(place, places))) throw new BackupTargetError('INVALID', NOT_LISTED);
-  if (await isInAny(place, stores)) throw new BackupTargetError('INVALID', IN_STORE);
+  const location = parseLocation(url);
+  if (places && !(await isInAny(location, places))) throw new BackupTargetError('INVALID', NOT_LISTED);
+  if (await isInAny(location, stores)) throw new BackupTargetError('INVALID', IN_STORE);
 }
 
 /** Whether a location is at or below one of these URLs or paths. */
-async function isInAny(place: Place, urls: readonly string[]): Promise<boolean> {
-  const candidates = urls.map(placeOf);
-  if ('bucket' in place) {
+async function isInAny(location: BackupLocation, urls: readonly string[]): Promise<boolean> {
+  const candidates = urls.map(parseLocation);
+  if ('bucket' in location) {
     // Some object stores resolve `..` as a file system does.
-    if (place.prefix.split(/[/\\]/).includes('..')) return false;
+    if (location.prefix.split(/[/\\]/).includes('..')) return false;
     return candidates.some(
       (candidate) =>
-        'bucket' in candidate && candidate.bucket === place.bucket && place.prefix.startsWith(candidate.prefix),
+        'bucket' in candidate && candidate.bucket === location.bucket && location.prefix.startsWith(candidate.prefix),
     );
   }
-  const resolvedPath = join(await withoutLinks(place.folder), sep);
+  const resolvedPath = join(await withoutLinks(location.folder), sep);
   for (const candidate of candidates)
     if ('folder' in candidate && resolvedPath.startsWith(join(await withoutLinks(candidate.folder), sep))) return true;
   return false;
@@ -93,7 +93,7 @@ function withoutLinks(path: string): Promise<string> {
   return realpath(path).catch(async () => (parent === path ? path : join(await withoutLinks(parent), basename(path))));
 }
 
-function placeOf(url: string): Place {
+function parseLocation(url: string): BackupLocation {
   if (isAbsolute(url)) return { folder: resolve(url) };
   const target = parse(url, /^(?:file:\/\/\/(?!.*%2f)|s3:\/\/\w[\w.-]+\w(?:\/|$))/i, NO_TARGET);
   if (target.protocol === 'file:') return { folder: resolve(fileURLToPath(target)) };

@@ -8,6 +8,7 @@ import { BackupTargetError, type BackupTargetProblem } from '../../ports/backup-
 import { systemRandom } from '../system/system-random.ts';
 import type { AwsCredentials } from './aws-credentials.ts';
 
+/** The location of a backup in S3, and how to reach it. */
 export interface S3Place {
   readonly bucket: string;
   /** Empty, or ends with a slash. */
@@ -50,31 +51,31 @@ const TRANSIENT_CODES =
 
 /** Sends requests to a bucket of S3, or of storage with the same API. */
 export class S3Bucket {
-  readonly #place: S3Place;
+  readonly #location: S3Place;
   #region: string;
   /** For error messages. */
   readonly #label: string;
 
-  constructor(place: S3Place) {
-    this.#place = place;
-    const { bucket, prefix, endpoint, region } = place;
+  constructor(location: S3Place) {
+    this.#location = location;
+    const { bucket, prefix, endpoint, region } = location;
     this.#region = region;
     this.#label = `s3://${bucket}/${prefix}${endpoint ? ` at ${endpoint.origin}` : ''}`;
   }
 
   /**
    * Retries the request after transient failures. Returns only responses with a status below 300, or
-   * with a status or error code in `alsoGood`.
+   * with a status or error code in `acceptedErrors`.
    * @throws BackupTargetError
    */
-  async send(request: S3Request, alsoGood: readonly (number | string)[] = []): Promise<S3Response> {
-    const isGood = (response: S3Response): boolean =>
-      response.status < 300 || alsoGood.includes(response.status) || alsoGood.includes(errorCode(response));
+  async send(request: S3Request, acceptedErrors: readonly (number | string)[] = []): Promise<S3Response> {
+    const isAccepted = (response: S3Response): boolean =>
+      response.status < 300 || acceptedErrors.includes(response.status) || acceptedErrors.includes(errorCode(response));
     for (let tries = 1; ; tries++) {
       const region = this.#region;
       const outcome = await this.#attempt(request, region).catch((error: Error) => error);
       if (outcome instanceof BackupTargetError) throw outcome;
-      if (!(outcome instanceof Error) && isGood(outcome)) return outcome;
+      if (!(outcome instanceof Error) && isAccepted(outcome)) return outcome;
       const bucketRegion = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
       if (tries === ATTEMPTS_MAX || (bucketRegion === region && !isTransient(outcome)))
         throw this.#failure(request, outcome);
@@ -89,10 +90,10 @@ export class S3Bucket {
   }
 
   async #attempt({ method, name, query = {}, headers = {}, body }: S3Request, region: string): Promise<S3Response> {
-    const { prefix, credentials, responseMsMax = RESPONSE_MS_MAX } = this.#place;
-    const key = name === undefined ? '' : `/${(prefix + name).split('/').map(encoded).join('/')}`;
-    const search = Object.entries(query).map((pair) => pair.map(encoded).join('='));
-    const url = `${urlOf(this.#place, region)}${key}?${search.join('&')}`;
+    const { prefix, credentials, responseMsMax = RESPONSE_MS_MAX } = this.#location;
+    const key = name === undefined ? '' : `/${(prefix + name).split('/').map(percentEncode).join('/')}`;
+    const search = Object.entries(query).map((pair) => pair.map(percentEncode).join('='));
+    const url = `${urlOf(this.#location, region)}${key}?${search.join('&')}`;
     const signer = new AwsV4Signer({ method, url, headers, service: 's3', region, ...(await credentials()) });
     const signed = await signer.sign();
     // Uses `node:http`, because `fetch` would copy the body several times, and delay live requests meanwhile.
@@ -153,7 +154,7 @@ function urlOf({ bucket, endpoint, addressing }: S3Place, region: string): strin
 }
 
 /** Percent-encodes text the same way as the signature does. Some servers check the signature against the URL exactly as sent. */
-function encoded(text: string): string {
+function percentEncode(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 

@@ -14,9 +14,9 @@ export class S3Target implements BackupTarget {
   readonly #bucket: S3Bucket;
   #canWriteConditionally = true;
 
-  constructor(place: S3Place) {
-    this.#prefix = place.prefix;
-    this.#bucket = new S3Bucket(place);
+  constructor(location: S3Place) {
+    this.#prefix = location.prefix;
+    this.#bucket = new S3Bucket(location);
   }
 
   /** Checks that the bucket can be read. @throws BackupTargetError */
@@ -59,20 +59,20 @@ export class S3Target implements BackupTarget {
 
   /** Collects and sorts all names first, because SeaweedFS and some AWS buckets list them in a different order. */
   async *list(prefix: string): AsyncGenerator<BackupObject> {
-    const found: BackupObject[] = [];
+    const objects: BackupObject[] = [];
     let token: string | undefined;
     do {
       const page = await this.#page({ prefix, ...(token === undefined ? {} : { 'continuation-token': token }) });
       for (const [, item = ''] of page.matchAll(/<Contents>(.*?)<\/Contents>/gs)) {
         const name = textOf(item, 'Key')?.slice(this.#prefix.length) ?? '';
-        if (isObjectName(name)) found.push({ name, bytes: Number(textOf(item, 'Size')) });
+        if (isObjectName(name)) objects.push({ name, bytes: Number(textOf(item, 'Size')) });
       }
       const isTruncated = textOf(page, 'IsTruncated') === 'true';
       const next = isTruncated ? textOf(page, 'NextContinuationToken') : undefined;
       if (isTruncated && (!next || next === token)) throw this.#bucket.notS3Error();
       token = next;
     } while (token !== undefined);
-    yield* found.sort((a, b) => (a.name < b.name ? -1 : 1));
+    yield* objects.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   async remove(name: string): Promise<void> {

@@ -84,11 +84,13 @@ export class CachedStore implements Store {
   #lookupsStoreId: StoreId | undefined;
   readonly #reads = new Map<RecordKey, StoreRead>();
   /** How many commits are being written to the cache. */
-  #writing = 0;
+  #cacheWritesInFlight = 0;
   readonly #whenWritten: (() => void)[] = [];
   #isClosed = false;
-  /** The store id under which the database has lost commits. Cache entries under this id may contain the lost writes. */
-  #lostId: StoreId | undefined;
+  /**
+   * The store's id when its database was found rolled back. Cache entries under this id may have writes that it lacks.
+   */
+  #rolledBackStoreId: StoreId | undefined;
   #closing: Promise<void> | undefined;
 
   constructor({ store, cache, clock, log, ttlMs, valueBytesMax, timeoutMs }: CachedStoreOptions) {
@@ -108,7 +110,7 @@ export class CachedStore implements Store {
     if (!store.shared) return;
     this.shared = store.shared;
     this.shared.onRegressed(() => {
-      this.#lostId = store.id;
+      this.#rolledBackStoreId = store.id;
     });
   }
 
@@ -122,9 +124,9 @@ export class CachedStore implements Store {
   }
 
   get cacheMetrics(): CacheMetrics {
-    const { joinedReads, ...counted } = this.#counters;
+    const { joinedReads, ...otherCounters } = this.#counters;
     const { state, opened } = this.#cache.breaker;
-    return { ...counted, savedReads: counted.hits + joinedReads, breaker: state, breakerOpened: opened };
+    return { ...otherCounters, savedReads: otherCounters.hits + joinedReads, breaker: state, breakerOpened: opened };
   }
 
   get cacheProblem(): string | undefined {
@@ -136,7 +138,7 @@ export class CachedStore implements Store {
    */
   async getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): Promise<RecentRecord> {
     const { id } = this.#store;
-    if (this.#isClosed || id === this.#lostId || !this.#cache.breaker.isClosed || this.#isBehind) {
+    if (this.#isClosed || id === this.#rolledBackStoreId || !this.#cache.breaker.isClosed || this.#isBehind) {
       this.#counters.bypasses += 1;
       return this.#readStore(key, isEnough, undefined);
     }
@@ -144,7 +146,7 @@ export class CachedStore implements Store {
     const lookupResult = await lookup.answer;
     lookup.answer = undefined;
     if (this.#lookups.get(key) === lookup) this.#lookups.delete(key);
-    const found = lookupResult?.entry && this.#usable(id, key, lookupResult.entry, isEnough);
+    const found = lookupResult?.entry && this.#recordIfUsable(id, key, lookupResult.entry, isEnough);
     if (found) {
       this.#counters.hits += 1;
       return found;
@@ -171,14 +173,14 @@ export class CachedStore implements Store {
       this.#lookups.clear();
       this.#lookupsStoreId = id;
     }
-    const current = this.#lookups.get(key);
-    if (current) return current;
+    const inProgress = this.#lookups.get(key);
+    if (inProgress) return inProgress;
     const lookup = { answer: this.#cache.lookup(id, this.#store.sequence, key) };
     this.#lookups.set(key, lookup);
     return lookup;
   }
 
-  #usable(
+  #recordIfUsable(
     id: StoreId,
     key: RecordKey,
     entry: CacheEntry,
@@ -202,11 +204,11 @@ export class CachedStore implements Store {
     isEnough: ((claims: VersionVector) => boolean) | undefined,
     lookupResult: CacheLookup | undefined,
   ): Promise<RecentRecord> {
-    const current = this.#reads.get(key);
-    if (current && this.#canJoin(current, isEnough)) {
+    const inProgress = this.#reads.get(key);
+    if (inProgress && this.#canJoin(inProgress, isEnough)) {
       this.#counters.joinedReads += 1;
-      const row = await current.row;
-      return { record: row?.record, ageMs: Math.ceil(this.#clock.monotonicMs() - current.startedAtMs) };
+      const row = await inProgress.row;
+      return { record: row?.record, ageMs: Math.ceil(this.#clock.monotonicMs() - inProgress.startedAtMs) };
     }
     const read = this.#startRead(key);
     const row = await read.row;
@@ -243,8 +245,8 @@ export class CachedStore implements Store {
   }
 
   /**
-   * Caches the row that was read after a miss or a stale entry. After a miss, only the reader to which the cache has
-   * given a *lease* may fill the entry.
+   * Caches the row that was read after a miss or a stale entry. A miss may return a *lease*, the cache's permission to
+   * fill that entry. After a miss, only a reader with a lease may do so.
    */
   #fill(
     key: RecordKey,
@@ -290,10 +292,10 @@ export class CachedStore implements Store {
     }
     this.#forgetReads(update);
     const writes = cacheWritesOf(update, this.#valueBytesMax);
-    this.#writing += 1;
+    this.#cacheWritesInFlight += 1;
     await this.#cache.write(update.store, writes);
-    this.#writing -= 1;
-    if (this.#writing === 0) for (const resolve of this.#whenWritten.splice(0)) resolve();
+    this.#cacheWritesInFlight -= 1;
+    if (this.#cacheWritesInFlight === 0) for (const resolve of this.#whenWritten.splice(0)) resolve();
   }
 
   #drop(update: CommittedUpdate): void {
@@ -325,7 +327,7 @@ export class CachedStore implements Store {
   async #close(): Promise<void> {
     try {
       await this.#store.close();
-      if (this.#writing > 0) await new Promise<void>((resolve) => this.#whenWritten.push(resolve));
+      if (this.#cacheWritesInFlight > 0) await new Promise<void>((resolve) => this.#whenWritten.push(resolve));
     } finally {
       await this.#cache.close();
     }

@@ -6,16 +6,16 @@ import type { CacheEntry } from '../../ports/cache.ts';
  * 2^18 slots, 2 MiB. A change to one key also invalidates the entries of the other keys in its slot, which
  * costs a store read. At 2,000 writes per second, this happens to a key every two minutes.
  */
-const BITS = 18;
+const SLOT_BITS = 18;
 /** A removal has no sequence of its own, so it is placed half-way between the sequence before it and the next. */
-const HALF = 0.5;
+const REMOVAL_OFFSET = 0.5;
 
 /**
  * Tracks the sequence of each key's last change, to detect stale cache entries even if the cache missed an
  * update. The size is fixed: for all keys that share a slot, only the latest change is kept.
  */
 export class ChangedKeys {
-  readonly #changedAt = new Float64Array(2 ** BITS);
+  readonly #changedAt = new Float64Array(2 ** SLOT_BITS);
   #knownFrom: Sequence;
 
   /** Changes up to `knownFrom` are unknown, so any key may have been changed until then. */
@@ -34,7 +34,7 @@ export class ChangedKeys {
 
   /** `sequence` is the store's sequence at the time of the removal. */
   recordRemoval(key: RecordKey, sequence: Sequence): void {
-    this.#recordAt(key, sequence + HALF);
+    this.#recordAt(key, sequence + REMOVAL_OFFSET);
   }
 
   #recordAt(key: RecordKey, at: number): void {
@@ -47,12 +47,12 @@ export class ChangedKeys {
    * is absent, so it also stays current across a removal that directly follows its sequence.
    */
   isCurrent(store: StoreId, key: RecordKey, { record, sequence, claims }: CacheEntry): boolean {
-    const readAt = Math.max(sequence, claims.get(store) ?? 0);
-    if (readAt < this.#knownFrom) return false;
-    return (record ? readAt : readAt + HALF) >= (this.#changedAt[slotOf(key)] as number);
+    const readAtSequence = Math.max(sequence, claims.get(store) ?? 0);
+    if (readAtSequence < this.#knownFrom) return false;
+    return (record ? readAtSequence : readAtSequence + REMOVAL_OFFSET) >= (this.#changedAt[slotOf(key)] as number);
   }
 }
 
 function slotOf(key: RecordKey): number {
-  return hashOfKey(key, 0) & (2 ** BITS - 1);
+  return hashOfKey(key, 0) & (2 ** SLOT_BITS - 1);
 }

@@ -49,9 +49,9 @@ export class GuardedCache {
   /** One batch holds entries of one store id only. */
   #batchers: Batchers | undefined;
   /**
-   * The store's sequence as of the latest lookup in a batch. It tells the cache that the store reads which follow a
-   * miss will include all writes up to there. That also holds for the batch's earlier lookups, whose reads have not
-   * begun.
+   * The store's sequence at the latest lookup, sent with each batch of lookups. A value of 90 tells the cache: "after a
+   * miss I will read the store, and see all writes up to 90". That holds for the batch's earlier lookups too, because
+   * their store reads have not begun either.
    */
   #storeSequence = NO_SEQUENCE;
   #lastFailureReason = 'no response in time';
@@ -137,9 +137,9 @@ export class GuardedCache {
   async #fill(store: StoreId, fills: readonly CacheFill[]): Promise<undefined> {
     const outcomes = await this.#call(WRITE_TIMEOUT_MS, () => this.#cache.fill(store, fills));
     if (!outcomes) return;
-    const kept = outcomes.filter((outcome) => outcome === 'kept').length;
-    this.#counters.fills += kept;
-    this.#counters.fillsRejected += outcomes.length - kept;
+    const keptCount = outcomes.filter((outcome) => outcome === 'kept').length;
+    this.#counters.fills += keptCount;
+    this.#counters.fillsRejected += outcomes.length - keptCount;
   }
 
   async #write(store: StoreId, writes: readonly CacheWrite[]): Promise<undefined> {
@@ -202,9 +202,9 @@ export class GuardedCache {
 function lastOfEachKey(writes: readonly CacheWrite[]): readonly CacheWrite[] {
   const byKey = new Map<RecordKey, CacheWrite>();
   for (const write of writes) {
-    const before = byKey.get(write.key);
-    if (before && !before.entry) continue;
-    if (before?.entry && write.entry && before.entry.sequence > write.entry.sequence) continue;
+    const earlierWrite = byKey.get(write.key);
+    if (earlierWrite && !earlierWrite.entry) continue;
+    if (earlierWrite?.entry && write.entry && earlierWrite.entry.sequence > write.entry.sequence) continue;
     byKey.set(write.key, write);
   }
   return byKey.size === writes.length ? writes : [...byKey.values()];

@@ -17,29 +17,30 @@ export class CacheCounters {
   timeouts = 0;
 }
 
-type Counted = Exclude<keyof CacheMetrics, 'breaker'>;
-type Names = Omit<AdapterMetric, 'read'>;
+type CounterField = Exclude<keyof CacheMetrics, 'breaker'>;
+/** Each statistic is exposed as a `counter`, and also as a `gauge`, which older dashboards and alerts use. */
+type MetricNames = Omit<AdapterMetric, 'read'>;
 
-const reads = (gauge: string, result: string): Names => ({
+const reads = (gauge: string, result: string): MetricNames => ({
   gauge,
   counter: 'cache_reads_total',
   labels: { result },
   help: 'Reads by result: found in the cache, not found, found but outdated, or cache not asked',
 });
-const fills = (gauge: string, result: string): Names => ({
+const fills = (gauge: string, result: string): MetricNames => ({
   gauge,
   counter: 'cache_filled_keys_total',
   labels: { result },
   help: 'Records sent to the cache after a read: kept, or rejected because the cache had a newer one',
 });
-const writes = (gauge: string, result: string): Names => ({
+const writes = (gauge: string, result: string): MetricNames => ({
   gauge,
   counter: 'cache_written_keys_total',
   labels: { result },
   help: 'Keys written by this node: updated or removed in the cache, or missed because the cache did not respond',
 });
 
-const COUNTERS: Readonly<Record<Counted, Names>> = {
+const COUNTERS: Readonly<Record<CounterField, MetricNames>> = {
   hits: reads('cache_hits', 'hit'),
   misses: reads('cache_misses', 'miss'),
   staleRejections: reads('cache_stale_refusals', 'stale'),
@@ -76,14 +77,14 @@ export function cacheReadsOf({ hits, misses, staleRejections, bypasses }: CacheM
 }
 
 export function cacheMetrics(metrics: () => CacheMetrics): readonly AdapterMetric[] {
-  const counted = Object.entries(COUNTERS).map(([field, names]) => ({
+  const counterMetrics = Object.entries(COUNTERS).map(([field, names]) => ({
     ...names,
-    read: () => metrics()[field as Counted],
+    read: () => metrics()[field as CounterField],
   }));
   const isClosed: AdapterMetric = {
     gauge: 'cache_breaker_closed',
     help: '0 while the node does not ask the cache because of failures',
     read: () => (metrics().breaker === 'closed' ? 1 : 0),
   };
-  return [...counted, isClosed];
+  return [...counterMetrics, isClosed];
 }

@@ -17,14 +17,17 @@ export const VALUES_SENT_MAX = 16;
 export interface CommittedUpdate {
   readonly store: StoreId;
   readonly nextSequence: Sequence;
-  /** What the store had applied before the update. */
+  /** The store's claims (replication watermarks) before the update. */
   readonly applied: VersionVector;
   readonly writes: readonly RecordWrite[];
   readonly positions: ReadonlyMap<StoreId, StreamPosition> | undefined;
   readonly atMs: number;
 }
 
-/** What to write to the cache after an update. */
+/**
+ * What to write to the cache after an update. A write without an `entry` evicts the key, whose record is too large. An
+ * entry without a `record` caches that the key is absent.
+ */
 export function cacheWritesOf(update: CommittedUpdate, valueBytesMax: number): readonly CacheWrite[] {
   const claims = claimsAfter(update);
   let next: number = update.nextSequence;
@@ -44,8 +47,8 @@ function claimsAfter({ store, nextSequence, applied, writes, positions }: Commit
     if (position.applied > 0) claims.set(origin, position.applied);
     else claims.delete(origin);
   }
-  const written = writes.filter(({ record }) => record !== null).length;
-  const sequence = (nextSequence + written - 1) as Sequence;
+  const writtenCount = writes.filter(({ record }) => record !== null).length;
+  const sequence = (nextSequence + writtenCount - 1) as Sequence;
   if (sequence > NO_SEQUENCE) claims.set(store, sequence);
   return claims;
 }

@@ -19,7 +19,7 @@ const CHUNK_BYTES = 16 * 1024;
  * A sentinel byte appended to a frame. Node 22 accepts a truncated frame, but then consumes this byte
  * as part of the frame, which reveals the truncation.
  */
-const END = Uint8Array.of(0);
+const SENTINEL = Uint8Array.of(0);
 
 /**
  * If a frame ends exactly where its output buffer ends, Node 22 and 24.11 append one of these: an empty frame, without or with a
@@ -49,8 +49,8 @@ export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): 
 
 /** Removes what looks like an appended empty frame. Returns the same array if there is none. */
 export function withoutEmptyFrame(bytes: Uint8Array): Uint8Array {
-  const empty = EMPTY_FRAMES.find((one) => bytes.length > one.length && one.equals(bytes.subarray(-one.length)));
-  return empty ? bytes.subarray(0, -empty.length) : bytes;
+  const emptyFrame = EMPTY_FRAMES.find((one) => bytes.length > one.length && one.equals(bytes.subarray(-one.length)));
+  return emptyFrame ? bytes.subarray(0, -emptyFrame.length) : bytes;
 }
 
 /**
@@ -66,7 +66,7 @@ export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: numbe
 function expandExactly(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
   try {
     if (coding === 'gzip') return zlib.gunzipSync(bytes, { maxOutputLength });
-    const { buffer, engine } = readFrame(Buffer.concat([bytes, END]), maxOutputLength);
+    const { buffer, engine } = readFrame(Buffer.concat([bytes, SENTINEL]), maxOutputLength);
     return engine.bytesWritten === bytes.length ? buffer : 'damaged';
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE' ? 'too-large' : 'damaged';
@@ -74,9 +74,10 @@ function expandExactly(bytes: Uint8Array, coding: Coding, maxOutputLength: numbe
 }
 
 /**
- * If the content ends exactly at the end of an output buffer, Node 22 and 24.11 read past the frame and fail on `END`. The
- * buffers therefore have an odd size, of which full blocks are not a multiple, and a retry uses a different size. No content size
- * below 256 MiB is a multiple of both. A retry without `END` would accept a frame followed by part of another frame.
+ * If the content ends exactly at the end of an output buffer, Node 22 and 24.11 read past the frame and fail on
+ * `SENTINEL`. The buffers therefore have an odd size, of which full blocks are not a multiple, and a retry uses a
+ * different size. No content size below 256 MiB is a multiple of both. A retry without `SENTINEL` would accept a frame
+ * followed by part of another frame.
  */
 function readFrame(input: Uint8Array, maxOutputLength: number): WithInfo {
   const read = (chunkSize: number) =>

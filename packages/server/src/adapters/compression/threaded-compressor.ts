@@ -32,8 +32,8 @@ export class ThreadedCompressor implements Compressor {
   /** Decompresses untrusted bytes of unknown size. `decompress` is for frames that a node has created. */
   expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded> {
     if (bytes.length <= INLINE_BYTES_MAX) {
-      const small = expand(bytes, coding, Math.min(bytesMax, INLINE_BYTES_MAX));
-      if (small !== 'too-large') return small;
+      const inlineResult = expand(bytes, coding, Math.min(bytesMax, INLINE_BYTES_MAX));
+      if (inlineResult !== 'too-large') return inlineResult;
     }
     const job = { kind: 'expand', bytes: new Uint8Array(bytes), coding, bytesMax } as const;
     // The uncompressed size is not known yet. JSON is about four times the size of its compressed form.
@@ -54,7 +54,7 @@ export class ThreadedCompressor implements Compressor {
   }
 }
 
-interface Waiting {
+interface QueuedJob {
   readonly weight: number;
   readonly resolve: (results: Results) => void;
   readonly reject: (error: unknown) => void;
@@ -68,15 +68,15 @@ class Thread {
   /** The sum of the queued jobs' weights. A weight is a job's cost, as the bytes that zstd compresses in that time. */
   waitingBytes = 0;
   #worker: Worker | undefined;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: QueuedJob[] = [];
 
   /** The job's buffers are transferred to the thread. */
   run(job: CompressionJob, weight: number): Promise<Results> {
     this.#worker ??= this.#start();
-    const sent = job.kind === 'decompress' ? job.frames.map(({ frame }) => frame) : [job.bytes];
+    const transferredBytes = job.kind === 'decompress' ? job.frames.map(({ frame }) => frame) : [job.bytes];
     this.#worker.postMessage(
       job,
-      sent.map(({ buffer }) => buffer as ArrayBuffer),
+      transferredBytes.map(({ buffer }) => buffer as ArrayBuffer),
     );
     this.#worker.ref();
     this.waitingBytes += weight;
@@ -87,10 +87,10 @@ class Thread {
     const worker = new Worker(PROGRAM);
     worker.on('message', (results: Results) => {
       if (this.#worker !== worker) return;
-      const done = this.#waiting.shift();
-      this.waitingBytes -= done?.weight ?? 0;
+      const finishedJob = this.#waiting.shift();
+      this.waitingBytes -= finishedJob?.weight ?? 0;
       if (this.#waiting.length === 0) worker.unref();
-      done?.resolve(results);
+      finishedJob?.resolve(results);
     });
     worker.on('error', (error) => {
       this.#worker = undefined;

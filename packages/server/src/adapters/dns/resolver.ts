@@ -25,7 +25,7 @@ export interface ResolverDependencies {
   readonly inOtherProcess: Lookup;
 }
 
-interface Name {
+interface HostState {
   lastGood?: Addresses | undefined;
   /** The lookup in progress, shared by all concurrent callers. */
   running?: Promise<Addresses> | undefined;
@@ -41,9 +41,9 @@ interface Name {
  */
 export class Resolver {
   readonly #dependencies: ResolverDependencies;
-  readonly #names = new BoundedMap<string, Name>(NAMES_MAX);
+  readonly #names = new BoundedMap<string, HostState>(NAMES_MAX);
   /** The number of hung lookups in this process. While there are any, new lookups go to the child process. */
-  #hangingHere = 0;
+  #hungLocalLookups = 0;
 
   constructor(dependencies: ResolverDependencies) {
     this.#dependencies = dependencies;
@@ -63,41 +63,43 @@ export class Resolver {
   }
 
   /** May resolve early with the last good addresses. The lookup stays `running` until it has actually ended. */
-  #refresh(name: Name, query: LookupQuery): Promise<Addresses> {
+  #refresh(name: HostState, query: LookupQuery): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       let hangs = false;
       const cancel = this.#dependencies.clock.timer(HANGING_MS, () => {
         hangs = true;
         if (name.lastGood) resolve(name.lastGood);
       });
-      const asking =
-        name.hangs || this.#hangingHere > 0 ? this.#dependencies.inOtherProcess(query) : this.#askHereFirst(query);
+      const lookup =
+        name.hangs || this.#hungLocalLookups > 0
+          ? this.#dependencies.inOtherProcess(query)
+          : this.#lookUpLocallyFirst(query);
       const end = (addresses: Addresses | undefined, error?: unknown): void => {
         cancel();
         Object.assign(name, { lastGood: addresses, running: undefined, hangs });
         if (addresses) resolve(addresses);
         else reject(error);
       };
-      asking.then(end, (error: NodeJS.ErrnoException) =>
+      lookup.then(end, (error: NodeJS.ErrnoException) =>
         end(error.code === 'ENOTFOUND' ? undefined : name.lastGood, error),
       );
     });
   }
 
   /** Tries this process first. A lookup that hangs here may just be queued behind others, so the child process is then queried too. */
-  #askHereFirst(query: LookupQuery): Promise<Addresses> {
+  #lookUpLocallyFirst(query: LookupQuery): Promise<Addresses> {
     const { clock, inThisProcess, inOtherProcess } = this.#dependencies;
     return new Promise((resolve, reject) => {
       let hangs = false;
       const cancel = clock.timer(HANGING_MS, () => {
         hangs = true;
-        this.#hangingHere++;
+        this.#hungLocalLookups++;
         inOtherProcess(query).then(resolve, reject);
       });
       inThisProcess(query)
         .finally(() => {
           cancel();
-          if (hangs) this.#hangingHere--;
+          if (hangs) this.#hungLocalLookups--;
         })
         .then(resolve, reject);
     });

@@ -37,7 +37,7 @@ export class IssuerKeys {
   readonly #options: IssuerKeysOptions;
   readonly #onChange: () => void;
   #find: FindKey | undefined;
-  #text = '';
+  #keySetJson = '';
   #loadedAtMs = 0;
   #renewedAtMs = Number.NEGATIVE_INFINITY;
   #loading: Promise<void> | undefined;
@@ -92,10 +92,10 @@ export class IssuerKeys {
 
   async #loadWithin(waitMs: number): Promise<void> {
     let cancel: CancelTimer = () => {};
-    const late = new Promise<void>((resolve) => {
+    const timeout = new Promise<void>((resolve) => {
       cancel = this.#options.clock.timer(waitMs, resolve);
     });
-    await Promise.race([this.#load(), late]);
+    await Promise.race([this.#load(), timeout]);
     cancel();
   }
 
@@ -111,7 +111,7 @@ export class IssuerKeys {
     this.#cancelTimer();
     let nextMs = refreshMs;
     try {
-      this.#use(await load(this.#stopping.signal));
+      this.#installKeys(await load(this.#stopping.signal));
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       nextMs = Math.min(refreshMs, PAUSE_MS);
@@ -120,11 +120,11 @@ export class IssuerKeys {
     if (!this.#stopping.signal.aborted) this.#cancelTimer = clock.timer(nextMs, () => void this.#load());
   }
 
-  #use(text: string): void {
+  #installKeys(text: string): void {
     const { issuer, log, clock } = this.#options;
-    if (text !== this.#text) {
+    if (text !== this.#keySetJson) {
       this.#find = createLocalJWKSet(parse(text));
-      this.#text = text;
+      this.#keySetJson = text;
       this.#onChange();
     }
     this.#loadedAtMs = clock.monotonicMs();
@@ -152,7 +152,7 @@ export class IssuerKeys {
     this.#problem = reason;
     if (!this.#find || clock.monotonicMs() - this.#loadedAtMs < KEYS_KEPT_MS) return;
     this.#find = undefined;
-    this.#text = '';
+    this.#keySetJson = '';
     this.#onChange();
     log.error(
       { event: 'jwt.keys_expired', issuer, reason },

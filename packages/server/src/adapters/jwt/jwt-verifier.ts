@@ -35,8 +35,10 @@ export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System
         const ofIssuer = issuers.filter(({ rule }) => rule.issuer === unverifiedClaims.iss);
         if (ofIssuer.length === 0) return { problem: 'unknown issuer' };
         const audiences = audiencesOf(unverifiedClaims);
-        const found = ofIssuer.find(({ rule }) => audiences.includes(rule.audience));
-        return found ? await verifyWith(found.rule, found.keys, token, nowMs) : { problem: 'other audience' };
+        const matchingIssuer = ofIssuer.find(({ rule }) => audiences.includes(rule.audience));
+        return matchingIssuer
+          ? await verifyWith(matchingIssuer.rule, matchingIssuer.keys, token, nowMs)
+          : { problem: 'other audience' };
       } catch (error) {
         return error instanceof KeysUnavailableError ? UNCHECKED : { problem: problemOf(error) };
       }

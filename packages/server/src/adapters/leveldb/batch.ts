@@ -92,6 +92,7 @@ export class Batch {
     this.#bytes += length + key.length;
   }
 
+  /** Records from which LMDB store of an earlier release this store was migrated. */
   setOrigin(origin: Origin): void {
     this.#batch.put(ORIGIN_KEY, jsonBytes(origin));
   }
@@ -99,6 +100,7 @@ export class Batch {
   /** Writes the changes of the store's metadata, and records that LevelDB has all log entries up to `logNumber`. */
   changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
     const { id, sequence, positions, notes } = after;
+    // `isSound` tells later startups that the store need not be inspected for faults from LevelDB's snapshot bug.
     this.#head = { id, sequence, ...log, isSound: true };
     if (positions !== before.positions) {
       for (const [origin, position] of positions)

@@ -24,7 +24,7 @@ interface CompactedDatabase {
   records(): number;
   /** Runs a write in order with all other writes, unless an earlier write has failed. */
   write(write: () => Promise<void>): Promise<void>;
-  /** See `Database.settle`. */
+  /** Forces LevelDB to flush its own memtable to an SSTable. */
   settle(): Promise<void>;
   /** Resolves once the database's background scans have ended. */
   closeOwnCursors(): Promise<void>;
@@ -38,8 +38,11 @@ export class Compactor {
   readonly #database: CompactedDatabase;
   #bytes = 0;
   /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
-  #stale = 0;
-  /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those rows. */
+  #staleRows = 0;
+  /**
+   * Whether the files may hold replaced or removed rows from before LevelDB was opened. `#staleRows` does not count
+   * those rows.
+   */
   #mayHaveUncountedGarbage = true;
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
   bytesToCompact = 0;
@@ -51,9 +54,9 @@ export class Compactor {
     this.#database = database;
   }
 
-  /** Updates the estimates after a batch was written that replaced or removed `stale` rows. */
-  onBatch(stale: number): Promise<void> {
-    this.#stale += stale;
+  /** Updates the estimates after a batch was written that replaced or removed `staleRows` rows. */
+  onBatch(staleRows: number): Promise<void> {
+    this.#staleRows += staleRows;
     return this.measure();
   }
 
@@ -70,8 +73,8 @@ export class Compactor {
 
   /** Splits a range into pieces that `compact` handles in about a second each. */
   async piecesOf({ first, last }: LevelKeyRange): Promise<readonly LevelKeyRange[]> {
-    const all = await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last));
-    const starts = [first, ...all.filter((_key, at) => at % PIECE_TABLES === PIECE_TABLES - 1)];
+    const tableStartKeys = await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last));
+    const starts = [first, ...tableStartKeys.filter((_key, at) => at % PIECE_TABLES === PIECE_TABLES - 1)];
     return starts.map((start, at) => ({ first: start, last: starts[at + 1] ?? last }));
   }
 
@@ -83,19 +86,19 @@ export class Compactor {
 
   /** Resets the garbage estimate after all keys were compacted. */
   onAllCompacted(): void {
-    this.#stale = 0;
+    this.#staleRows = 0;
     this.#mayHaveUncountedGarbage = false;
   }
 
   /** Estimates the disk space that `eraseRemoved` needs: it may rewrite all live rows before LevelDB deletes any old file. */
   get bytesToErase(): number {
-    const share = (this.#database.records() + 1) / (this.#database.records() + this.#stale + 1);
-    return 2 * this.#limits.bufferBytes + this.#bytes * share;
+    const liveFraction = (this.#database.records() + 1) / (this.#database.records() + this.#staleRows + 1);
+    return 2 * this.#limits.bufferBytes + this.#bytes * liveFraction;
   }
 
   /** An upper bound on the fraction of rows on disk that are garbage, because they were replaced or removed. */
   get staleShare(): number {
-    return this.#mayHaveUncountedGarbage ? 1 : this.#stale / (this.#database.records() + this.#stale + 1);
+    return this.#mayHaveUncountedGarbage ? 1 : this.#staleRows / (this.#database.records() + this.#staleRows + 1);
   }
 
   /**
@@ -124,6 +127,7 @@ export class Compactor {
     // LevelDB rewrites an SSTable of the deepest level only if a table in a higher level overlaps it. So
     // delete an impossible key in each table's range.
     await this.#database.write(async () => {
+      // Refreshes the cached list of SSTables.
       this.#tables.list();
       const starts = [first, ...(await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last)))];
       const batch = this.#level.batch();
