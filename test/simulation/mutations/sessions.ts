@@ -12,12 +12,18 @@ export const SESSION_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'retirement-releases-sessions-at-once': {
     rule: 'sessions give up the writes of a retired store only after comparisons with the surviving replicas',
-    edits: [{ file: COMPARISONS, find: '!this.#uncompared(retired.since).some(matters)', replacement: 'true' }],
+    edits: [
+      {
+        file: COMPARISONS,
+        find: '!this.#storesNotComparedSince(retired.since).some(isRelevantStore)',
+        replacement: 'true',
+      },
+    ],
     foundBy: scenario('sessions', 'retirementKeepsWriteOfOneSurvivor'),
   },
   'retirement-waits-for-unrelated-store': {
     rule: 'after a retirement, a key waits only for comparisons with its own replicas',
-    edits: [{ file: COMPARISONS, find: '.some(matters)', replacement: '.length' }],
+    edits: [{ file: COMPARISONS, find: '.some(isRelevantStore)', replacement: '.length' }],
     foundBy: scenario('sessions', 'retirementReleasesSessionsForGood'),
   },
   'new-id-of-retired-store-counts-as-lost': {

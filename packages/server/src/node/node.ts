@@ -41,9 +41,9 @@ export class MeridianNode {
   readonly #gate: ClusterGate;
   #cancelTick: CancelTimer = () => {};
 
-  constructor(given: NodeOptions) {
-    this.#gate = new ClusterGate(new VersionGate(given.transport, given.log));
-    const options = { ...given, transport: this.#gate };
+  constructor(givenOptions: NodeOptions) {
+    this.#gate = new ClusterGate(new VersionGate(givenOptions.transport, givenOptions.log));
+    const options = { ...givenOptions, transport: this.#gate };
     const components = connectComponents(options, this.#jobs);
     this.#gate.setMembership(components.context.membership);
     this.#options = options;
@@ -65,6 +65,7 @@ export class MeridianNode {
         context.storeChunks.onDrop(id);
         if (lifecycle.isStarted) purge.add(id);
       },
+      // `closedAccess` is the access control. It is absent if access control is off.
       onAccessChange: (definition) => this.#components.closedAccess?.learn(definition),
     });
     // Listen before the catalog is read, because another node of this store may commit meanwhile.
@@ -100,13 +101,15 @@ export class MeridianNode {
     const { bootstrap, lifecycle } = context;
     // Fail if the cluster file would leave a namespace without replicas.
     layout.rejectStrandingFile();
+    // If a shared database turns out to have lost commits, the store takes a new id and bootstraps again.
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
+    // Notify the other nodes of a shared database of this node's commits.
     shareCommits(context);
     await context.upgrade.start();
     identity.start();
     await repair.corruptStore.beginBootstrap();
     await bootstrap.start();
-    // Startup need not wait for this record. If the store cannot write it, the store accepts no client writes either,
+    // Startup need not wait for this metadata. If the store cannot write it, the store accepts no client writes either,
     // and a background job tries again.
     inBackground(context.log, 'recording that the store is new', this.#components.earlyWrites.recordWriter());
     inBackground(context.log, 'recording that the repaired store needs a new backup', repair.backUpRepairedStore());
@@ -164,10 +167,10 @@ export class MeridianNode {
   #onPlacementChange(namespace: Namespace): void {
     const { context, replication } = this.#components;
     if (!context.lifecycle.isStarted) return;
-    const begun = context.bootstrap
+    const bootstrapStart = context.bootstrap
       .begin(`the placement of ${namespace.name} has changed`)
       .then(() => replication.receiver.followAllAgain());
-    inBackground(context.log, 'bootstrapping', begun);
+    inBackground(context.log, 'bootstrapping', bootstrapStart);
   }
 
   readonly #jobs = (): readonly JobStatus[] =>
@@ -233,7 +236,9 @@ export class MeridianNode {
       // Report no peers while this node is outside the layout. They reject its connections, and would wrongly appear to be down.
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
+      // Paxos values that this store has accepted, and does not know to be chosen.
       unsettled: strong.unfinished.count,
+      // Rows that still hold a transaction's intent or proof of commit.
       rowsWithMarkers: strong.markerSweep.count,
       jobs: this.#jobs,
       removal: gc.removal.metrics(),
@@ -254,7 +259,9 @@ export class MeridianNode {
       isWritable: context.status.isStoreWorking,
       slow: slowComponents(context),
       isCorrupt: context.status.isCorrupt,
+      // Whether rows have vanished from this store.
       isIncomplete: context.incompleteStores.hasOwn,
+      // Data losses that no operator has accepted yet.
       openLosses: context.losses.open.length,
       clockAheadMs: context.clusterClock.ownAheadMs(),
       requestsRejected: context.requestLimits?.rejected,

@@ -37,9 +37,10 @@ const fingerprints = new WeakMap<readonly PlacedRegion[], number>();
  * the layout in this node's cluster file.
  */
 export function fingerprintOf(regions: readonly PlacedRegion[], hashes: Hashes): number {
-  const known = fingerprints.get(regions) ?? Number(BigInt.asUintN(32, hashes.text(layoutFingerprint({ regions }))));
-  fingerprints.set(regions, known);
-  return known;
+  const fingerprint =
+    fingerprints.get(regions) ?? Number(BigInt.asUintN(32, hashes.text(layoutFingerprint({ regions }))));
+  fingerprints.set(regions, fingerprint);
+  return fingerprint;
 }
 
 /**
@@ -54,8 +55,11 @@ export class LayoutAgreement {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters<LayoutDefinition>;
   readonly #defaultNamespace: DefaultNamespace;
+  /**
+   * Since when this node's cluster file has differed from the agreed layout. `undefined` if it need not be proposed.
+   */
   #differsSinceMs: number | undefined;
-  #isReported = false;
+  #isDifferenceLogged = false;
 
   constructor(
     context: Dependencies,
@@ -77,7 +81,8 @@ export class LayoutAgreement {
     const { clock, catalog, hashes, layoutFingerprint: fileFingerprint } = this.#context;
     const { latest, epoch } = catalog.layout;
     const isAgreed = latest !== undefined && fingerprintOf(latest.regions, hashes) === fileFingerprint;
-    // There is nothing to propose once the layout has been changed online (epoch > 0), because the cluster files no longer define it.
+    // `epoch` counts the phases of all online layout changes, so it is 0 until the first such change. After that
+    // there is nothing to propose, because the cluster files no longer define the layout.
     if (epoch > 0 || isAgreed) {
       this.#differsSinceMs = undefined;
       return;
@@ -110,8 +115,9 @@ export class LayoutAgreement {
   #obstacle(): string | undefined {
     const { self, placement, layoutFingerprint: fileFingerprint } = this.#context;
     const live = this.#livePeers();
-    const others = live.filter(({ layout }) => layout?.file !== fileFingerprint).map(({ node }) => node);
-    if (others.length > 0) return `the cluster files of ${self.node} and ${others.join(', ')} have different stores`;
+    const differingNodeNames = live.filter(({ layout }) => layout?.file !== fileFingerprint).map(({ node }) => node);
+    if (differingNodeNames.length > 0)
+      return `the cluster files of ${self.node} and ${differingNodeNames.join(', ')} have different stores`;
     const stores = new Set([self.store, ...live.map(({ storeName }) => storeName)]);
     const required = quorumOf(placement.allStores().length);
     return stores.size < required ? `${required} stores must be up, and ${stores.size} are` : undefined;
@@ -121,13 +127,13 @@ export class LayoutAgreement {
     const { catalog, placement, log } = this.#context;
     // A new cluster must agree on the definition of the namespace `default` before it agrees on its first layout.
     if (!catalog.layout.latest) await this.#defaultNamespace.settle(options);
-    const agreed = await this.change(options, (found) =>
-      // Propose nothing if the agreed layout, `found`, equals the cluster file's layout, or was ever changed
+    const agreed = await this.change(options, (currentLayout) =>
+      // Propose nothing if the agreed layout equals the cluster file's layout, or was ever changed
       // online (`running` is set). After an online change, cluster files do not define the layout. This node
       // may first learn of such a change from this read.
-      found?.running || (found && isSameLayout(placement.layout, found))
+      currentLayout?.running || (currentLayout && isSameLayout(placement.layout, currentLayout))
         ? undefined
-        : definitionOf(placement.layout, found),
+        : definitionOf(placement.layout, currentLayout),
     );
     if (agreed)
       log.info(
@@ -139,15 +145,15 @@ export class LayoutAgreement {
   /** Changes the agreed layout by consensus. See `DefinitionRegisters.change` for the retries and the errors. */
   change<Changed extends LayoutDefinition | undefined>(
     options: RequestOptions,
-    change: (found: LayoutDefinition | undefined) => Changed,
+    change: (currentLayout: LayoutDefinition | undefined) => Changed,
   ): Promise<Changed> {
     return this.#definitions.change(LAYOUT_NAME, options, change);
   }
 
   #report(): void {
     const { catalog, log } = this.#context;
-    if (this.#isReported || !catalog.layout.latest) return;
-    this.#isReported = true;
+    if (this.#isDifferenceLogged || !catalog.layout.latest) return;
+    this.#isDifferenceLogged = true;
     log.error(
       { event: 'layout.file_mismatch', agreed: catalog.layout.latest.version },
       "the stores in this node's cluster file differ from the cluster's agreed layout; correct the file and restart the node",
@@ -158,10 +164,11 @@ export class LayoutAgreement {
   differingNodes(): readonly NodeName[] {
     const { catalog, self, hashes, layoutFingerprint: fileFingerprint } = this.#context;
     const { latest } = catalog.layout;
+    // `running` is set from the first online layout change on. Cluster files then no longer matter.
     if (!latest || latest.running) return [];
     const agreed = fingerprintOf(latest.regions, hashes);
-    const others = this.#livePeers().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
-    return [...(fileFingerprint === agreed ? [] : [self.node]), ...others.map(({ node }) => node)].sort();
+    const differingNodeNames = this.#livePeers().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
+    return [...(fileFingerprint === agreed ? [] : [self.node]), ...differingNodeNames.map(({ node }) => node)].sort();
   }
 
   /**

@@ -53,15 +53,17 @@ export async function planChange(
       { version },
     );
   const before = snapshotPlacement(context);
-  const wanted = regions && continuedRegions(context, regions);
+  const requestedRegions = regions && continuedRegions(context, regions);
   await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
   const namespaces = await measureNamespaces(context);
-  const next = { ...before.layout, regions: wanted ?? (await balancedRegions(context, before, namespaces)) };
+  const next = { ...before.layout, regions: requestedRegions ?? (await balancedRegions(context, before, namespaces)) };
   const after = await inTimeSlices(clock, before.continuedBy(next, hashes.text));
+  // A retired store is one that an operator has declared lost. It is "away" until it comes back.
   const isLost = (store: StoreName) => catalog.layout.isRetiredAndAway(store);
   const change = { before, after, namespaces, measuredAt: self.store, isLost };
   const outcome = await inTimeSlices(clock, planLayout(change));
   if ('problem' in outcome) throw new MeridianError('LAYOUT_CONFLICT', outcome.problem, { version });
+  // Reject the plan if a namespace has replicas now, and would have none afterwards.
   rejectStranded(
     catalog,
     (namespace) =>
@@ -86,8 +88,8 @@ async function balancedRegions(
 }
 
 /** Refreshes the size estimates. They lag behind writes, so a plan that follows an import would otherwise see an empty store. */
-async function countRecentWrites({ storeChunks, clock }: Dependencies, forMs: number): Promise<void> {
-  const untilMs = clock.monotonicMs() + forMs;
+async function countRecentWrites({ storeChunks, clock }: Dependencies, timeLimitMs: number): Promise<void> {
+  const untilMs = clock.monotonicMs() + timeLimitMs;
   // If the store cannot be read, the plan reports its sizes as unknown.
   for (const id of storeChunks.namespaces())
     await storeChunks
@@ -102,6 +104,7 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
     const { id, name, mode, placement, partitionBy } = namespace;
     // `only` is the partition of a namespace that keeps all its keys in one partition.
     const only = partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
+    // Keys are "loose" if they are spread over partitions, so that an atomic operation may span several stores.
     const hasLooseKeys = mode === 'eventual' && only === undefined;
     namespaces.push({ name, placement, only, hasLooseKeys, usage: await usageOf(context, id) });
   }
@@ -150,15 +153,20 @@ function continuedRegions(context: Dependencies, regions: readonly PlacedRegion[
     (sum, { stores: { length }, formerStores = [] }) => sum + length + formerStores.length,
     0,
   );
-  const invalid =
+  const problem =
     stores > PLANNED_STORES_MAX
       ? `The layout has ${stores} current and former stores. At most ${PLANNED_STORES_MAX} can be planned.`
       : problemOfRegions(regions);
-  if (invalid !== undefined) throw invalidBody(invalid);
-  const present = context.placement.layout.regions;
+  if (problem !== undefined) throw invalidBody(problem);
+  const currentRegions = context.placement.layout.regions;
   const retired = context.catalog.layout.away().map(({ store }) => store);
-  const problems = problemsOfNewStores(present, regions, retired);
+  const problems = problemsOfNewStores(currentRegions, regions, retired);
   if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
   // Use placeholders for coordinates and nodes. A plan does not need them, because they do not affect which store holds a key.
-  return continuedLayout(present, regions).map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));
+  return continuedLayout(currentRegions, regions).map((region) => ({
+    ...region,
+    latitude: 0,
+    longitude: 0,
+    nodes: [],
+  }));
 }

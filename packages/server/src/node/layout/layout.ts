@@ -34,7 +34,8 @@ import { StoreSteps } from './rebalance/store-steps.ts';
 import { cancelIfStranding } from './rebalance/stranded-check.ts';
 import { ReturnedStore } from './returned-store.ts';
 
-// These two are needed before the subsystem can be built.
+// These two are needed before the subsystem can be built. `strandsNothingIn` makes Paxos acceptors reject a namespace
+// that a running layout change would leave without replicas.
 export { leaveFormerCluster } from './former-cluster.ts';
 export { strandsNothingIn } from './stranded-namespaces.ts';
 
@@ -79,11 +80,11 @@ export interface LayoutManager extends FileChecks {
   readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
   /** Compares a peer's layout phase with this node's, and updates whichever node is behind. */
   readonly news: Pick<LayoutPropagation, 'fitOf' | 'sendLayoutTo' | 'learnFrom'>;
-  /** Reports whether this store may not yet have copied a key that it gains in a layout change. */
+  /** Whether this store may still lack a key that a layout change is moving to it. */
   readonly arrivals: Pick<Arrivals, 'mayLack'>;
   /** Erases the bytes of deleted records from the store's files. */
   readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
-  /** How much this store has copied for the running change. */
+  /** How many keys and bytes this store has received in the running layout change. */
   copiedHere(): ReturnType<typeof copiedHere>;
   /** Switches the node to a new layout phase. Returns the peers that have left the layout. */
   follow(running: RunningLayout): readonly Peer[];
@@ -106,6 +107,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     new DefinitionRegisters(context, proposer),
     collaborators.defaultNamespace,
   );
+  // Requests the replication streams of all other stores again.
   const followAllAgain = () => receiver.followAllAgain();
   const returnedStore = new ReturnedStore(context, { identity, agreement, linkOwner, followAllAgain });
   const caughtUp = new CaughtUp(context);
@@ -121,7 +123,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     // - `announced`: checks that the change leaves no namespace without replicas, and cancels it otherwise.
     // - `copying`: copies the keys that this store gains from their old replicas.
     // - `rewriting`: merges the other stores' earlier writes, and proposes moved strong keys to their new replicas.
-    // - `switched`: merges earlier writes again, and waits until the new replicas have its unfinished Paxos proposals.
+    // - `switched` (only the new replicas form quorums now): merges the other stores' earlier writes again. Also waits
+    //   until the new replicas have the Paxos values that this store has accepted and does not know to be chosen.
     // - `cleaning`: deletes the keys that have moved to other stores.
     works: {
       // A layout change stays in its first phase until all read leases have expired. They were granted by majorities of the old layout,
@@ -168,9 +171,9 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       if (lifecycle.isStarted)
         sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
       const nodes = placement.layout.regions.flatMap((region) => region.nodes);
-      const gone = peers.follow(nodes, self.node);
+      const departedPeers = peers.follow(nodes, self.node);
       connections.follow(running);
-      return gone;
+      return departedPeers;
     },
     tasks: {
       leftoverBytes: leftoverBytes.job,

@@ -26,11 +26,11 @@ export interface FileChecks {
  */
 export function fileChecks(context: Dependencies): FileChecks {
   const { cluster, regions } = context.placement.layout;
-  const isAlone = regions.flatMap(({ nodes }) => nodes).length === 1;
-  const isCopy = isAlone && (context.store.metadataEntry(CLUSTER_ENTRY) ?? cluster) !== cluster;
+  const isSingleNode = regions.flatMap(({ nodes }) => nodes).length === 1;
+  const isStandaloneCopy = isSingleNode && (context.store.metadataEntry(CLUSTER_ENTRY) ?? cluster) !== cluster;
   return {
-    rejectStrandingFile: () => (isCopy ? undefined : rejectStrandingFile(context)),
-    recordStrandedKeys: () => (isCopy ? Promise.resolve() : recordStrandedKeys(context)),
+    rejectStrandingFile: () => (isStandaloneCopy ? undefined : rejectStrandingFile(context)),
+    recordStrandedKeys: () => (isStandaloneCopy ? Promise.resolve() : recordStrandedKeys(context)),
   };
 }
 
@@ -43,7 +43,7 @@ function rejectStrandingFile(context: Dependencies): void {
   const { catalog, placement } = context;
   const agreed = replacedPlacement(context);
   if (!agreed) return;
-  const kept = catalog
+  const storesWithStrandedData = catalog
     .held()
     .filter((namespace) => !hasReplicas(namespace.placement, placement.layout.regions))
     .flatMap((namespace) =>
@@ -51,10 +51,10 @@ function rejectStrandingFile(context: Dependencies): void {
         .flat()
         .map((store) => ({ namespace, store })),
     )
-    .filter(({ store }) => remains(context, store));
-  if (kept.length === 0) return;
-  const namespaces = distinct(kept.map(({ namespace }) => namespace.name));
-  const regions = distinct(kept.flatMap(({ store }) => agreed.regionOfStore(store) ?? []));
+    .filter(({ store }) => isStoreStillAvailable(context, store));
+  if (storesWithStrandedData.length === 0) return;
+  const namespaces = distinct(storesWithStrandedData.map(({ namespace }) => namespace.name));
+  const regions = distinct(storesWithStrandedData.flatMap(({ store }) => agreed.regionOfStore(store) ?? []));
   throw new MeridianError(
     'LAYOUT_CONFLICT',
     `The cluster file would leave these namespaces without replicas: ${namespaces.join(', ')}. Their stores are no longer in ${regions.join(', ')}. No data was changed. Start with the previous file, and move or purge these namespaces first.`,
@@ -73,7 +73,7 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
   if (!agreed) return;
   const stranded = catalog.held().flatMap((namespace) =>
     replicaSets(context, agreed, namespace)
-      .filter((stores) => !stores.some((store) => remains(context, store)))
+      .filter((stores) => !stores.some((store) => isStoreStillAvailable(context, store)))
       .flat()
       .map((store) => ({ namespace, store })),
   );
@@ -83,11 +83,15 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
     { event: 'layout.replicas_omitted', stores, namespaces: distinct(stranded.map(({ namespace }) => namespace.name)) },
     'the cluster file omits all replicas of some keys; restore the previous file, or run meridian layout accept-loss',
   );
+  // `false`: the loss is not due to a rollback. `placedBy` names the layout under which those stores held the keys.
   const loss = losses.describe(stores, distinct(stranded.map(({ namespace }) => namespace.id)), false);
   await losses.learn([{ ...loss, placedBy: fingerprintOf(agreed.layout.regions, hashes) }]);
 }
 
-/** The agreed placement, if the cluster file is about to replace it. After an online change, cluster files never replace it. */
+/**
+ * The agreed placement, if the cluster file is about to replace it. After an online layout change (`running` is set),
+ * cluster files never replace it.
+ */
 function replacedPlacement({ catalog, hashes, placement }: Dependencies): PlacementTable | undefined {
   const { latest } = catalog.layout;
   if (!latest || latest.running || isSameLayout(placement.layout, latest)) return undefined;
@@ -99,15 +103,15 @@ function replacedPlacement({ catalog, hashes, placement }: Dependencies): Placem
 function replicaSets({ catalog }: Dependencies, table: PlacementTable, namespace: Namespace): readonly StoreName[][] {
   const { id, partitionBy, placement } = namespace;
   const partitions = partitionBy === 'namespace' ? [catalog.partitionIn(namespace, recordKey(id, ''))] : ALL_PARTITIONS;
-  const lists = new Set(partitions.map((partition) => table.replicas(placement, partition)));
-  return [...lists].map((replicas) => replicas.map(({ store }) => store));
+  const distinctReplicaLists = new Set(partitions.map((partition) => table.replicas(placement, partition)));
+  return [...distinctReplicaLists].map((replicas) => replicas.map(({ store }) => store));
 }
 
 /**
  * Whether the store's data remains available under the new cluster file. A retired store (one that was declared lost)
  * does not count even if the file lists it, because a bootstrap does not copy from it.
  */
-function remains({ catalog, placement }: Dependencies, store: StoreName): boolean {
+function isStoreStillAvailable({ catalog, placement }: Dependencies, store: StoreName): boolean {
   return placement.regionOfStore(store) !== undefined && !catalog.layout.isRetiredAndAway(store);
 }
 

@@ -18,7 +18,8 @@ const REPLACE_FIRST =
 
 /**
  * Retires a store that is permanently lost, so that the other stores remove tombstones without waiting for it. A retired store may still
- * come back (`ReturnedStore`). The other stores' claims about it are not raised, because it may have had writes that none of them merged.
+ * come back (`ReturnedStore`). So the other stores do not raise their claims (watermarks) about its writes: it may hold
+ * writes that none of them has merged.
  *
  * When this resolves, all connected nodes know of the retirement.
  * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if the store is up, or has the only replica of some keys,
@@ -28,20 +29,24 @@ export async function retireStore(
   context: Dependencies,
   agreement: LayoutAgreement,
   knownStores: Strong['knownStores'],
-  wanted: string,
+  requestedName: string,
   options: RequestOptions,
 ): Promise<LayoutDefinition> {
   const { placement, clusterClock, catalog } = context;
   const stores = placement.allStores().map(({ name }) => name);
-  const store = stores.find((name) => name === wanted);
+  const store = stores.find((name) => name === requestedName);
   if (store === undefined)
-    throw invalidBody(`The layout has no store "${wanted}". Its stores are ${stores.join(', ')}.`);
+    throw invalidBody(`The layout has no store "${requestedName}". Its stores are ${stores.join(', ')}.`);
   const agreed = await agreement.agreed(options);
   rejectLive(context, store);
   rejectOnlyHolder(context, store);
-  const changing = agreement.change(options, (found = agreed) => {
-    const isAway = found.retired.some((entry) => entry.store === store && entry.returnedAs === undefined);
-    return isAway ? undefined : withRetired(found, store, idsOf(context, knownStores, store), clusterClock.wallMs());
+  const changing = agreement.change(options, (currentLayout = agreed) => {
+    const isAlreadyRetired = currentLayout.retired.some(
+      (entry) => entry.store === store && entry.returnedAs === undefined,
+    );
+    return isAlreadyRetired
+      ? undefined
+      : withRetired(currentLayout, store, idsOf(context, knownStores, store), clusterClock.wallMs());
   });
   return (await changing.catch((error: unknown) => rejectWithAdvice(error, store))) ?? catalog.layout.latest ?? agreed;
 }
@@ -74,8 +79,8 @@ function rejectLive(context: Dependencies, store: StoreName): void {
  */
 function reachedBy({ self, peers }: Dependencies, store: StoreName): readonly NodeName[] {
   if (store === self.store || peers.isStoreLive(store)) return [self.node];
-  const others = [...peers.all()].filter((peer) => peer.storeName !== store && peers.isLive(peer));
-  return others.filter(({ layout }) => !layout?.unreachable.includes(store)).map(({ node }) => node);
+  const livePeers = [...peers.all()].filter((peer) => peer.storeName !== store && peers.isLive(peer));
+  return livePeers.filter(({ layout }) => !layout?.unreachable.includes(store)).map(({ node }) => node);
 }
 
 function rejectOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
@@ -86,12 +91,12 @@ function rejectOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
       `The store ${store} has the only replica of keys in ${namespaces.join(', ')}. Start it again. ${REPLACE_FIRST}`,
       { store, namespaces },
     );
-  const later = namespacesLostWith(catalog, store, 'after');
-  if (later.length > 0)
+  const namespacesLostAfterChange = namespacesLostWith(catalog, store, 'after');
+  if (namespacesLostAfterChange.length > 0)
     throw new MeridianError(
       'LAYOUT_CONFLICT',
-      `The layout is changing, and ${store} would have the only replica of keys in ${later.join(', ')}. Start it again, or cancel the change first.`,
-      { store, namespaces: later },
+      `The layout is changing, and ${store} would have the only replica of keys in ${namespacesLostAfterChange.join(', ')}. Start it again, or cancel the change first.`,
+      { store, namespaces: namespacesLostAfterChange },
     );
 }
 
@@ -101,8 +106,8 @@ function idsOf(
   knownStores: Strong['knownStores'],
   store: StoreName,
 ): ReadonlySet<StoreId> {
-  const known = knownStores.idOf(store);
-  const ids = new Set<StoreId>(known === undefined ? [] : [known]);
+  const recordedId = knownStores.idOf(store);
+  const ids = new Set<StoreId>(recordedId === undefined ? [] : [recordedId]);
   for (const claims of [appliedSequences.claims(), ...[...peers.all()].map(({ applied }) => applied)])
     for (const id of claims.keys()) if (storeNameOf(id) === store) ids.add(id);
   return ids;

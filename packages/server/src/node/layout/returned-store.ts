@@ -53,10 +53,10 @@ export class ReturnedStore {
 
   async #pass(): Promise<PassEnd> {
     const { store } = this.#context;
-    const entry = this.#retirement();
-    if (entry && store.metadataEntry(METADATA_NAME) !== metadataValueOf(entry, store.id)) {
+    const retirement = this.#retirement();
+    if (retirement && store.metadataEntry(METADATA_NAME) !== metadataValueOf(retirement, store.id)) {
       this.#collaborators.identity.renewRetired(() =>
-        store.setMetadataEntry(METADATA_NAME, metadataValueOf(entry, store.id)),
+        store.setMetadataEntry(METADATA_NAME, metadataValueOf(retirement, store.id)),
       );
       return { isUnfinished: true };
     }
@@ -72,7 +72,10 @@ export class ReturnedStore {
     const { store, log } = this.#context;
     const options = { requestId: 'layout', level: 'strong', timeoutMs: CALL_TIMEOUT_MS } as const;
     const { id } = store;
-    await this.#collaborators.agreement.change(options, (found) => found && withReturned(found, id));
+    await this.#collaborators.agreement.change(
+      options,
+      (currentLayout) => currentLayout && withReturned(currentLayout, id),
+    );
     log.info({ event: 'layout.store_returned', store: id }, 'this retired store has rejoined the layout');
     this.#collaborators.followAllAgain();
   }

@@ -1,4 +1,5 @@
 // Detects layout changes that would leave a namespace without replicas ("strand" it).
+// `running` is the change from the layout `before` to the layout `after`. Its phase is `stable` once it is over.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
@@ -15,19 +16,20 @@ import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { Catalog } from '../store/catalog/catalog.ts';
 
 /** The phases of a change in which only the replicas of the new layout form quorums. */
-const AFTER_ONLY: ReadonlySet<LayoutPhase> = new Set(['switched', 'cleaning']);
+const NEW_LAYOUT_ONLY_PHASES: ReadonlySet<LayoutPhase> = new Set(['switched', 'cleaning']);
 
 /**
  * Whether a layout change would "strand" a namespace: leave it without replicas in some phase. There are two cases:
  * - The change removes all of the namespace's regions, so its data would be lost.
  * - All of its regions are only being added by this change, so it would be unusable until the new replicas take over.
- * `defined` is the placement in the namespace's definition.
+ * `definedPlacement` is the placement in the namespace's definition. `placedIn` applies any later move of the
+ * namespace, and returns the old placement as `movingFrom` while the namespace is being moved.
  */
-export function isStranded(id: NamespaceId, defined: Placement, running: RunningLayout): boolean {
+export function isStranded(id: NamespaceId, definedPlacement: Placement, running: RunningLayout): boolean {
   const { phase, before, after } = running;
   if (phase === 'stable') return false;
-  const { placement, movingFrom = placement } = placedIn(running, id, defined);
-  return !hasReplicas(placement, after) || (!AFTER_ONLY.has(phase) && !hasReplicas(movingFrom, before));
+  const { placement, movingFrom = placement } = placedIn(running, id, definedPlacement);
+  return !hasReplicas(placement, after) || (!NEW_LAYOUT_ONLY_PHASES.has(phase) && !hasReplicas(movingFrom, before));
 }
 
 /** Returns the check that a Paxos acceptor applies to each value. The check rejects a namespace that the running change would strand. */
@@ -49,8 +51,8 @@ export function definesStranded(key: RecordKey, value: RegisterValue | null, run
  * restored. It is false for a namespace that had no replicas even before the change, which can happen
  * if an operator has removed its regions from the cluster files.
  */
-export function losesDropped(id: NamespaceId, defined: Placement, running: RunningLayout): boolean {
-  const { placement, movingFrom = placement } = placedIn(running, id, defined);
+export function losesDropped(id: NamespaceId, definedPlacement: Placement, running: RunningLayout): boolean {
+  const { placement, movingFrom = placement } = placedIn(running, id, definedPlacement);
   return (
     running.phase !== 'stable' && hasReplicas(movingFrom, running.before) && !hasReplicas(placement, running.after)
   );
@@ -58,6 +60,7 @@ export function losesDropped(id: NamespaceId, defined: Placement, running: Runni
 
 /**
  * Whether the change would strand the namespace, or a dropped one of the same name that can still be restored (`kept`).
+ * Each namespace that has had the name is a *generation*, with its own id.
  */
 export function isStrandedBy(name: string, definition: Definition, running: RunningLayout): boolean {
   const { isDropped, generation, placement, kept = [] } = definition;
@@ -70,12 +73,12 @@ export function rejectStranded(
   catalog: Catalog,
   isStrandedNow: (namespace: Namespace, isDropped: boolean) => boolean,
 ): void {
-  const live = new Set(catalog.all().map(({ id }) => id));
-  const stranded = catalog.held().filter((namespace) => isStrandedNow(namespace, !live.has(namespace.id)));
+  const liveIds = new Set(catalog.all().map(({ id }) => id));
+  const stranded = catalog.held().filter((namespace) => isStrandedNow(namespace, !liveIds.has(namespace.id)));
   if (stranded.length === 0) return;
-  const texts = stranded.map(({ id, name }) => (live.has(id) ? name : `${name} (dropped)`));
+  const labels = stranded.map(({ id, name }) => (liveIds.has(id) ? name : `${name} (dropped)`));
   const namespaces = [...new Set(stranded.map(({ name }) => name))];
-  throw new MeridianError('LAYOUT_CONFLICT', strandedText(texts), { namespaces });
+  throw new MeridianError('LAYOUT_CONFLICT', strandedText(labels), { namespaces });
 }
 
 export function strandedText(names: readonly string[]): string {

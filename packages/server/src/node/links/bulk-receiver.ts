@@ -40,39 +40,40 @@ export class BulkReceiver {
   }
 
   /** Returns the bytes of a message once its last fragment has arrived. */
-  onFragment([, flow, number, length, from, part]: Fragment): Uint8Array | undefined {
+  onFragment([, flow, messageNumber, length, from, part]: Fragment): Uint8Array | undefined {
     this.onActivity(flow);
-    const message = this.#unfinished.get(number) ?? (from === 0 ? this.#begin(flow, number, length) : undefined);
+    const message =
+      this.#unfinished.get(messageNumber) ?? (from === 0 ? this.#begin(flow, messageNumber, length) : undefined);
     if (!message || (length > 0 && from < message.filled)) return undefined;
     // The sender cancels a message with a fragment whose `length` is 0. Also drop the message if a fragment is missing.
     if (length !== message.bytes.length || from > message.filled || from + part.length > length) {
-      this.#drop(number);
+      this.#drop(messageNumber);
       return undefined;
     }
     message.bytes.set(part, from);
     message.filled += part.length;
     if (message.filled < length) return undefined;
-    this.#drop(number);
+    this.#drop(messageNumber);
     return message.bytes;
   }
 
   onTick(): void {
     for (const flow of FLOWS) this.#quietTicks[flow] = (this.#quietTicks[flow] as number) + 1;
-    for (const [number, { flow }] of this.#unfinished)
-      if ((this.#quietTicks[flow] ?? ABANDONED_TICKS) >= ABANDONED_TICKS) this.#drop(number);
+    for (const [messageNumber, { flow }] of this.#unfinished)
+      if ((this.#quietTicks[flow] ?? ABANDONED_TICKS) >= ABANDONED_TICKS) this.#drop(messageNumber);
   }
 
-  #begin(flow: number, number: number, length: number): Unfinished | undefined {
+  #begin(flow: number, messageNumber: number, length: number): Unfinished | undefined {
     if (length === 0 || length > MESSAGE_BYTES_MAX) return undefined;
     for (const oldest of this.#unfinished.keys()) if (this.#bytes + length > BYTES_MAX) this.#drop(oldest);
     const message = { flow, bytes: new Uint8Array(length), filled: 0 };
-    this.#unfinished.set(number, message);
+    this.#unfinished.set(messageNumber, message);
     this.#bytes += length;
     return message;
   }
 
-  #drop(number: number): void {
-    this.#bytes -= this.#unfinished.get(number)?.bytes.length ?? 0;
-    this.#unfinished.delete(number);
+  #drop(messageNumber: number): void {
+    this.#bytes -= this.#unfinished.get(messageNumber)?.bytes.length ?? 0;
+    this.#unfinished.delete(messageNumber);
   }
 }

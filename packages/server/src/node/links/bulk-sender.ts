@@ -103,6 +103,7 @@ export class BulkSender {
     this.#beganAtMs = dependencies.clock.monotonicMs();
   }
 
+  /** The measured send window. `undefined` within a region, where the window is fixed. */
   get measuredBytes(): number | undefined {
     return this.#window?.bytes;
   }
@@ -129,6 +130,7 @@ export class BulkSender {
 
   /** Queues a message. Returns `undefined` if the flow's queue is full. */
   add(message: Message, bytes: number, flow: Flow, traffic: Traffic): Transfer | undefined {
+    // The two flows below `FLOW.requests`, replication and pub/sub, must keep their order. So each has a single queue.
     const sizeClass = flow < FLOW.requests ? 0 : SIZE_CLASSES.filter((bound) => bytes > bound).length;
     // Leave extra room for small calls, so that large calls cannot starve them.
     if (this.queuedBytes(flow) >= (sizeClass === 0 && flow >= FLOW.requests ? 1.5 : 1) * FLOW_BYTES_MAX)
@@ -146,7 +148,7 @@ export class BulkSender {
     const queue = this.#queues.get(id);
     if (queue) queue.push(queued);
     else this.#queues.set(id, [queued]);
-    this.#count(queued, bytes);
+    this.#adjustQueuedBytes(queued, bytes);
     this.#pump();
     const isMoving = (): boolean => queued.content !== undefined || queued.endsAt > this.#receivedBytes;
     return {
@@ -165,13 +167,14 @@ export class BulkSender {
     if (queued.content === undefined || !queue) return false;
     queue.splice(queue.indexOf(queued), 1);
     if (queue.length === 0) this.#queues.delete(id);
-    this.#end(queued);
+    this.#release(queued);
+    // A fragment with a length of 0 tells the peer to discard the part that it has received.
     if (queued.sentBytes > 0)
       this.#dependencies.send([FRAGMENT, queued.flow, queued.number, 0, 0, NO_BYTES], 'bulk', 'heartbeat');
     return true;
   }
 
-  /** Handles the peer's echo of a mark. A mark in the urgent lane has a byte count of 0. */
+  /** Handles the peer's echo of a mark. A mark in the urgent lane only measures latency, and has a byte count of 0. */
   onMarkSeen([, receivedBytes, sentAtMs]: MarkSeen): void {
     const sample = { sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes };
     if (receivedBytes === 0) this.#window?.onUrgentSample(sample);
@@ -201,15 +204,15 @@ export class BulkSender {
   /** Drops everything, because the connection has ended. */
   stop(): void {
     this.#cancelCapTimer?.();
-    for (const queue of this.#queues.values()) for (const queued of queue) this.#end(queued);
+    for (const queue of this.#queues.values()) for (const queued of queue) this.#release(queued);
     this.#queues.clear();
     this.#receivedBytes = this.#sentBytes;
   }
 
   #pumpAndNotify(): void {
-    const before = this.queuedBytes(FLOW.stream);
+    const queuedBytesBefore = this.queuedBytes(FLOW.stream);
     this.#pump();
-    if (this.queuedBytes(FLOW.stream) < before) this.#dependencies.onStreamMoved();
+    if (this.queuedBytes(FLOW.stream) < queuedBytesBefore) this.#dependencies.onStreamMoved();
   }
 
   #pump(): void {
@@ -247,15 +250,15 @@ export class BulkSender {
     const content = queued.content as Message | Uint8Array;
     if (!(content instanceof Uint8Array) && queued.bytes <= partBytes) {
       this.#send(queued, content, queued.bytes, partBytes);
-      this.#end(queued);
+      this.#release(queued);
       return;
     }
-    const whole = content instanceof Uint8Array ? content : codec.pack(content);
+    const encodedMessage = content instanceof Uint8Array ? content : codec.pack(content);
     const { flow, number, sentBytes: from } = queued;
-    const part = whole.subarray(from, from + partBytes);
-    queued.content = whole;
-    this.#send(queued, [FRAGMENT, flow, number, whole.length, from, part], part.length, partBytes);
-    if (queued.sentBytes === whole.length) this.#end(queued);
+    const part = encodedMessage.subarray(from, from + partBytes);
+    queued.content = encodedMessage;
+    this.#send(queued, [FRAGMENT, flow, number, encodedMessage.length, from, part], part.length, partBytes);
+    if (queued.sentBytes === encodedMessage.length) this.#release(queued);
   }
 
   #send(queued: Queued, message: Message, bytes: number, markBytes: number): void {
@@ -273,12 +276,12 @@ export class BulkSender {
       this.#dependencies.send([MARK, 0, this.#ageMs()], 'urgent', 'heartbeat');
   }
 
-  #end(queued: Queued): void {
+  #release(queued: Queued): void {
     queued.content = undefined;
-    this.#count(queued, -queued.bytes);
+    this.#adjustQueuedBytes(queued, -queued.bytes);
   }
 
-  #count({ flow }: Queued, bytes: number): void {
+  #adjustQueuedBytes({ flow }: Queued, bytes: number): void {
     this.#queuedBytes[flow] = this.queuedBytes(flow) + bytes;
   }
 
@@ -288,6 +291,7 @@ export class BulkSender {
     this.#dependencies.send([MARK, this.#sentBytes, this.#ageMs()], 'bulk', 'heartbeat');
   }
 
+  /** The time since the connection began. Marks carry it as their timestamp. */
   #ageMs(): number {
     return Math.floor(this.#dependencies.clock.monotonicMs() - this.#beganAtMs);
   }

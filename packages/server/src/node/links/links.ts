@@ -47,7 +47,7 @@ export interface LinkDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: LinkLimits;
-  /** Whether the node is in another region. */
+  /** Whether the node is in another region. A node in this region is called *near*. */
   readonly isFar: (node: NodeName) => boolean;
 }
 
@@ -106,6 +106,7 @@ export class Links {
         handler.onDown(node, reason);
       },
       onRejected: (node, rejection) => handler.onRejected?.(node, rejection),
+      // A grade rates how well a node delivers messages, for the choice of a relay. Lower is better.
       gradeOf: (node) => handler.gradeOf?.(node) ?? 0,
       onPartialMessage: (from) => handler.onPartialMessage?.(from),
       onMessage: (from, message) => this.#onMessage(from, message, handler),
@@ -196,8 +197,8 @@ export class Links {
   }
 
   /**
-   * For how long the link has been saturated, which node relays it (`via`), and whether the transport reports it as
-   * failing.
+   * For how long the link has been saturated (0 if it is not), which node relays its traffic (`via`, or `null` if it
+   * is direct), and whether the transport reports it as failing.
    */
   troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via' | 'isFailing'> {
     const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;

@@ -6,7 +6,7 @@
 const KIB = 1024;
 /** The minimum window. At 1 Mbit/s, sending this much takes about one intercontinental round trip. */
 const BYTES_MIN = 16 * KIB;
-const FIRST_BYTES = 64 * KIB;
+const INITIAL_BYTES = 64 * KIB;
 /** Enough for 1 Gbit/s at 250 ms. */
 const WINDOW_BYTES_MAX = 32 * KIB * KIB;
 /** How long bulk data may be queued in buffers along the path. Urgent messages share the routers with it, and are delayed just as long. */
@@ -18,20 +18,20 @@ const QUEUE_MS = 40;
 const ROUND = { samples: 4, urgentSamples: 6, ms: 50 };
 /** The minimum and maximum factor by which one round changes the window. */
 const GROWTH = { min: 1.1, max: 2 };
-const SHRINKING = 0.9;
+const SHRINK_FACTOR = 0.9;
 /** A link counts as lossy for this long after the last sign of packet loss. */
 const LOSSY_MS = 15_000;
 /**
  * Two echoes count as a burst, a sign of packet loss, if the pause before them is this many times the gap between them.
  */
-const TOGETHER = 20;
+const BURST_PAUSE_RATIO = 20;
 /**
- * The limit on the bulk lane's round-trip time while the routers have no queue, as a multiple of the unqueued
- * round-trip time. On a lossy link, it allows two more round trips for a packet that must be retransmitted twice.
+ * How slow the bulk lane may get while the routers have no queue, as a multiple of the idle link's round-trip time.
+ * On a lossy link of 100 ms, a mark may take 300 ms (plus `QUEUE_MS`), enough for a packet to be retransmitted twice.
  * Without loss, TCP needs only a little buffered data to probe for a higher rate, and more would delay large calls for
  * no gain.
  */
-const TRIPS = { lossy: 3, clean: 1.5 };
+const RTT_FACTOR_MAX = { lossy: 3, clean: 1.5 };
 /** The maximum number of marks per round trip in the urgent lane. Each packet in that lane may be lost, which delays requests. */
 const URGENT_MARKS = 4;
 
@@ -48,18 +48,20 @@ export interface Sample {
  * bandwidth-delay product plus a short queue. TCP alone would fill every buffer along the path, because it
  * slows down only when packets are lost. This window shrinks as soon as round trips grow, to the measured rate
  * times the unqueued round-trip time, as in BBR (Cardwell and others, 2016).
- * Bulk data also waits in places where it delays no request: at the receiver until a lost packet is retransmitted, and in
- * the sender's kernel, which paces it. Both call for a larger window. Marks (echoed probes) in the urgent lane distinguish
- * these delays from router queueing: they pass the same routers, but wait for nothing else.
+ * A slow bulk mark does not always mean a queue in a router. Bulk data also waits at the receiver until a lost packet
+ * is retransmitted, and in the sender's kernel, which paces it. Those waits delay no request, and call for a larger
+ * window. Marks in the urgent lane tell the cases apart, because they pass the same routers but wait for nothing else.
+ * If they are slow too, a router has a queue. If they are fast, it has none.
  */
 export class SendWindow {
-  bytes = FIRST_BYTES;
+  /** The current size of the window. */
+  bytes = INITIAL_BYTES;
   /** The round-trip time without queueing. */
   #baseMs = Number.POSITIVE_INFINITY;
   /** When the window was last resized. Only marks sent since then show the effect of the current size. */
   #changedAtMs = 0;
   /** The samples of this round: the first sample, their count, and the shortest round trip. */
-  #first: Sample | undefined;
+  #firstSample: Sample | undefined;
   #samples = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
   #urgentSamples = 0;
@@ -71,7 +73,7 @@ export class SendWindow {
   #pauseMs = 0;
   #lossyUntilMs = 0;
   /** The factor by which `#resizeBySteps` grows the window next. */
-  #step = GROWTH.max;
+  #growthFactor = GROWTH.max;
   #urgentMarkAtMs = 0;
 
   /** Called after each send, with the total bytes in flight. */
@@ -101,7 +103,7 @@ export class SendWindow {
     this.#baseMs = Math.min(this.#baseMs, rttMs);
     this.#detectLoss(sample);
     if (sample.sentAtMs < this.#changedAtMs) return;
-    this.#first ??= sample;
+    this.#firstSample ??= sample;
     this.#shortestMs = Math.min(this.#shortestMs, rttMs);
     if (++this.#samples < ROUND.samples || sample.arrivedAtMs - this.#changedAtMs < ROUND.ms) return;
     const isLossy = sample.arrivedAtMs < this.#lossyUntilMs;
@@ -113,12 +115,12 @@ export class SendWindow {
     if (Math.min(this.bytes, this.#peakBytes) <= BYTES_MIN)
       this.#baseMs = Math.min(this.#shortestMs, this.#shortestUrgentMs);
     // Data sent in a burst arrives at the rate of the link, even while the window is too small to keep the link busy.
-    const spanMs = Math.max(1, sample.arrivedAtMs - this.#first.arrivedAtMs);
-    if (isLossy) this.#resizeBySteps(TRIPS.lossy);
-    else if (this.#shortestMs - this.#shortestUrgentMs > QUEUE_MS / 4) this.#resizeBySteps(TRIPS.clean);
-    else this.#resize((sample.receivedBytes - this.#first.receivedBytes) / spanMs);
+    const spanMs = Math.max(1, sample.arrivedAtMs - this.#firstSample.arrivedAtMs);
+    if (isLossy) this.#resizeBySteps(RTT_FACTOR_MAX.lossy);
+    else if (this.#shortestMs - this.#shortestUrgentMs > QUEUE_MS / 4) this.#resizeBySteps(RTT_FACTOR_MAX.clean);
+    else this.#resize((sample.receivedBytes - this.#firstSample.receivedBytes) / spanMs);
     this.#changedAtMs = sample.arrivedAtMs;
-    this.#first = undefined;
+    this.#firstSample = undefined;
     this.#samples = 0;
     this.#urgentSamples = 0;
     this.#urgentMarkAtMs = 0;
@@ -137,7 +139,7 @@ export class SendWindow {
     const last = this.#last ?? sample;
     const hasData = receivedBytes - last.receivedBytes >= this.bytes / 16;
     const hasPaused = this.#pauseMs > Math.max(QUEUE_MS, this.#baseMs / 2);
-    if (hasPaused && hasData && TOGETHER * (arrivedAtMs - last.arrivedAtMs) < this.#pauseMs)
+    if (hasPaused && hasData && BURST_PAUSE_RATIO * (arrivedAtMs - last.arrivedAtMs) < this.#pauseMs)
       this.#lossyUntilMs = arrivedAtMs + LOSSY_MS;
     this.#pauseMs = arrivedAtMs - Math.max(last.arrivedAtMs, sentAtMs + this.#baseMs);
     this.#last = sample;
@@ -147,23 +149,23 @@ export class SendWindow {
    * Resizes the window when TCP has held data back, so that the link's rate cannot be measured. It grows in steps,
    * which are small after queueing was seen, and increase while none recurs.
    */
-  #resizeBySteps(tripsMax: number): void {
+  #resizeBySteps(rttFactorMax: number): void {
     const queueMs = this.#routerQueueMs;
-    const room = (tripsMax * this.#baseMs + QUEUE_MS) / Math.max(1, this.#shortestMs);
-    if (queueMs > QUEUE_MS || room < 1) {
-      const fitting = Math.min(room, 1 - (queueMs - QUEUE_MS) / this.#shortestMs);
-      this.bytes = Math.max(BYTES_MIN, this.bytes * Math.max(1 / GROWTH.max, Math.min(SHRINKING, fitting)));
-      this.#step = GROWTH.min;
+    const rttHeadroom = (rttFactorMax * this.#baseMs + QUEUE_MS) / Math.max(1, this.#shortestMs);
+    if (queueMs > QUEUE_MS || rttHeadroom < 1) {
+      const fittingFactor = Math.min(rttHeadroom, 1 - (queueMs - QUEUE_MS) / this.#shortestMs);
+      this.bytes = Math.max(BYTES_MIN, this.bytes * Math.max(1 / GROWTH.max, Math.min(SHRINK_FACTOR, fittingFactor)));
+      this.#growthFactor = GROWTH.min;
     } else if (queueMs < QUEUE_MS / 2 && this.#peakBytes >= this.bytes) {
-      this.bytes = Math.min(WINDOW_BYTES_MAX, this.bytes * Math.min(room, this.#step));
-      this.#step = Math.min(GROWTH.max, this.#step ** 2);
+      this.bytes = Math.min(WINDOW_BYTES_MAX, this.bytes * Math.min(rttHeadroom, this.#growthFactor));
+      this.#growthFactor = Math.min(GROWTH.max, this.#growthFactor ** 2);
     }
   }
 
   #resize(bytesPerMs: number): void {
     const queueMs = this.#shortestMs - this.#baseMs;
     const fittingBytes = bytesPerMs * (this.#baseMs + QUEUE_MS / 2);
-    if (queueMs > QUEUE_MS) this.bytes = Math.max(BYTES_MIN, Math.min(SHRINKING * this.bytes, fittingBytes));
+    if (queueMs > QUEUE_MS) this.bytes = Math.max(BYTES_MIN, Math.min(SHRINK_FACTOR * this.bytes, fittingBytes));
     else if (queueMs < QUEUE_MS / 2 && this.#peakBytes >= this.bytes)
       this.bytes = Math.min(WINDOW_BYTES_MAX, GROWTH.max * this.bytes, Math.max(GROWTH.min * this.bytes, fittingBytes));
   }

@@ -43,7 +43,9 @@ export class CatalogMonitor {
   #rereading: Promise<void> | undefined;
   /** Counts the interruptions (silent peers, process suspensions) during which this node may have missed a definition change. */
   #interruptions = 0;
-  /** The time of the last tick, measured by `Sleeps.uptimeMs`. */
+  /**
+   * The time of the last tick, by `sleeps.uptimeMs`: a monotonic clock that also counts while the machine is suspended.
+   */
   #tickedAtMs: number;
   /**
    * True until a new store has compared its definition of the namespace "default" with a peer's, which it does at the first ping.
@@ -59,7 +61,7 @@ export class CatalogMonitor {
     this.#isFresh = context.store.isNew || context.peers.count === 0;
     this.#tickedAtMs = context.sleeps.uptimeMs();
     // A peer that was silent may have changed a namespace meanwhile. A new store ignores its first contact with each peer, because it has
-    // no definitions yet that could be outdated.
+    // no definitions yet that could be outdated. At a first contact, `silentMs` is infinite.
     context.peers.listen(
       (silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onInterruption(),
     );
@@ -147,8 +149,8 @@ export class CatalogMonitor {
   async #learnFrom({ node }: Peer): Promise<void> {
     const { calls, catalog } = this.#context;
     const interruptionsBefore = this.#interruptions;
-    const wanted = [definitionKey(DEFAULT_NAMESPACE)];
-    const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, [FETCH, wanted], fetchResult).catch(() => []);
+    const definitionKeys = [definitionKey(DEFAULT_NAMESPACE)];
+    const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, [FETCH, definitionKeys], fetchResult).catch(() => []);
     catalog.learnRows(rows);
     if (this.#interruptions > interruptionsBefore) {
       await this.#reread();
@@ -176,9 +178,9 @@ export class CatalogMonitor {
         this.#rereading = this.#learnFrom(peer);
       }
     }
-    const before = this.#differing.get(peer.node);
-    if (before?.fingerprint !== fingerprint) this.#differing.set(peer.node, { fingerprint, isChecked: false });
-    else if (!before.isChecked && !this.#isChecking) void this.#checkDifferences();
+    const lastDifference = this.#differing.get(peer.node);
+    if (lastDifference?.fingerprint !== fingerprint) this.#differing.set(peer.node, { fingerprint, isChecked: false });
+    else if (!lastDifference.isChecked && !this.#isChecking) void this.#checkDifferences();
   }
 
   /**
@@ -186,12 +188,12 @@ export class CatalogMonitor {
    * traffic would grow with the cube of its size, and could saturate a link until the reads time out and are repeated.
    */
   async #checkDifferences(): Promise<void> {
-    const covered = [...this.#differing.values()];
+    const coveredDifferences = [...this.#differing.values()];
     this.#isChecking = true;
     try {
       await this.#namespaces.refreshAll({ requestId: REQUEST_ID, timeoutMs: READ_TIMEOUT_MS, level: 'strong' });
       // The hashes may still differ, because a peer may know namespaces that were never used at this node.
-      for (const difference of covered) difference.isChecked = true;
+      for (const difference of coveredDifferences) difference.isChecked = true;
     } catch {
       // No majority responded. The next ping with a different hash causes a retry.
     }

@@ -7,6 +7,7 @@ import type { RowToMerge } from '../store/rows/merge-rows.ts';
 /** Builds the row of a register in which `value` was chosen with `ballot`. Any replica can merge this row into its store. */
 export function chosenRow(key: RecordKey, ballot: Ballot, value: RegisterValue | null): RowToMerge {
   const chosen = { ballot, value };
+  // `isHearsay` would mark the accepted value as copied from other replicas after a disk loss, and so not as a vote.
   return { key, bytes: encodeRegister({ promised: ballot, accepted: chosen, committed: chosen, isHearsay: false }) };
 }
 

@@ -13,7 +13,7 @@ import { defaultUnknown } from './namespace-errors.ts';
 
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'log' | 'placement' | 'upgrade'>;
 
-const SETTLE: RequestOptions = { requestId: 'default', level: 'strong', timeoutMs: 5_000 };
+const SETTLE_OPTIONS: RequestOptions = { requestId: 'default', level: 'strong', timeoutMs: 5_000 };
 
 /**
  * Gives the namespace `default` of a new cluster the default placement and hash tags. Older clusters have no
@@ -22,26 +22,27 @@ const SETTLE: RequestOptions = { requestId: 'default', level: 'strong', timeoutM
  * Invariants:
  * - A new cluster settles the definition before it first agrees on a layout. So a cluster with a
  * layout and no such definition is an old cluster.
- * - If the two definitions would place keys differently, a node serves no request in `default` until it knows
- * which definition applies. The same holds for a cluster in which they once placed keys differently, because it
- * has dropped the built-in namespace, and discards whatever is written there.
+ * - With several stores in a region, the two definitions put a key on different stores. A node then serves no
+ * request in `default` until it knows which definition applies.
+ * - A node also waits if a region may once have had several stores. Such a cluster may have dropped the built-in
+ * namespace in favour of the new one, and would discard whatever is written to the built-in one.
  */
 export class DefaultNamespace {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
   /** False if this node is configured to keep the defaults of older releases. */
-  readonly #isOn: boolean;
+  readonly #usesNewDefaults: boolean;
 
   constructor(context: Dependencies, definitions: DefinitionRegisters, keepsOldDefaults = false) {
     this.#context = context;
     this.#definitions = definitions;
-    this.#isOn = !keepsOldDefaults;
+    this.#usesNewDefaults = !keepsOldDefaults;
     this.job = new Job(context, {
       name: 'default-namespace',
       onCheck: () => this.#serveIfSettled(),
       isDue: () => this.#isDue(),
-      pass: () => this.settle(SETTLE),
+      pass: () => this.settle(SETTLE_OPTIONS),
     });
   }
 
@@ -50,15 +51,18 @@ export class DefaultNamespace {
    * nodes of all releases place the keys identically.
    */
   get placement(): Placement {
-    if (!this.#isOn) return 'all';
+    if (!this.#usesNewDefaults) return 'all';
     const { catalog, placement, upgrade } = this.#context;
     const regions = catalog.layout.latest?.running?.after ?? placement.layout.regions;
+    // `mayBeMadeSince(version)` is true if no known store was created by a release older than that version.
     return defaultPlacement(regions, upgrade.mayBeMadeSince(ONE_COPY_PER_MACHINE_SINCE) ? 'machine' : 'store');
   }
 
   get #isUnsettled(): boolean {
     const { catalog, upgrade } = this.#context;
-    return this.#isOn && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && upgrade.mayBeMadeSince(NEW_DEFAULTS_SINCE);
+    return (
+      this.#usesNewDefaults && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && upgrade.mayBeMadeSince(NEW_DEFAULTS_SINCE)
+    );
   }
 
   /**
@@ -83,10 +87,11 @@ export class DefaultNamespace {
   /** @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN */
   async settle(options: RequestOptions): Promise<void> {
     if (!this.#isUnsettled) return;
-    const isNew = (await this.#definitions.refresh(LAYOUT_NAME, options)).version === 0;
-    await this.#definitions.change(DEFAULT_NAMESPACE, options, (found) => {
-      if (found || !this.#isUnsettled) return undefined;
-      return isNew ? this.#ofNewCluster() : DEFAULT_DEFINITION;
+    // Version 0 means that no layout has ever been agreed.
+    const isNewCluster = (await this.#definitions.refresh(LAYOUT_NAME, options)).version === 0;
+    await this.#definitions.change(DEFAULT_NAMESPACE, options, (storedDefinition) => {
+      if (storedDefinition || !this.#isUnsettled) return undefined;
+      return isNewCluster ? this.#definitionForNewCluster() : DEFAULT_DEFINITION;
     });
   }
 
@@ -95,7 +100,7 @@ export class DefaultNamespace {
    * starts a new generation, which is a namespace with the same name and a new id. That loses no data, because no node
    * has served the first generation.
    */
-  #ofNewCluster(): Definition {
+  #definitionForNewCluster(): Definition {
     const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;
     return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placement };
   }

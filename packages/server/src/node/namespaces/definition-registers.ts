@@ -52,21 +52,22 @@ export class DefinitionRegisters<Stored extends object = Definition> {
   async change<Changed extends Stored | undefined>(
     name: string,
     options: RequestOptions,
-    change: (found: Stored | undefined) => Changed,
+    change: (currentDefinition: Stored | undefined) => Changed,
   ): Promise<Changed> {
     const request = begin(this.#context.clock, options);
     for (;;) {
       const known = this.#context.catalog.chosen(name);
-      const { definition: found, version } = await this.refresh(name, request);
-      // If this node knows a newer version than the majority has, the stores were rolled back. Running nodes would
-      // ignore a change under a version that they already know, so write the known definition until the version has
-      // caught up.
+      const { definition: currentDefinition, version } = await this.refresh(name, request);
+      // Say this node knows version 7, but the majority has version 5, because its stores were rolled back. Running
+      // nodes would ignore a change written as version 6. So write the known definition again until the register is
+      // back at 7.
       if (known?.definition && known.version > version) {
         await this.#write(name, known.definition, version, request);
         continue;
       }
-      const changed = change(found);
-      if (changed === undefined || (await this.#write(name, changed, version, request))) return changed;
+      const newDefinition = change(currentDefinition);
+      if (newDefinition === undefined || (await this.#write(name, newDefinition, version, request)))
+        return newDefinition;
     }
   }
 
@@ -90,12 +91,14 @@ export class DefinitionRegisters<Stored extends object = Definition> {
         throw isUnknown(error) ? undecided(error) : error;
       });
     this.#learn(name, current);
+    // `repeated` means that this same write had already been applied. `chosen` is the ballot that chose the value.
     if (verdict.kind !== 'changed' && verdict.kind !== 'repeated') return false;
     if (chosen) await broadcastDefinition(this.#context, chosenRow(key, chosen, current), request);
     return true;
   }
 }
 
+/** Whether the error leaves open if a write took effect. */
 export function isUnknown(error: unknown): error is MeridianError {
   return error instanceof MeridianError && error.code === 'OUTCOME_UNKNOWN';
 }

@@ -36,6 +36,7 @@ const REMOVE_TIMEOUT_MS = 5_000;
 /**
  * Drops and restores namespaces, and ends the retention of dropped ones. All three change the definition of the namespace, which lists
  * the dropped data that can be restored. Data that is not in that list is removed by every store (`purge.ts`).
+ * That list is `kept`. Each time a name is created again, the new namespace gets a new *generation*, and so a new id.
  */
 export class NamespaceDrops implements DropService {
   readonly job: Job;
@@ -49,9 +50,9 @@ export class NamespaceDrops implements DropService {
     this.#keepMs = keepMs;
     this.job = new Job(context, {
       name: 'drop-retention',
-      isDue: () => this.#due().length > 0,
+      isDue: () => this.#namesWithExpiredRetention().length > 0,
       pass: () => this.#pass(),
-      backlog: () => this.#due().length,
+      backlog: () => this.#namesWithExpiredRetention().length,
       retryMs: { min: PAUSE_MS, max: 2 * PAUSE_MS },
     });
   }
@@ -69,8 +70,8 @@ export class NamespaceDrops implements DropService {
    * immediately. It is idempotent, so a client that retries after a lost response gets the same result.
    */
   async drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined> {
-    const definition = await this.#change(name, options, (found) =>
-      found.isDropped ? found : dropped(found, this.#context.clusterClock.wallMs(), this.#keepMs),
+    const definition = await this.#change(name, options, (existing) =>
+      existing.isDropped ? existing : dropped(existing, this.#context.clusterClock.wallMs(), this.#keepMs),
     );
     return droppedIn(name, definition).find(({ id }) => id === namespaceIdFor(name, definition.generation));
   }
@@ -80,23 +81,27 @@ export class NamespaceDrops implements DropService {
    * already dropped. Older dropped namespaces with the same name stay restorable, however often this is called.
    */
   async purge(name: string, options: RequestOptions): Promise<void> {
-    await this.#change(name, options, (found) => {
-      const kept = found.kept?.filter(({ generation }) => generation !== found.generation) ?? [];
-      return { ...found, isDropped: true, kept };
+    await this.#change(name, options, (existing) => {
+      const kept = existing.kept?.filter(({ generation }) => generation !== existing.generation) ?? [];
+      return { ...existing, isDropped: true, kept };
     });
   }
 
   /**
    * Changes the definition of an existing namespace. If `change` returns it unchanged, it is still written and sent to all connected nodes.
    */
-  async #change(name: string, options: RequestOptions, change: (found: Definition) => Definition): Promise<Definition> {
+  async #change(
+    name: string,
+    options: RequestOptions,
+    change: (existing: Definition) => Definition,
+  ): Promise<Definition> {
     if (name === DEFAULT_NAMESPACE) throw cannotDropDefault();
     const notFound = () => namespaceNotFound(name, this.#context.catalog.restorable());
     // An invalid name is not looked up, because peers may reject the key of its definition.
     if (!isNamespaceName(name)) throw notFound();
-    return this.#definitions.change(name, options, (found): Definition => {
-      if (!found) throw notFound();
-      return change(found);
+    return this.#definitions.change(name, options, (existing): Definition => {
+      if (!existing) throw notFound();
+      return change(existing);
     });
   }
 
@@ -116,36 +121,41 @@ export class NamespaceDrops implements DropService {
     return this.#restore(name, id, options, true);
   }
 
-  async #restore(name: string, id: string | undefined, options: RequestOptions, replaces: boolean): Promise<Namespace> {
+  async #restore(
+    name: string,
+    id: string | undefined,
+    options: RequestOptions,
+    replacesLiveNamespace: boolean,
+  ): Promise<Namespace> {
     if (!isNamespaceName(name)) throw notRestorable(name);
-    const definition = await this.#definitions.change(name, options, (found): Definition => {
+    const definition = await this.#definitions.change(name, options, (existing): Definition => {
       const isWanted = ({ generation, isFilling }: KeptDrop) =>
         id === undefined ? !isFilling : id === namespaceIdFor(name, generation);
-      const drop = found?.kept?.findLast(isWanted);
-      if (found && !found.isDropped && isRestored(name, found, id)) return found;
-      if (found && !found.isDropped && !replaces)
+      const drop = existing?.kept?.findLast(isWanted);
+      if (existing && !existing.isDropped && isRetryOfRestore(name, existing, id)) return existing;
+      if (existing && !existing.isDropped && !replacesLiveNamespace)
         throw nameIsTaken(name, drop && namespaceIdFor(name, drop.generation), this.#keepMs > 0);
-      if (!found || !drop) throw notRestorable(name);
+      if (!existing || !drop) throw notRestorable(name);
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
       ensureLasting(this.#context.catalog.placed(namespaceOf(name, drop)).placement, this.#context);
       const nowMs = this.#context.clusterClock.wallMs();
-      return restored(found.isDropped ? found : dropped(found, nowMs, this.#keepMs), drop, nowMs);
+      return restored(existing.isDropped ? existing : dropped(existing, nowMs, this.#keepMs), drop, nowMs);
     });
     return this.#context.catalog.placed(namespaceOf(name, definition));
   }
 
   /** The names of the dropped namespaces whose retention this node should end. The stores then delete their data. */
-  #due(): readonly string[] {
+  #namesWithExpiredRetention(): readonly string[] {
     const { catalog, clusterClock, peers, self } = this.#context;
-    const liveBefore = [...peers.all()].filter((peer) => peer.node < self.node && peers.isLive(peer));
-    const dueMs = clusterClock.wallMs() - liveBefore.length * STAGGER_MS;
+    const liveNodesWithLowerName = [...peers.all()].filter((peer) => peer.node < self.node && peers.isLive(peer));
+    const dueMs = clusterClock.wallMs() - liveNodesWithLowerName.length * STAGGER_MS;
     const expired = catalog.restorable().filter(({ keptUntilMs }) => keptUntilMs <= dueMs);
     // Wait until a majority of the cluster's clocks is known, because the clock of a node that has just started may be wrong.
     return expired.length > 0 && clusterClock.isAgreed ? [...new Set(expired.map(({ name }) => name))] : [];
   }
 
   async #pass(): Promise<PassEnd> {
-    await Promise.all(this.#due().map((name) => this.#endRetention(name)));
+    await Promise.all(this.#namesWithExpiredRetention().map((name) => this.#endRetention(name)));
     return { pauseMs: PAUSE_MS };
   }
 
@@ -154,15 +164,16 @@ export class NamespaceDrops implements DropService {
     return this.#definitions.change(
       name,
       options,
-      (found) => found && withoutExpired(found, this.#context.clusterClock.wallMs()),
+      (existing) => existing && withoutExpired(existing, this.#context.clusterClock.wallMs()),
     );
   }
 }
 
 /**
- * Whether a restore is a retry of one that has succeeded. With an `id`, that is so if the live namespace has this id. Without one, any
- * earlier restore counts. It is recognized by `lastGeneration`, which is set by a restore, and also when a restore from a backup begins.
+ * Whether a restore request repeats one that has succeeded. With an `id`, it does if the live namespace has this id.
+ * Without an `id`, any earlier restore of the name counts. `lastGeneration` shows that there was one: it is unset until
+ * a dropped namespace is restored, or a restore from a backup begins.
  */
-function isRestored(name: string, { generation, lastGeneration }: Definition, id: string | undefined): boolean {
+function isRetryOfRestore(name: string, { generation, lastGeneration }: Definition, id: string | undefined): boolean {
   return id === undefined ? lastGeneration !== undefined : id === namespaceIdFor(name, generation);
 }

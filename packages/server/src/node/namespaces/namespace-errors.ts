@@ -64,6 +64,9 @@ function detailsOf(name: string): { readonly namespace: string } {
   return { namespace: name.slice(0, 64) };
 }
 
+/**
+ * The error for a request in the namespace `default`, while a node with a new disk has not yet learned its definition.
+ */
 export function defaultUnknown(): MeridianError {
   return new MeridianError(
     'QUORUM_UNAVAILABLE',

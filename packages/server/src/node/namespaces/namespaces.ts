@@ -38,7 +38,7 @@ export type MoveNamespace = (namespace: Namespace, placement: Placement, options
 export class Namespaces implements NamespaceService {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
-  readonly #default: DefaultNamespace;
+  readonly #defaultNamespace: DefaultNamespace;
   readonly #move: MoveNamespace;
   /** The running lookups of `learnOf`, by namespace name, so that concurrent requests for one unknown namespace share a lookup. */
   readonly #learning = new Map<string, Promise<void>>();
@@ -53,7 +53,7 @@ export class Namespaces implements NamespaceService {
   ) {
     this.#context = context;
     this.#definitions = definitions;
-    this.#default = defaultNamespace;
+    this.#defaultNamespace = defaultNamespace;
     this.#move = move;
   }
 
@@ -63,7 +63,9 @@ export class Namespaces implements NamespaceService {
 
   /** Reads the definition from a majority if this node does not know the name. @throws NAMESPACE_NOT_FOUND, QUORUM_UNAVAILABLE */
   async find(name: string, options: RequestOptions): Promise<Namespace> {
-    if (name === DEFAULT_NAMESPACE && this.#context.catalog.isDefaultWithheld) await this.#default.untilServed(options);
+    // `default` is withheld (not served) while a node with a new disk has yet to learn its definition.
+    if (name === DEFAULT_NAMESPACE && this.#context.catalog.isDefaultWithheld)
+      await this.#defaultNamespace.untilServed(options);
     const known = this.#context.catalog.get(name);
     if (known) return known;
     if (isNamespaceName(name)) {
@@ -134,17 +136,17 @@ export class Namespaces implements NamespaceService {
    */
   learnOf(key: RecordKey, requestId: string, timeoutMs: number): Promise<void> {
     const name = namespaceNameOf(namespaceIdOf(key));
-    const learning = this.#learning.get(name);
-    if (learning) return learning;
-    const learned = this.#definitions
+    const runningLookup = this.#learning.get(name);
+    if (runningLookup) return runningLookup;
+    const lookup = this.#definitions
       .refresh(name, { requestId, timeoutMs, level: 'strong' })
       .then(
         () => undefined,
         () => undefined,
       )
       .finally(() => this.#learning.delete(name));
-    this.#learning.set(name, learned);
-    return learned;
+    this.#learning.set(name, lookup);
+    return lookup;
   }
 
   async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
@@ -152,7 +154,7 @@ export class Namespaces implements NamespaceService {
     if (name === DEFAULT_NAMESPACE) throw namespaceExists(name);
     const definition = await this.#definitions.change(name, options, (found) => {
       if (found && !found.isDropped) throw namespaceExists(name);
-      return this.#created(found, settings);
+      return this.#newDefinition(found, settings);
     });
     return this.#context.catalog.placed(namespaceOf(name, definition));
   }
@@ -164,13 +166,13 @@ export class Namespaces implements NamespaceService {
   ): Promise<{ namespace: Namespace; isNew: boolean }> {
     const { catalog } = this.#context;
     await this.#check(name, change, options);
-    if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
+    if (name === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
     const definition = await this.#definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
-      if (!former || former.isDropped) return this.#created(former, change);
+      if (!former || former.isDropped) return this.#newDefinition(former, change);
       rejectMove(catalog.placed(namespaceOf(name, former)), change);
       return withSettings(former, change);
     });
@@ -187,29 +189,30 @@ export class Namespaces implements NamespaceService {
   }
 
   /** The definition of a new namespace. `dropped` is the definition of the last namespace with this name. */
-  #created(dropped: Definition | undefined, settings: NamespaceChange): Definition {
+  #newDefinition(dropped: Definition | undefined, settings: NamespaceChange): Definition {
     const definition = withSettings(dropped, {
       ...settings,
       partitionBy: settings.partitionBy === 'key' ? undefined : (settings.partitionBy ?? 'tag'),
-      placement: settings.placement ?? this.#default.placement,
+      placement: settings.placement ?? this.#defaultNamespace.placement,
     });
     ensureLasting(definition.placement, this.#context);
     return this.#aboveEarlierVersions(definition, dropped);
   }
 
   /**
-   * Sets the base version of a new strong namespace. Clients use the versions of keys as fencing tokens, so these must
-   * start above the versions of any dropped namespace with this name. If definitions were ever lost, there may have
-   * been such a namespace of which no record remains. Each recorded loss has a `mark`, an upper bound on the base
-   * versions at that time.
+   * Sets `versionBase`, the number at which the key versions of a new strong namespace start. Clients use versions as
+   * fencing tokens: if "locks" is dropped and created again, its new versions must be above all its old ones.
+   * `former` is the dropped definition. After a data loss in the catalog, that definition may be gone. So the base must
+   * also exceed each loss's `mark`, an upper bound on all version bases at the time. `lossesAcceptedBelow` is a bound
+   * on the marks of the losses that an operator has accepted.
    */
   #aboveEarlierVersions(definition: Definition, former: Definition | undefined): Definition {
     const { catalog, losses, clusterClock } = this.#context;
     const marks = losses.known
       .filter(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))
       .map(({ mark }) => mark);
-    const accepted = catalog.layout.latest?.lossesAcceptedBelow;
-    if (accepted) marks.push(accepted);
+    const acceptedLossBound = catalog.layout.latest?.lossesAcceptedBelow;
+    if (acceptedLossBound) marks.push(acceptedLossBound);
     if (former) marks.push(former.versionBase ?? 0);
     if (marks.length === 0 || definition.mode !== 'strong') return definition;
     const { versionBase } = withVersionsAbove(definition, Math.max(...marks), clusterClock.wallMs());
@@ -226,6 +229,7 @@ export class Namespaces implements NamespaceService {
     if (placement === undefined) return;
     // Read the current placement from a quorum, because another node may have moved the namespace while this node was disconnected.
     await this.#definitions.refresh(name, options);
+    // Moves are recorded in the layout. Its `epoch` is 0 if there has never been one, or any other online change.
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_NAME, options);
     const namespace = catalog.get(name);
     if (!namespace || isSamePlacement(namespace.placement, placement)) return;

@@ -12,5 +12,6 @@ export async function ensureKnownToAll(
   { upgrade }: Pick<NodeContext, 'upgrade'>,
   options: RequestOptions,
 ): Promise<void> {
+  // `HOME_READS_SINCE` is the protocol version that introduced this value. `ensureOn` throws until it is in effect.
   if (localReads === 'home') await upgrade.ensureOn(HOME_READS_SINCE, '"localReads" can be "home"', options);
 }

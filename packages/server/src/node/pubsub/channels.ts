@@ -102,16 +102,19 @@ export class Channels implements ChannelService {
 
   async count(name: string, request: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>> {
     const { peers } = this.#context;
+    // Counts the subscribers of the topics in `names`. If that is omitted, of all topics with the prefix `start`.
     const { kind, names, start } = request;
     checkCounted(names?.length ?? 0);
-    for (const one of [start, ...(names ?? [])]) checkName({ name: one });
+    for (const nameOrPrefix of [start, ...(names ?? [])]) checkName({ name: nameOrPrefix });
     const namespace = await this.#withNamespace(name, options, (found) => found);
     const call: SubscribersCall = [SUBSCRIBERS, namespace.id, kind, names ?? null, start];
     const localCounts = this.onCall(call);
-    const others = [...peers.all()].filter((peer) => this.#receivesMessagesOf(peer, namespace) && peers.isLive(peer));
+    const livePeers = [...peers.all()].filter(
+      (peer) => this.#receivesMessagesOf(peer, namespace) && peers.isLive(peer),
+    );
     const sums = new Map(localCounts);
-    for (const counts of await Promise.all(others.map((peer) => this.#ask(peer, call, options))))
-      for (const [counted, count] of counts) sums.set(counted, (sums.get(counted) ?? 0) + count);
+    for (const counts of await Promise.all(livePeers.map((peer) => this.#ask(peer, call, options))))
+      for (const [topicName, count] of counts) sums.set(topicName, (sums.get(topicName) ?? 0) + count);
     return sums;
   }
 
@@ -170,6 +173,9 @@ export class Channels implements ChannelService {
     this.#inbox.take(from, { after, bytes, deliver: () => this.#deliver(message) });
   }
 
+  /**
+   * A *run* is a list of consecutive messages on one channel. `take` queues one, and returns its number of receivers.
+   */
   #deliver(message: Published): void {
     for (const [namespace, isShard, name, bodies] of message[PUBLISHED_FIELD.runs]) {
       const channel: Channel = { kind: isShard ? 'shard' : 'channel', name };

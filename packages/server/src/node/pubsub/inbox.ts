@@ -33,15 +33,15 @@ export class Inbox {
   }
 
   take(from: NodeName, arrival: Arrival): void {
-    const waiting = this.#queues.get(from);
-    if (!waiting && this.#hasWritesOf(arrival)) {
+    const existingQueue = this.#queues.get(from);
+    if (!existingQueue && this.#hasWritesOf(arrival)) {
       arrival.deliver();
       return;
     }
-    const queue = waiting ?? { arrivals: [], bytes: 0 };
+    const queue = existingQueue ?? { arrivals: [], bytes: 0 };
     queue.arrivals.push({ ...arrival, untilMs: this.#clock.monotonicMs() + CHANNEL_LIMITS.waitingMsMax });
     queue.bytes += arrival.bytes;
-    if (!waiting) void this.#drain(from, queue);
+    if (!existingQueue) void this.#drain(from, queue);
     // Wake up `#drain`, which stops waiting for writes once the queue is full.
     else if (isFull(queue)) this.#appliedSequences.onProgress();
   }
@@ -61,6 +61,7 @@ export class Inbox {
   }
 
   #hasWritesOf({ after }: Arrival): boolean {
+    // The check is the same as for a listing with a session token. `() => true` exempts no store's writes from it.
     return this.#appliedSequences.isListingCovered(after, () => true);
   }
 }

@@ -12,6 +12,7 @@ export interface Group {
 }
 
 export interface SubscriberDependencies {
+  /** The node's message counters, which all subscribers update. */
   readonly figures: { delivered: number; dropped: number };
   /** Removes the subscriber from all its groups. */
   readonly onEnd: (subscriber: Subscriber) => void;
@@ -50,8 +51,8 @@ export class Subscriber {
   }
 
   #send(group: Group, delivery: Delivery): void {
-    const isTaken = this.groups.has(group) && this.sink.deliver(delivery);
-    this.#dependencies.figures[isTaken ? 'delivered' : 'dropped'] += delivery.bodies.length;
+    const isDelivered = this.groups.has(group) && this.sink.deliver(delivery);
+    this.#dependencies.figures[isDelivered ? 'delivered' : 'dropped'] += delivery.bodies.length;
   }
 
   /** Ends all of the client's subscriptions if it has lost the permission for any of them. */
@@ -79,10 +80,10 @@ export class Subscriber {
   }
 
   #check(client: PermissionCheck): void {
-    const isSame = client === this.#checked;
-    if (isSame && this.#unchecked.size === 0) return;
-    for (const { namespace, topic } of isSame ? this.#unchecked : this.groups)
-      for (const wanted of permissionsToSubscribe(namespace, topic)) client.checkAhead(wanted, this.#options);
+    const isSameIdentity = client === this.#checked;
+    if (isSameIdentity && this.#unchecked.size === 0) return;
+    for (const { namespace, topic } of isSameIdentity ? this.#unchecked : this.groups)
+      for (const permission of permissionsToSubscribe(namespace, topic)) client.checkAhead(permission, this.#options);
     this.#checked = client;
     this.#unchecked.clear();
   }

@@ -80,20 +80,20 @@ export class Subscriptions {
    * subscriptions has ended, so a whole connection is closed.
    * @throws RATE_LIMITED
    */
-  #makeRoomFor(namespace: NamespaceId, asking: Subscriber): void {
+  #makeRoomFor(namespace: NamespaceId, newSubscriber: Subscriber): void {
     const limitError = new MeridianError(
       'RATE_LIMITED',
       `This node has ${CHANNEL_LIMITS.subscriptionsMax} subscriptions, which is its limit, and this namespace has its share of them. End some, or use another node.`,
     );
-    const largest = [...this.#topics.values()].reduce((one, other) =>
+    const largestNamespace = [...this.#topics.values()].reduce((one, other) =>
       other.subscriptions > one.subscriptions ? other : one,
     );
     // Evict only from a namespace that has at least two more subscriptions. Otherwise two would keep evicting each
     // other.
-    if (largest.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw limitError;
-    const loser = largest.largestSubscriber;
-    if (loser === asking) throw limitError;
-    loser.fail(limitError);
+    if (largestNamespace.subscriptions <= (this.#topics.get(namespace)?.subscriptions ?? 0) + 1) throw limitError;
+    const evictedSubscriber = largestNamespace.largestSubscriber;
+    if (evictedSubscriber === newSubscriber) throw limitError;
+    evictedSubscriber.fail(limitError);
   }
 
   readonly #onEnd = (subscriber: Subscriber): void => {

@@ -87,7 +87,11 @@ export class Topics {
     return audience;
   }
 
-  /** @throws VALUE_TOO_LARGE */
+  /**
+   * Counts the subscribers of each topic in `names`, or of all topics if that is omitted. Only names with the prefix
+   * `start` are included.
+   * @throws VALUE_TOO_LARGE
+   */
   count({ kind, names, start }: CountRequest): readonly (readonly [name: string, subscriptions: number])[] {
     const groups = this.#groups[kind];
     const counts: (readonly [string, number])[] = [];
@@ -103,7 +107,7 @@ function patternBytesOf({ kind, name }: Topic): number {
   return kind === 'pattern' ? Math.max(PATTERN_BYTES_MIN, name.length) : 0;
 }
 
-/** @throws VALUE_TOO_LARGE */
+/** @throws VALUE_TOO_LARGE if one request would count the subscribers of too many topics */
 export function checkCounted(names: number): void {
   const { countedMax } = CHANNEL_LIMITS;
   if (names <= countedMax) return;

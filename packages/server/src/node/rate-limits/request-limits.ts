@@ -13,8 +13,8 @@ import type { ClientIdentity } from '../service/service.ts';
 import { LimitLog } from './limit-log.ts';
 
 /**
- * A ping reports a client's usage to the peers only once it adds up to a twentieth of what the client may use between two pings. Usage is
- * measured in time: 1,000 ms stand for the requests that the client may send in one second.
+ * Usage is measured in time: at a limit of 100 requests per second, one request uses 10 ms. A ping reports a client's
+ * usage to the peers only once it reaches this amount, a twentieth of what the client may use between two pings.
  */
 const REPORTED_MS_MIN = PING_MS / 20;
 /**
@@ -44,19 +44,29 @@ export class RequestLimiter implements service.RequestLimits {
     this.#log = new LimitLog(log);
   }
 
-  countAddress(address: string, count: number, counted?: number): LimitReached | undefined {
+  /**
+   * Charges `count` requests, and returns the limit if they exceed it. `alreadyCharged` of them were charged earlier: a
+   * batch is charged as one request before its size is known.
+   */
+  countAddress(address: string, count: number, alreadyCharged?: number): LimitReached | undefined {
     const { perAddress } = this.#limits;
-    return perAddress && this.#count('perAddress', perAddress, addressBlock(address), count, counted);
+    return perAddress && this.#count('perAddress', perAddress, addressBlock(address), count, alreadyCharged);
   }
 
-  countClient({ name, roles }: ClientIdentity, count: number, counted?: number): LimitReached | undefined {
+  countClient({ name, roles }: ClientIdentity, count: number, alreadyCharged?: number): LimitReached | undefined {
     const rate = rateOf(this.#limits, roles);
-    return rate && this.#count('perToken', rate, name, count, counted);
+    return rate && this.#count('perToken', rate, name, count, alreadyCharged);
   }
 
-  #count(limit: LimitName, rate: Rate, client: string, count: number, counted?: number): LimitReached | undefined {
+  #count(
+    limit: LimitName,
+    rate: Rate,
+    client: string,
+    count: number,
+    alreadyCharged?: number,
+  ): LimitReached | undefined {
     const buckets = limit === 'perAddress' ? this.#addresses : this.#clients;
-    const waitMs = buckets.take(client, rate, count, this.#clock.monotonicMs(), counted);
+    const waitMs = buckets.take(client, rate, count, this.#clock.monotonicMs(), alreadyCharged);
     return waitMs === 0 ? undefined : { ...rate, limit, client, waitMs };
   }
 

@@ -65,11 +65,12 @@ export class BackgroundScan {
 
   async #pass(): Promise<PassEnd> {
     const { catalog, clock } = this.#context;
-    const forMs = this.#isFirstScan ? FIRST_SCAN_FOR_MS : SCAN_FOR_MS;
-    await this.#scanSome(clock.monotonicMs() + forMs);
+    const budgetMs = this.#isFirstScan ? FIRST_SCAN_FOR_MS : SCAN_FOR_MS;
+    await this.#scanSome(clock.monotonicMs() + budgetMs);
     // Do not slow down if there may be quotas: only a scan returns the space of expired values to a quota.
     if (catalog.mayHaveQuotas) return {};
-    return { pace: { share: forMs / SCAN_EVERY_MS, pauseMsMax: OVERRUN_MAX * SCAN_EVERY_MS } };
+    // Pause long enough that the scan takes only this `share` of the time.
+    return { pace: { share: budgetMs / SCAN_EVERY_MS, pauseMsMax: OVERRUN_MAX * SCAN_EVERY_MS } };
   }
 
   get #isFirstScan(): boolean {
@@ -96,16 +97,17 @@ export class BackgroundScan {
       const id = this.#remainingNamespaces[0];
       if (id === undefined) return;
       const chunks = this.#context.storeChunks.of(id);
-      const placed = chunks?.list.at(this.#chunkIndex);
-      if (!chunks || !placed) {
+      const chunkEntry = chunks?.list.at(this.#chunkIndex);
+      if (!chunks || !chunkEntry) {
         this.#remainingNamespaces = this.#remainingNamespaces.slice(1);
         this.#chunkIndex = 0;
         continue;
       }
       this.#chunkIndex += 1;
-      if (!this.#isDue(placed)) continue;
+      if (!this.#isDue(chunkEntry)) continue;
       const leftMs = untilMs - this.#context.clock.monotonicMs();
-      await chunks.scan(placed.after, Math.max(0, leftMs));
+      // A chunk is identified by `after`, the last key of the previous chunk.
+      await chunks.scan(chunkEntry.after, Math.max(0, leftMs));
       if (this.#context.clock.monotonicMs() >= untilMs) return;
     }
   }

@@ -21,7 +21,7 @@ interface BeforeComparison extends ClaimReport {
   readonly lostDisks: ReadonlySet<StoreId>;
 }
 
-interface Compared extends BeforeComparison {
+interface CompletedComparison extends BeforeComparison {
   readonly store: StoreName;
   /**
    * How many bootstraps this store had started at the time of the comparison. A later bootstrap invalidates the
@@ -33,13 +33,14 @@ interface Compared extends BeforeComparison {
 /**
  * Lets the surviving stores converge on their claims about a lost store: the watermarks of how many of its writes they have
  * merged. Until their claims agree, records that contain its last writes cannot be garbage-collected.
- * The claims differ because no stream carries the last writes of a lost disk. After anti-entropy
- * comparisons with all peers, this store has every write that they have. It then raises its claims to
- * theirs, as far as is safe if the lost store should come back.
+ * Say store C dies after sending its writes up to 100 to A, but only up to 90 to B. No stream will bring B the rest.
+ * After anti-entropy comparisons with all peers, B has every write that they have. It then raises its claim towards
+ * 100, as far as is safe if C should come back.
+ * A store id is *lost* if the store has since taken another id, or was retired (declared lost by an operator).
  */
 export class ClaimsOfLostStores {
   readonly #context: Dependencies;
-  readonly #compared = new Map<StoreName, Compared>();
+  readonly #compared = new Map<StoreName, CompletedComparison>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -71,12 +72,12 @@ export class ClaimsOfLostStores {
   /** The claims that `store` had just before its last anti-entropy comparison with this store. */
   comparedAt = (store: StoreName): VersionVector | undefined => this.#lastCompared(store)?.claims;
 
-  #lastCompared(store: StoreName): Compared | undefined {
+  #lastCompared(store: StoreName): CompletedComparison | undefined {
     const compared = this.#compared.get(store);
     return compared?.bootstrapCount === this.#context.bootstrap.count ? compared : undefined;
   }
 
-  #others(): readonly StoreName[] {
+  #otherStores(): readonly StoreName[] {
     const { placement, self, catalog } = this.#context;
     const others = placement
       .allStores()
@@ -85,7 +86,7 @@ export class ClaimsOfLostStores {
   }
 
   /** Whether no store has this id any more, or the store was retired. */
-  #isLost(id: StoreId): boolean {
+  #isReplacedOrRetired(id: StoreId): boolean {
     const { peers, self, store, catalog } = this.#context;
     const name = storeNameOf(id);
     if (name === self.store) return id !== store.id;
@@ -101,7 +102,7 @@ export class ClaimsOfLostStores {
     const { peers, self, catalog } = this.#context;
     const name = storeNameOf(id);
     const isInLayout = name === self.store || peers.nodesOf(name).length > 0;
-    return isInLayout && !catalog.layout.isRetiredAndAway(name) && this.#isLost(id);
+    return isInLayout && !catalog.layout.isRetiredAndAway(name) && this.#isReplacedOrRetired(id);
   }
 
   #lostDisks(): ReadonlySet<StoreId> {
@@ -117,7 +118,7 @@ export class ClaimsOfLostStores {
   due(): readonly StoreName[] {
     const { peers, bootstrap, appliedSequences } = this.#context;
     if (!bootstrap.isBootstrapped()) return [];
-    const live = this.#others().flatMap((name) => {
+    const live = this.#otherStores().flatMap((name) => {
       const peer = peers.ofStore(name);
       return peer && peers.isLive(peer) && peer.isBootstrapped ? [peer] : [];
     });
@@ -132,21 +133,22 @@ export class ClaimsOfLostStores {
     const compared = this.#lastCompared(peer.storeName);
     if (!compared) return false;
     const claims = this.#claimsOfLost(peer);
-    const areLostSince = claims.some(([id]) => this.#isDiskLost(id) && !compared.lostDisks.has(id));
-    return !areLostSince && descends(compared.claims, new Map(claims));
+    const isDiskLostSinceComparison = claims.some(([id]) => this.#isDiskLost(id) && !compared.lostDisks.has(id));
+    return !isDiskLostSinceComparison && descends(compared.claims, new Map(claims));
   }
 
   #claimsOfLost({ applied }: Peer): readonly (readonly [StoreId, Sequence])[] {
-    return [...applied].filter(([id]) => this.#isLost(id));
+    return [...applied].filter(([id]) => this.#isReplacedOrRetired(id));
   }
 
   async #adoptClaims(): Promise<void> {
     const { store, bootstrap } = this.#context;
-    const others = this.#others();
+    const others = this.#otherStores();
     const compared = others.flatMap((name) => this.#lastCompared(name) ?? []);
     if (compared.length < others.length) return;
-    const adoptable = [...this.#claimsAfter(compared)].filter(([id]) => this.#isLost(id));
+    const adoptable = [...this.#claimsAfter(compared)].filter(([id]) => this.#isReplacedOrRetired(id));
     const bootstrapCount = bootstrap.count;
+    // In a replication position, `applied` is the claim, and `isFilled` means that no bootstrap from that id is needed.
     await changePositions(store, (view) =>
       adoptable
         .filter(([id, sequence]) => (view.position(id)?.applied ?? 0) < sequence && bootstrapCount === bootstrap.count)
@@ -155,7 +157,7 @@ export class ClaimsOfLostStores {
   }
 
   /** The claims that this store may adopt after anti-entropy comparisons with all other stores. */
-  #claimsAfter(compared: readonly Compared[]): VersionVector {
+  #claimsAfter(compared: readonly CompletedComparison[]): VersionVector {
     const { catalog, placement, self, appliedSequences } = this.#context;
     const highestClaims = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
     // For a disk that was gone before all comparisons began, this store has every surviving write. Take the highest
@@ -163,14 +165,15 @@ export class ClaimsOfLostStores {
     const lostDisks = [...highestClaims].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
     // A store that seems lost may come back with writes that no other store has. If this store claimed too much, it would drop
     // those writes as already seen. So raise a claim only to a sequence that, for every key held here, some replica has reached.
+    // If one key's replicas have reached at most 90, and another key's 100, the claim becomes 90.
     const placements = placementsOf(catalog.held());
     const holders = [...compared, { store: self.store, claims: appliedSequences.allClaims() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);
     // A store that left in an online layout change has handed over all its keys, and never comes back with data. The
     // comparisons have copied all its writes here, so take the highest claim of any peer about it.
     // That is unsafe in two cases: a retired store may still return with some of those writes, or the layout
-    // was never changed online. Then raise the claim only to a sequence that, for every key held here, some
-    // other replica has reached. Keys with no other replica are ignored.
+    // was never changed online (`epoch` is 0). Then raise the claim only to a sequence that, for every key held here,
+    // some other replica has reached. Keys with no other replica are ignored.
     const { hasRetired, epoch } = catalog.layout;
     const claimsOfPeers =
       hasRetired || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : highestClaims;

@@ -58,7 +58,10 @@ interface Counts {
   /** The number of records that were sent to the peers and changed something there. */
   sent: number;
   received: number;
-  /** The number of undecided proposals of the peers that this store has not accepted, because it has promised a higher ballot. */
+  /**
+   * The number of undecided Paxos proposals of the peers that this store has not accepted, because it has promised a
+   * higher ballot.
+   */
   refused: number;
   /** How often a peer lacked records and could not confirm that its data is complete. */
   inconclusive: number;
@@ -109,20 +112,22 @@ export class StoreComparison implements ComparisonService {
         : [(await this.#namespaces.find(namespaceName, options)).id];
     const stores = placement
       .allStores()
-      .filter(({ name, region: of }) => name !== self.store && (region === undefined || of === region));
+      .filter(
+        ({ name, region: storeRegion }) => name !== self.store && (region === undefined || storeRegion === region),
+      );
     const counts = noCounts();
-    const missed: StoreName[] = [];
+    const unreachableStores: StoreName[] = [];
     let failure: unknown;
     for (const { name } of stores) {
       try {
         await this.#compareStore(name, ids, counts, { ...options, spotCheckAgeMs: 0 });
       } catch (error) {
-        if (isUnreachable(error)) missed.push(name);
+        if (isUnreachable(error)) unreachableStores.push(name);
         else failure ??= error;
       }
     }
     if (failure !== undefined) throw failure;
-    if (missed.length > 0) throw notReached(missed);
+    if (unreachableStores.length > 0) throw notReached(unreachableStores);
     return {
       partitionsCompared: counts.compared.size,
       partitionsDifferent: counts.different.size,
@@ -138,7 +143,7 @@ export class StoreComparison implements ComparisonService {
    */
   async compareWith(store: StoreName, options: RequestOptions, mayRecheck: boolean): Promise<void> {
     const { missedDeletes, peers, storeChunks } = this.#context;
-    const [counts, before] = [noCounts(), missedDeletes.state];
+    const [counts, missedDeletesBefore] = [noCounts(), missedDeletes.state];
     const wasBootstrapped = peers.ofStore(store)?.isBootstrapped;
     await this.#compareStore(
       store,
@@ -148,7 +153,7 @@ export class StoreComparison implements ComparisonService {
       mayRecheck,
     );
     // After a conclusive comparison, this store has caught up on any deletes that it had missed and the peer had seen.
-    if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.settle(store, before);
+    if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.settle(store, missedDeletesBefore);
   }
 
   /**
@@ -205,8 +210,8 @@ export class StoreComparison implements ComparisonService {
     const shared = withSomePartition(catalog.held(), (namespace, partition) =>
       [self.store, storeName].every((store) => catalog.isPartitionHeldBy(store, namespace, partition)),
     );
-    const kept = new Set([CATALOG_NAMESPACE, ...shared.map(({ id }) => id)]);
-    return ids.filter((id) => kept.has(id));
+    const sharedIds = new Set([CATALOG_NAMESPACE, ...shared.map(({ id }) => id)]);
+    return ids.filter((id) => sharedIds.has(id));
   }
 
   async #compareNamespace(run: Run, id: NamespaceId, mayRecheck: boolean): Promise<void> {
@@ -229,20 +234,21 @@ export class StoreComparison implements ComparisonService {
   async #compareKeys(run: Run, range: DigestRange): Promise<void> {
     const { store, calls } = this.#context;
     const { requestId, timeoutMs } = run.options;
+    // The range excludes the key `after` and includes `upTo`. `above` returns the smallest key above a given one.
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : above(range.upTo);
     for (let from: RecordKey | undefined = above(range.after); from !== undefined; ) {
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
       const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
-      const mine = await store.scan(from, to, PAGE).catch(asMeridianError);
+      const localRows = await store.scan(from, to, PAGE).catch(asMeridianError);
       // The two pages may end at different keys. Compare only up to the earlier end, and continue from there.
-      const boundary = least(
-        mine.isComplete ? undefined : mine.rows.at(-1)?.key,
+      const boundary = lowerKey(
+        localRows.isComplete ? undefined : localRows.rows.at(-1)?.key,
         theirsComplete ? undefined : theirRows.at(-1)?.[ROW_FIELD.key],
       );
       const isWithin = (key: RecordKey): boolean => boundary === undefined || compareKeys(key, boundary) <= 0;
-      const theirs = new Map(theirRows.filter(([key]) => isWithin(key)));
-      const rows = mine.rows.filter(({ key }) => isWithin(key));
-      await this.#exchange(run, rows, theirs);
+      const peerFingerprints = new Map(theirRows.filter(([key]) => isWithin(key)));
+      const rows = localRows.rows.filter(({ key }) => isWithin(key));
+      await this.#exchange(run, rows, peerFingerprints);
       from = boundary && above(boundary);
     }
   }
@@ -268,16 +274,16 @@ export class StoreComparison implements ComparisonService {
   /** Fetches the records that differ, merges them here, and sends the result back. */
   async #exchange(
     { peer, counts, options }: Run,
-    mine: readonly StoredRow[],
-    theirs: Map<RecordKey, Uint8Array>,
+    localRows: readonly StoredRow[],
+    peerFingerprints: Map<RecordKey, Uint8Array>,
   ): Promise<void> {
     const { catalog, calls, localStore, hashes } = this.#context;
     const toSend: RecordKey[] = [];
     const toFetch: RecordKey[] = [];
     const missingThere: RecordKey[] = [];
-    for (const { key, record } of mine) {
-      const fingerprint = theirs.get(key);
-      theirs.delete(key);
+    for (const { key, record } of localRows) {
+      const fingerprint = peerFingerprints.get(key);
+      peerFingerprints.delete(key);
       if (!catalog.isHeldBy(peer.storeName, key)) continue;
       if (fingerprint && sameBytes(fingerprint, fingerprintOf(record, hashes))) continue;
       // Skip a corrupt record. `CorruptRecords` replaces it, and it must not block the comparison of other keys.
@@ -285,7 +291,7 @@ export class StoreComparison implements ComparisonService {
       if (fingerprint) toFetch.push(key);
       (fingerprint ? toSend : missingThere).push(key);
     }
-    for (const key of theirs.keys()) if (catalog.isHeldHere(key)) toFetch.push(key);
+    for (const key of peerFingerprints.keys()) if (catalog.isHeldHere(key)) toFetch.push(key);
     const checked = await this.#missingRows.onMissingAt(peer, missingThere, options);
     toSend.push(...checked.toSend);
     if (!checked.isConclusive) counts.inconclusive += 1;
@@ -301,16 +307,16 @@ export class StoreComparison implements ComparisonService {
       const { changed } = await localStore.merge(rows.map(([key, bytes]) => ({ key, bytes })));
       counts.received += changed.length;
       fetched = new Map(rows);
-      const taken = new Set(changed.map(({ key }) => key));
+      const changedKeys = new Set(changed.map(({ key }) => key));
       await this.#missingRows.onMissingHere(
         peer,
-        rows.filter(([key]) => theirs.has(key) && !taken.has(key)),
+        rows.filter(([key]) => peerFingerprints.has(key) && !changedKeys.has(key)),
         options,
       );
       // Count the peer's undecided Paxos proposals that this store has still not accepted after the merge.
       const undecided = rows.filter(([, bytes]) => isUndecided(bytes));
-      const own = undecided.length > 0 ? await localStore.readAllBytes(undecided.map(([key]) => key)) : [];
-      counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(own[at], bytes)).length;
+      const localRegisters = undecided.length > 0 ? await localStore.readAllBytes(undecided.map(([key]) => key)) : [];
+      counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(localRegisters[at], bytes)).length;
     }
     // A store that is being bootstrapped gets all rows from the streams.
     const found = peer.isBootstrapped ? await localStore.readAllBytes(toSend) : [];
@@ -355,8 +361,8 @@ export async function compareInBootstrap(
  * Whether the row is worth sending to the peer. A row that was merged from the peer's row is often
  * identical to it, and need not be sent back.
  */
-function differsFromPeer(mine: Uint8Array, theirs: Uint8Array | undefined): boolean {
-  return !theirs || !sameBytes(mine, theirs);
+function differsFromPeer(localRow: Uint8Array, peerRow: Uint8Array | undefined): boolean {
+  return !peerRow || !sameBytes(localRow, peerRow);
 }
 
 function isUndecided(row: Uint8Array): boolean {
@@ -365,9 +371,10 @@ function isUndecided(row: Uint8Array): boolean {
   return accepted !== committed;
 }
 
-function hasAcceptedLess(mine: Uint8Array | undefined, theirs: Uint8Array): boolean {
-  const [own, other] = [mine, theirs].map((row) => row && decodeBallots(row).accepted);
-  return other !== undefined && (!own || compareBallots(own, other) < 0);
+/** Whether the peer's register has accepted a higher ballot than the local one. */
+function hasAcceptedLess(localRow: Uint8Array | undefined, peerRow: Uint8Array): boolean {
+  const [localBallot, peerBallot] = [localRow, peerRow].map((row) => row && decodeBallots(row).accepted);
+  return peerBallot !== undefined && (!localBallot || compareBallots(localBallot, peerBallot) < 0);
 }
 
 function noCounts(): Counts {
@@ -391,7 +398,7 @@ function noResponseError({ node }: Peer): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { node });
 }
 
-function least(left: RecordKey | undefined, right: RecordKey | undefined): RecordKey | undefined {
+function lowerKey(left: RecordKey | undefined, right: RecordKey | undefined): RecordKey | undefined {
   if (left === undefined || right === undefined) return left ?? right;
   return compareKeys(left, right) <= 0 ? left : right;
 }

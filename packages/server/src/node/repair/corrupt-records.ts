@@ -19,8 +19,8 @@ const REPLACE_EVERY_MS = 5_000;
 const FETCH_TIMEOUT_MS = 10_000;
 /**
  * How long a corrupt Paxos register waits before it is replaced by the copies of the other replicas. The corruption has
- * erased the promises that this replica made, and a running Paxos round may rely on them. Once such a round has ended,
- * the other replicas know all that matters of it. So the wait must outlast every round that was running at the time.
+ * erased the promises that this replica made, and a running Paxos round may rely on them. Once a round has ended,
+ * its outcome is safe with the other replicas. So the wait must outlast every round that was running at the time.
  */
 const REGISTER_WAIT_MS = 5 * 60_000;
 
@@ -32,13 +32,13 @@ export class CorruptRecords {
   readonly #foundAtMs = new Map<RecordKey, number>();
   #unrepairedAtMs = 0;
 
-  constructor(context: Dependencies, reportedMs: number) {
+  constructor(context: Dependencies, reportForMs: number) {
     this.#context = context;
     this.job = new Job(context, {
       name: 'damaged-records',
       everyMs: () => REPLACE_EVERY_MS,
       retryMs: { min: REPLACE_EVERY_MS, max: 2 * REPLACE_EVERY_MS },
-      onCheck: () => this.#expireReport(reportedMs),
+      onCheck: () => this.#expireReport(reportForMs),
       isDue: () => this.#foundAtMs.size > 0,
       pass: () => this.#replaceEach(),
       backlog: () => this.#foundAtMs.size,
@@ -59,11 +59,11 @@ export class CorruptRecords {
     );
   }
 
-  /** Resets the metric of recent corruption once all records have been repaired for `reportedMs`. */
-  #expireReport(reportedMs: number): void {
+  /** Resets the metric of recent corruption once all records have been repaired for `reportForMs`. */
+  #expireReport(reportForMs: number): void {
     const { clock, metrics } = this.#context;
     if (this.#foundAtMs.size > 0) this.#unrepairedAtMs = clock.monotonicMs();
-    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.recordsCorruptRecently = 0;
+    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportForMs) metrics.recordsCorruptRecently = 0;
   }
 
   /**
@@ -137,6 +137,7 @@ function decide(
   };
   const rules: MergeRules = {
     wallMs,
+    // These rules make the merge keep everything in `rows`, as in a bootstrap, and drop nothing as already deleted.
     isBootstrap: true,
     takesAll: true,
     addChosen: (_key, state) => state,

@@ -22,15 +22,15 @@ export class CorruptStore {
   #unrepairedAtMs = 0;
 
   /** `restart` restarts the node with a salvaged store. See `NodeOptions.onStoreCorrupt`. */
-  constructor(context: Dependencies, restart: () => void, reportedMs: number) {
+  constructor(context: Dependencies, restart: () => void, reportForMs: number) {
     this.#context = context;
     this.#restart = restart;
     const { store, lostKeys, bootstrap } = context;
     this.job = new Job(context, {
       name: 'damaged-files',
-      onCheck: () => (store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#expireReport(reportedMs)),
+      onCheck: () => (store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#expireReport(reportForMs)),
       isDue: () => !store.corruptFiles && lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped(),
-      pass: () => this.#end(),
+      pass: () => this.#finishRecovery(),
     });
   }
 
@@ -55,12 +55,12 @@ export class CorruptStore {
     return !(stage === 'filled' || (stage === 'filling' && bootstrap.isBootstrapped())) || lostKeys.hasAny;
   }
 
-  /** Resets the metric of corrupt files once the store has been repaired for `reportedMs`. */
-  #expireReport(reportedMs: number): void {
+  /** Resets the metric of corrupt files once the store has been repaired for `reportForMs`. */
+  #expireReport(reportForMs: number): void {
     const { clock, metrics } = this.#context;
     if (metrics.filesCorrupt === 0) return;
     if (this.#isUnrepaired) this.#unrepairedAtMs = clock.monotonicMs();
-    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.filesCorrupt = 0;
+    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportForMs) metrics.filesCorrupt = 0;
   }
 
   #onCorruption(files: readonly string[]): void {
@@ -84,7 +84,7 @@ export class CorruptStore {
    * because they had no other replica. That is known only after the bootstrap: the namespace definitions
    * determine where the replicas are, and they may have been lost too.
    */
-  async #end(): Promise<void> {
+  async #finishRecovery(): Promise<void> {
     const { lostKeys, catalog, log } = this.#context;
     const { salvage } = lostKeys;
     if (!salvage) return;

@@ -1,4 +1,5 @@
 // The first step of anti-entropy: compares digests of key ranges with a peer, to find the ranges in which the two stores differ.
+// A range excludes the key `after`, and includes the key `upTo`.
 
 import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
 import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
@@ -60,8 +61,8 @@ export async function* differingIn(
   const { spotCheckAgeMs: ageMs } = options;
   if (ageMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(range.after), ageMs);
   const extras: Extras = ageMs !== undefined && peer.isStoreShared ? [[EXTRA.spotCheck, ageMs]] : [];
-  for await (const large of compare(context, peer, range, CHUNKS_PER_DIGEST, options, extras))
-    yield* compare(context, peer, large, 1, options);
+  for await (const coarseRange of compare(context, peer, range, CHUNKS_PER_DIGEST, options, extras))
+    yield* compare(context, peer, coarseRange, 1, options);
 }
 
 /**
@@ -74,27 +75,28 @@ export async function* differingForLonger(
   range: DigestRange,
   options: ComparisonOptions,
 ): AsyncGenerator<DigestRange> {
-  const found: DigestRange[] = [];
+  const ranges: DigestRange[] = [];
   for await (const differing of differingIn(context, peer, range, options)) {
-    const before = found.at(-1);
-    if (before?.upTo === differing.after) found[found.length - 1] = { ...differing, after: before.after };
-    else found.push(differing);
+    const previousRange = ranges.at(-1);
+    if (previousRange?.upTo === differing.after)
+      ranges[ranges.length - 1] = { ...differing, after: previousRange.after };
+    else ranges.push(differing);
   }
-  if (found.length === 0) return;
+  if (ranges.length === 0) return;
   await sleep(context.clock, REPLICATED_MS);
-  for (const differing of found) yield* compare(context, peer, differing, 1, options);
+  for (const differing of ranges) yield* compare(context, peer, differing, 1, options);
 }
 
 async function* compare(
   context: Dependencies,
   peer: Peer,
   { after, upTo }: DigestRange,
-  chunksJoined: number,
+  chunksPerDigest: number,
   options: ComparisonOptions,
   firstExtras: Extras = [],
 ): AsyncGenerator<DigestRange> {
   const { store, storeChunks } = context;
-  const keys = chunksJoined * storeChunks.chunkKeys;
+  const keys = chunksPerDigest * storeChunks.chunkKeys;
   const pair = pairWith(context, peer.storeName);
   for (let rangeStart = after; rangeStart !== upTo; ) {
     const call = [DIGESTS, rangeStart, upTo, keys] as const;
@@ -158,6 +160,7 @@ export async function handleDigestsCall(
   return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
 }
 
+/** Restricts digests to the keys that both this store and `other` hold. */
 function pairWith(context: Dependencies, other: StoreName): StorePair {
   const { storeChunks, catalog, hashes } = context;
   return {
@@ -169,13 +172,18 @@ function pairWith(context: Dependencies, other: StoreName): StorePair {
 
 /**
  * Returns the chunks (runs of adjacent keys) that cover a key range, with their digests brought up to
- * date. If that takes longer than `forMs`, stops early, at the next chunk whose last key belongs on
+ * date. If that takes longer than `timeLimitMs`, stops early, at the next chunk whose last key belongs on
  * both stores. The returned `upTo` is the end of the covered range.
  */
-async function readChunks(context: Dependencies, { after, upTo }: DigestRange, forMs: number, { isShared }: StorePair) {
+async function readChunks(
+  context: Dependencies,
+  { after, upTo }: DigestRange,
+  timeLimitMs: number,
+  { isShared }: StorePair,
+) {
   const { clock, storeChunks } = context;
   let workingSinceMs = clock.monotonicMs();
-  const untilMs = workingSinceMs + forMs;
+  const untilMs = workingSinceMs + timeLimitMs;
   const chunks: Chunk[] = [];
   const namespaceChunks = storeChunks.of(namespaceIdOf(after));
   if (!namespaceChunks) return { chunks, upTo };

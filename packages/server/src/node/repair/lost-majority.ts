@@ -23,19 +23,21 @@ type Dependencies = ClusterView &
 const FRESH_PINGS_MS_MAX = 10_000;
 
 /**
- * Determines whether this store has lost its data together with a majority. Call this when a bootstrap has read
- * its peers, and before it adopts their claims. Of several such stores, the first to reach this point sees that
- * the others are still empty or older, and the others learn of the loss from it.
+ * Records a loss if this store and enough others to form a majority have lost their data. Say two of three replicas
+ * get new disks: a write that only those two had acknowledged is gone. The first of the two to get here sees that the
+ * other is still empty, and records the loss. The other learns of it from the first.
+ * Call this when a bootstrap has read its peers, and before it adopts their claims.
  * @throws if the result cannot be determined yet, or cannot be written; the bootstrap must then retry
  */
 export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
+  // The store is empty, and once had data. The stores of a new cluster are empty too, but have lost nothing.
   const isEmptied =
     lacksFormerData(context) &&
     (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context) || (await haveVotedBefore(context)));
   if (isEmptied) {
-    const unreported = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
-    if (unreported) throw notKnownYet();
+    const peerWithoutReport = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
+    if (peerWithoutReport) throw notKnownYet();
     const stores = emptyStores(context);
     // A corrupt store already knows which of its keys without another replica it has lost: see `LostKeys`.
     const namespaces = namespacesWhere(
@@ -45,6 +47,7 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
     if (namespaces.length > 0) await losses.add(stores, namespaces);
   }
   if (isEmptied || bootstrap.rollback) await recordOlderMajority(context, isEmptied);
+  // `currentUpTo` is set only during a refill.
   if (lacksFormerData(context) || bootstrap.currentUpTo !== undefined) await recordLastCopyLost(context);
   await losses.save();
 }
@@ -85,12 +88,14 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
 /** Records a loss for the keys whose majority is lost only if the rolled-back (older) disks are counted too. */
 async function recordOlderMajority(context: Dependencies, isEmptied: boolean): Promise<void> {
   const { peers, losses, self } = context;
-  const seen = seenByAny(context);
-  if (!isEmptied && !olderStores(context, seen).includes(self.store)) return;
+  const highestSeenSequences = seenByAny(context);
+  if (!isEmptied && !olderStores(context, highestSeenSequences).includes(self.store)) return;
   // The loss that there would be if the peers `suspects` had older disks too.
   const lossWith = (suspects: readonly Peer[]) => {
     const empty = emptyStores(context).filter((name) => isEmptied || name !== self.store);
-    const stores = [...new Set([...empty, ...olderStores(context, seen), ...suspects.map((peer) => peer.storeName)])];
+    const stores = [
+      ...new Set([...empty, ...olderStores(context, highestSeenSequences), ...suspects.map((peer) => peer.storeName)]),
+    ];
     // If a key's only replica was rolled back, that counts as a loss only in a strong namespace, whose versions serve
     // as fencing tokens and would go backwards.
     const isLost = (replicas: readonly Replica[], isStrong: boolean): boolean =>
@@ -98,15 +103,15 @@ async function recordOlderMajority(context: Dependencies, isEmptied: boolean): P
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
   };
   const live = otherStores(context).filter((peer) => peers.isLive(peer));
-  const suspects = live.filter((peer) => !peer.isBootstrapped || seemsOlder(peer, seen));
+  const suspects = live.filter((peer) => !peer.isBootstrapped || seemsOlder(peer, highestSeenSequences));
   if (lossWith(suspects).namespaces.length === 0) return;
   await untilReported(context, () => suspects);
-  // A peer that has not detected its rollback yet will do so when it receives a report from the store that
-  // has seen more. Each would then assume that it is the only rolled-back store.
-  const unaware = suspects.filter((peer) => seemsOlder(peer, seen));
+  // Wait for peers that seem older but have not detected it yet. They will, once a report shows them the writes that
+  // they lack. Without the wait, each store would check in turn, and take itself for the only rolled-back one.
+  const unaware = suspects.filter((peer) => seemsOlder(peer, highestSeenSequences));
   if (unaware.length > 0 && lossWith(unaware).namespaces.length > 0) throw notKnownYet();
   const lost = lossWith([]);
-  if (lost.namespaces.length > 0) await losses.add(lost.stores, lost.namespaces, true);
+  if (lost.namespaces.length > 0) await losses.add(lost.stores, lost.namespaces, /* isRollback */ true);
 }
 
 function otherStores({ peers }: Dependencies): readonly Peer[] {
@@ -128,18 +133,18 @@ function emptyStores(context: Dependencies): readonly StoreName[] {
  */
 async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   const { catalog } = context;
-  const agreed = catalog.layout.latest?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
-  const areMost = (): boolean =>
-    2 * emptyStores(context).filter((name) => agreed.includes(name)).length > agreed.length;
-  if (!areMost()) return false;
+  const agreedStores = catalog.layout.latest?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+  const areEmptyStoresMajority = (): boolean =>
+    2 * emptyStores(context).filter((name) => agreedStores.includes(name)).length > agreedStores.length;
+  if (!areEmptyStoresMajority()) return false;
   await untilReported(context, () => emptyPeers(context));
-  return areMost();
+  return areEmptyStoresMajority();
 }
 
 /** Waits until each of these peers has sent a report after this call. */
-async function untilReported({ clock }: Dependencies, awaited: () => readonly Peer[]): Promise<void> {
+async function untilReported({ clock }: Dependencies, awaitedPeers: () => readonly Peer[]): Promise<void> {
   const sinceMs = clock.monotonicMs();
-  const areFresh = (): boolean => awaited().every(({ reportedAtMs }) => reportedAtMs > sinceMs);
+  const areFresh = (): boolean => awaitedPeers().every(({ reportedAtMs }) => reportedAtMs > sinceMs);
   if (!(await isDoneWithin(clock, FRESH_PINGS_MS_MAX, areFresh))) throw notKnownYet();
 }
 
@@ -164,9 +169,10 @@ function namespacesWhere(
   { catalog, self }: Dependencies,
   areLost: (replicas: readonly Replica[], isStrong: boolean) => boolean,
 ): readonly NamespaceId[] {
-  const isLost = (deciding: readonly Replica[], isStrong: boolean): boolean => {
-    // While two layouts decide together, only the old replicas are sure to have the earlier writes.
-    const replicas = catalog.quorum(deciding).layouts?.[0] ?? deciding;
+  const isLost = (quorumReplicas: readonly Replica[], isStrong: boolean): boolean => {
+    // During a layout change, a quorum may need both the old replicas (`layouts[0]`) and the new ones. Only the old
+    // replicas are sure to have the earlier writes.
+    const replicas = catalog.quorum(quorumReplicas).layouts?.[0] ?? quorumReplicas;
     return replicas.some(({ store }) => store === self.store) && areLost(replicas, isStrong);
   };
   const lost = withSomePartition(catalog.held(), (namespace, partition) =>

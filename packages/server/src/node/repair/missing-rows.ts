@@ -24,12 +24,12 @@ interface Checked {
 }
 
 /**
- * Handles a record that anti-entropy finds in only one of two stores, although the other claims to have merged it.
- * Either the key was deleted and its tombstone garbage-collected, or the other store has lost the row.
- * No replica removes a tombstone before all replicas have merged it. A store is *current* if it cannot have missed a
- * tombstone, as it could while it was retired (declared lost) or rolled back. So if a store that has always been
- * current has a live value, the key was not deleted: the other store has lost the row. The value is kept, and the other
- * store is reported as incomplete. Only a store that may have missed deletes removes its value instead.
+ * Handles a record that anti-entropy finds in store A but not in store B, although B claims to have merged it.
+ * Either the key was deleted and B has garbage-collected the tombstone, or B has lost the row.
+ * - Normally A is *current*: it has missed no tombstone, because none is removed before all replicas have merged it.
+ *   If A has a live value, the key was not deleted. The value is kept, and B is reported as *incomplete*.
+ * - If A was retired (declared lost) or rolled back, it may have missed the delete. Then A removes its value.
+ * An `Absence` is B's response: its store `id`, the `keys` that it lacks, and its `claims`.
  */
 export class MissingRows {
   readonly #context: Dependencies;
@@ -47,12 +47,13 @@ export class MissingRows {
   async onMissingAt(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<Checked> {
     if (keys.length === 0) return { toSend: keys, isConclusive: true };
     const absence = await this.#absentRecords.ask(peer, keys, options);
+    // A peer sends no claims if it cannot confirm that its data is complete.
     if (absence.claims.size === 0) return { toSend: keys, isConclusive: false };
     const isKnownIncomplete = this.#context.incompleteStores.has(absence.id);
     const removed = isKnownIncomplete ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
-    const merged = await this.#mergedBy(absence);
+    const merged = await this.#mergedYetAbsentAtPeer(absence);
     await this.#removeCopiedInRefill([...merged.keys()], options);
-    if (!isKnownIncomplete && this.#lostAmong(merged, peer).length > 0)
+    if (!isKnownIncomplete && this.#keysLostByPeer(merged, peer).length > 0)
       await this.#reportIfLost(peer, absence, options);
     return { toSend: keys.filter((key) => !removed.has(key) && !merged.has(key)), isConclusive: true };
   }
@@ -88,13 +89,15 @@ export class MissingRows {
   async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
     const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
     if (bootstrap.mayHaveMissedDeletes) return this.#absentRecords.remove(keys, claims);
-    const found = await localStore.readAllBytes(keys);
-    // A row that is left over from an earlier layout never receives a tombstone.
+    const localRecords = await localStore.readAllBytes(keys);
+    // Even a current store may have no tombstone for two kinds of rows, so these are removed in any case: leftovers of
+    // an earlier layout, and values that the peer may have removed as expired.
     const isExempt = (key: RecordKey, at: number): boolean =>
-      !catalog.isHeldHere(key) || this.#mayHaveExpired(found[at]);
-    const exempt = await this.#absentRecords.remove(keys.filter(isExempt), claims);
-    const outdated = await this.#absentRecords.remove(keys, meet(claims, missedDeletes.upTo(storeName)));
-    return new Set([...exempt, ...outdated]);
+      !catalog.isHeldHere(key) || this.#mayHaveExpired(localRecords[at]);
+    const removedExemptKeys = await this.#absentRecords.remove(keys.filter(isExempt), claims);
+    // `missedDeletes.upTo` covers the writes whose deletion this store may have missed. `meet` takes the minimum.
+    const removedOutdatedKeys = await this.#absentRecords.remove(keys, meet(claims, missedDeletes.upTo(storeName)));
+    return new Set([...removedExemptKeys, ...removedOutdatedKeys]);
   }
 
   /**
@@ -104,12 +107,13 @@ export class MissingRows {
    */
   async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { bootstrap, peers, store } = this.#context;
+    // This store's sequence when the refill started, or `undefined` if there is no refill.
     const { currentUpTo } = bootstrap;
     if (currentUpTo === undefined) return;
     const rows = await Promise.all(keys.map((key) => store.getRow(key))).catch(asMeridianError);
-    const copied = rows.flatMap((row) => (row && row.sequence > currentUpTo ? row.key : []));
+    const keysCopiedInRefill = rows.flatMap((row) => (row && row.sequence > currentUpTo ? row.key : []));
     const sources = peers.otherStores().flatMap(([name]) => (peers.isStoreLive(name) && peers.ofStore(name)) || []);
-    await this.#absentRecords.removeCopied(sources, copied, options);
+    await this.#absentRecords.removeCopied(sources, keysCopiedInRefill, options);
   }
 
   /**
@@ -121,6 +125,7 @@ export class MissingRows {
     const retired = this.#context.catalog.layout.latest?.retired ?? [];
     if (retired.length === 0 || !bytes || isRegisterBytes(bytes) || !isReadable(bytes)) return false;
     const { vector, siblings, changes: table } = decodeRecord(bytes);
+    // The CRDT entries of the whole key. A TTL entry `isImplied` if it is only the default, which no client has set.
     const changes = table?.ofKey ?? [];
     const writers = new Set([...vector.keys()].map(storeNameOf));
     const hasEntryBefore = (ms: number): boolean => [...siblings, ...changes].some(({ timeMs }) => timeMs <= ms);
@@ -131,16 +136,21 @@ export class MissingRows {
   }
 
   /** The local records that the peer lacks although it has merged all their writes. */
-  async #mergedBy({ keys, claims }: Absence): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
-    const found = await this.#context.localStore.readAllBytes(keys);
+  async #mergedYetAbsentAtPeer({ keys, claims }: Absence): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
+    const localRecords = await this.#context.localStore.readAllBytes(keys);
     const isMerged = (bytes: Uint8Array): boolean =>
       !isRegisterBytes(bytes) && isReadable(bytes) && descends(claims, decodeVector(bytes));
-    return new Map(keys.flatMap((key, at) => (found[at] && isMerged(found[at]) ? [[key, found[at]] as const] : [])));
+    return new Map(
+      keys.flatMap((key, at) =>
+        localRecords[at] && isMerged(localRecords[at]) ? [[key, localRecords[at]] as const] : [],
+      ),
+    );
   }
 
   /** The live values whose delete this store could not have missed. */
-  #lostAmong(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
+  #keysLostByPeer(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
     const { catalog, missedDeletes, status } = this.#context;
+    // A store that does not count in quorums, as during a bootstrap, cannot judge its peers.
     if (!status.isCounted) return [];
     // The witnesses are the stores that may have removed tombstones which this store never saw.
     const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isRetiredAndAway(name));
@@ -156,6 +166,7 @@ export class MissingRows {
    */
   #isLive(bytes: Uint8Array, { promisedPastMs }: Peer): boolean {
     const { clusterClock, store } = this.#context;
+    // `pastMs` is this store's promise, and `ahead.pastMs` an earlier one, given while the clock ran ahead.
     const { pastMs, ahead } = recordedPromise(store);
     const expiredUpToMs = Math.max(clusterClock.wallMs(), pastMs, ahead.pastMs, promisedPastMs);
     return (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) > expiredUpToMs;
@@ -163,9 +174,9 @@ export class MissingRows {
 
   /**
    * Reports the peer as incomplete if it has really lost rows.
-   * This store may be outdated without knowing it. If it was retired, it receives no more of the peer's
-   * stream, and if it was rolled back, the peer has more of its writes. So before it reports a loss, it
-   * must have every write of these two stores that the peer had.
+   * This store may have missed a delete without knowing it. If it was retired, it lacks the peer's latest writes. If it
+   * was rolled back, it lacks some of its own. So it first waits until it has all writes of both stores that the peer
+   * has claimed (`ofBoth`).
    */
   async #reportIfLost(peer: Peer, absence: Absence, { timeoutMs }: RequestOptions): Promise<void> {
     const { appliedSequences, incompleteStores, log, self, store } = this.#context;
@@ -173,9 +184,9 @@ export class MissingRows {
     const isCaughtUp = (): boolean => descends(appliedSequences.allClaims(), ofBoth);
     if (!(await appliedSequences.wait(isCaughtUp, timeoutMs / 2))) return;
     const { id } = store;
-    const merged = await this.#mergedBy(absence);
+    const merged = await this.#mergedYetAbsentAtPeer(absence);
     await store.shared?.refresh().catch(asMeridianError);
-    const [lost] = this.#lostAmong(merged, peer);
+    const [lost] = this.#keysLostByPeer(merged, peer);
     if (lost === undefined || store.id !== id || !isCaughtUp()) return;
     log.error(
       { event: 'store.peer_incomplete', store: absence.id, namespaceId: namespaceIdOf(lost) },

@@ -11,42 +11,50 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses' | 'peers' | 'store'>;
 
 /**
- * For each store id, the highest sequence that any store has merged. Omits the disks that an operator has accepted as
- * lost.
+ * For each store id, the highest sequence that any store has merged. Omits fenced disks, which an operator has
+ * accepted as lost.
  */
 export function seenByAny({ appliedSequences, losses, peers }: Dependencies): VersionVector {
   const witnesses = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isFenced);
-  const seen = witnesses.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
-  return new Map([...seen].filter(([id]) => !losses.isStoreFenced(id)));
+  const highestSeen = witnesses.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
+  return new Map([...highestSeen].filter(([id]) => !losses.isStoreFenced(id)));
 }
 
 /** The stores that have come back with an older disk, and have not caught up yet. This store may be among them. */
-export function olderStores({ bootstrap, peers, store }: Dependencies, seen: VersionVector): readonly StoreName[] {
-  const ifOlder = (id: StoreId | undefined, reported: AnnouncedRollback | undefined): readonly StoreName[] => {
-    if (!id || !reported) return [];
+export function olderStores(
+  { bootstrap, peers, store }: Dependencies,
+  highestSeen: VersionVector,
+): readonly StoreName[] {
+  const nameIfOlder = (
+    id: StoreId | undefined,
+    rollbackReport: AnnouncedRollback | undefined,
+  ): readonly StoreName[] => {
+    if (!id || !rollbackReport) return [];
     // A store that suspects a rollback reports whether that is proven, and how many writes of its former ids it has.
-    // Its current id is left out of the check, by treating all writes seen under that id as present.
-    const [isProven, held] = reported;
-    return isProven || lacksOwnWrites(id, vectorOf([...held, [id, sequenceIn(seen, id)]]), seen)
+    // Only the former ids are checked: for the current id, the store is assumed to have all writes that were seen.
+    const [isProven, presentWrites] = rollbackReport;
+    return isProven || lacksOwnWrites(id, vectorOf([...presentWrites, [id, sequenceIn(highestSeen, id)]]), highestSeen)
       ? [storeNameOf(id)]
       : [];
   };
   const others = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
   return [
-    ...ifOlder(store.id, bootstrap.rollback),
-    ...others.flatMap((peer) => (peer.isBootstrapped ? [] : ifOlder(peer.storeId, peer.rollback))),
+    ...nameIfOlder(store.id, bootstrap.rollback),
+    ...others.flatMap((peer) => (peer.isBootstrapped ? [] : nameIfOlder(peer.storeId, peer.rollback))),
   ];
 }
 
 /**
  * Whether a peer lacks some of its own writes, and has not detected that. This is certain only if its last ping is
- * newer than `seen`.
+ * newer than `highestSeen`.
  */
-export function seemsOlder(peer: Peer, seen: VersionVector): boolean {
+export function seemsOlder(peer: Peer, highestSeen: VersionVector): boolean {
   const report = claimsOf(peer);
-  return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, seen);
+  return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, highestSeen);
 }
 
-function lacksOwnWrites(ownId: StoreId, held: VersionVector, seen: VersionVector): boolean {
-  return [...seen].some(([id, sequence]) => storeNameOf(id) === storeNameOf(ownId) && sequence > sequenceIn(held, id));
+function lacksOwnWrites(ownId: StoreId, presentWrites: VersionVector, highestSeen: VersionVector): boolean {
+  return [...highestSeen].some(
+    ([id, sequence]) => storeNameOf(id) === storeNameOf(ownId) && sequence > sequenceIn(presentWrites, id),
+  );
 }

@@ -45,7 +45,7 @@ interface WritesFromDownStore {
  * Schedules this store's anti-entropy comparisons with other stores. Besides the periodic comparisons, it
  * runs one whenever stores may differ in a way that no replication stream will repair:
  * - With all other stores, after a peer's disk was replaced, because each may have received different writes of the lost disk.
- * - With all other stores, while a store stays down and when it is retired, for the same reason.
+ * - With all other stores, while a store stays down and when it is retired (declared lost), for the same reason.
  * - With stores that may have removed tombstones which this store never saw.
  * - With replicas that missed records of an import.
  * - With all other stores, if any of them has a higher claim about a lost store than this store has.
@@ -63,9 +63,9 @@ export class PendingComparisons {
    */
   readonly #pending = new Set<StoreName>();
   /**
-   * The peers that need a second anti-entropy comparison after a disk was replaced. All stores run their first comparisons at the same
-   * time, and these can leave new differences. A store drops from a received record any tombstone that it has already garbage-collected.
-   * The peers that were compared with it earlier still have that tombstone in their copies.
+   * The peers that need a second anti-entropy comparison after a disk was replaced. All stores run their first
+   * comparisons at the same time, and these can leave new differences. Say A is compared with B, and then with C, which
+   * drops from a record a tombstone that it has already garbage-collected. B's record still has that tombstone.
    */
   readonly #needSecondComparison = new Set<StoreName>();
   readonly #timeoutsMs = new Map<StoreName, number>();
@@ -106,10 +106,10 @@ export class PendingComparisons {
     });
   }
 
-  onStoreReplaced(peer: Peer, former: StoreId): void {
+  onStoreReplaced(peer: Peer, formerId: StoreId): void {
     const { catalog, metrics, log, store } = this.#context;
     metrics.storesReplaced += 1;
-    const details = { peer: peer.node, former, now: peer.storeId };
+    const details = { peer: peer.node, former: formerId, now: peer.storeId };
     log.warn(
       { event: 'repair.peer_store_replaced', ...details },
       "a peer's store was replaced; comparing data with the other stores to find missing writes",
@@ -120,7 +120,7 @@ export class PendingComparisons {
         { event: 'loss.only_replica_replaced', ...details, namespaces },
         'a replaced store was the only replica of some keys; those that are missing from its new disk are lost unless you restore a backup',
       );
-    const others = this.#others().map(({ name }) => name);
+    const others = this.#otherStores().map(({ name }) => name);
     for (const other of others) {
       this.#pending.add(other);
       this.#needSecondComparison.add(other);
@@ -142,7 +142,7 @@ export class PendingComparisons {
     return this.pendingStores().length > 0;
   }
 
-  #others(): readonly LayoutStore[] {
+  #otherStores(): readonly LayoutStore[] {
     const { placement, self } = this.#context;
     return placement.allStores().filter(({ name }) => name !== self.store);
   }
@@ -150,7 +150,7 @@ export class PendingComparisons {
   /** The stores with which an anti-entropy comparison is scheduled but not done yet. */
   pendingStores(): readonly StoreName[] {
     const { pending } = pendingIn(this.#context.store.metadataEntry(PENDING_ENTRY));
-    return this.#others()
+    return this.#otherStores()
       .filter(({ name, region }) => pending.has(name) || pending.has(region) || this.#pending.has(name))
       .map(({ name }) => name);
   }
@@ -160,10 +160,15 @@ export class PendingComparisons {
     const { peers } = this.#context;
     this.#forgetFormerStores();
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
+    // The witnesses are the stores that may have removed tombstones which this store never saw.
     const dueAgain = [...this.#needSecondComparison, ...this.#context.missedDeletes.witnesses()].filter(
       (name) => peers.ofStore(name)?.isBootstrapped,
     );
-    const dueForLostStores = [...this.#uncompared(), ...this.#lostClaims.due(), ...this.#retirements.due()];
+    const dueForLostStores = [
+      ...this.#peersWithWritesOfDownStores(),
+      ...this.#lostClaims.due(),
+      ...this.#retirements.due(),
+    ];
     const urgent = new Set([...this.pendingStores(), ...dueAgain, ...dueForLostStores]);
     const due = new Set([...urgent, ...this.#regular.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
@@ -172,17 +177,17 @@ export class PendingComparisons {
   }
 
   #forgetFormerStores(): void {
-    const present = new Set(this.#others().map(({ name }) => name));
+    const currentStores = new Set(this.#otherStores().map(({ name }) => name));
     for (const stores of [this.#pending, this.#needSecondComparison, this.#timeoutsMs])
-      for (const name of stores.keys()) if (!present.has(name)) stores.delete(name);
+      for (const name of stores.keys()) if (!currentStores.has(name)) stores.delete(name);
   }
 
   /**
    * The peers that may have writes which this store missed, from a third store that is down. Each stays
    * listed until an anti-entropy comparison with it has copied those writes here.
    */
-  #uncompared(): readonly StoreName[] {
-    return this.#others()
+  #peersWithWritesOfDownStores(): readonly StoreName[] {
+    return this.#otherStores()
       .map(({ name }) => name)
       .filter((name) =>
         this.#writesFromDownStores(name).some(({ pair, state }) => this.#comparedStates.get(pair) !== state),
@@ -212,29 +217,31 @@ export class PendingComparisons {
 
   /**
    * Runs an anti-entropy comparison with one store, and resolves to its problem, if any. A failed comparison stays pending, because that
-   * store may be the only one that has some write.
+   * store may be the only one that has some write. With `mayRecheck`, differences are checked again after a pause, to
+   * ignore writes in flight.
    */
   async #compare(other: StoreName, mayRecheck: boolean): Promise<string | undefined> {
     const { log, store } = this.#context;
-    const isFirst = this.pendingStores().includes(other);
+    const isFirstComparison = this.pendingStores().includes(other);
     const wasPending = this.#pending.delete(other);
     const wasBootstrapped = this.#context.peers.ofStore(other)?.isBootstrapped;
+    // `added` is a counter that increases whenever comparisons are scheduled.
     const { added } = pendingIn(store.metadataEntry(PENDING_ENTRY));
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
     const downStoreWrites = this.#writesFromDownStores(other);
-    const claimed = this.#lostClaims.reportOf(other);
-    const afterRetirement = this.#retirements.begin(other);
+    const peerClaimsBefore = this.#lostClaims.reportOf(other);
+    const retirementComparison = this.#retirements.begin(other);
     try {
       const options = { requestId: 'compare', level: 'eventual', timeoutMs } as const;
       await this.#comparison.compareWith(other, options, mayRecheck);
       this.#timeoutsMs.delete(other);
       this.#regular.onCompared(other);
       if (!wasBootstrapped) this.#needSecondComparison.add(other);
-      else if (!isFirst) this.#needSecondComparison.delete(other);
+      else if (!isFirstComparison) this.#needSecondComparison.delete(other);
       for (const { pair, state } of downStoreWrites) this.#comparedStates.set(pair, state);
-      if (!this.job.isStopped) await this.#settle(other, added);
-      if (!this.job.isStopped) await this.#retirements.onCompared(other, afterRetirement);
-      if (!this.job.isStopped) await this.#lostClaims.onCompared(other, claimed);
+      if (!this.job.isStopped) await this.#clearPending(other, added);
+      if (!this.job.isStopped) await this.#retirements.onCompared(other, retirementComparison);
+      if (!this.job.isStopped) await this.#lostClaims.onCompared(other, peerClaimsBefore);
       return undefined;
     } catch (error) {
       if (wasPending) this.#pending.add(other);
@@ -251,11 +258,11 @@ export class PendingComparisons {
    * Removes `other` from the stored list of pending comparisons. It stays listed if any comparison was scheduled while the
    * finished one ran, because the finished one may have started too early to satisfy the new request.
    */
-  #settle(other: StoreName, addedBefore: number): Promise<void> {
+  #clearPending(other: StoreName, addedBefore: number): Promise<void> {
     return changePendingEntry(this.#context.store, ({ pending, added }) => {
-      const recorded = this.#others().filter(({ name, region }) => pending.has(name) || pending.has(region));
-      const left = new Set(recorded.map(({ name }) => name));
-      return added === addedBefore && left.delete(other) ? encodePending(left, added) : undefined;
+      const recorded = this.#otherStores().filter(({ name, region }) => pending.has(name) || pending.has(region));
+      const stillPending = new Set(recorded.map(({ name }) => name));
+      return added === addedBefore && stillPending.delete(other) ? encodePending(stillPending, added) : undefined;
     });
   }
 }

@@ -40,17 +40,19 @@ export class Refills implements RefillService {
     const { peers } = this.#context;
     const peer = peers.ofStore(store);
     if (!peer) {
-      const shown = store.slice(0, 64);
-      const used = this.#context.placement.node(shown as NodeName)?.store;
-      const advice = used ? `The node of that name uses the store ${used}.` : 'See "meridian layout show".';
-      throw new MeridianError('INVALID_BODY', `The cluster has no store "${shown}". ${advice}`, {
-        store: shown,
+      const truncatedName = store.slice(0, 64);
+      const storeOfNamedNode = this.#context.placement.node(truncatedName as NodeName)?.store;
+      const advice = storeOfNamedNode
+        ? `The node of that name uses the store ${storeOfNamedNode}.`
+        : 'See "meridian layout show".';
+      throw new MeridianError('INVALID_BODY', `The cluster has no store "${truncatedName}". ${advice}`, {
+        store: truncatedName,
       });
     }
     if (!peers.isLive(peer)) throw conflict(`The store ${store} cannot be reached. Start its node first.`);
-    const { storeId: before, isBootstrapped } = peer;
-    // Nodes of 0.9.0 and earlier ignore the request.
-    if ((await this.#call(peer, true, options)) === before && isBootstrapped)
+    const { storeId: idBefore, isBootstrapped } = peer;
+    // A refill gives the store a new id. Nodes of 0.9.0 and earlier ignore the request, and respond with the old id.
+    if ((await this.#call(peer, true, options)) === idBefore && isBootstrapped)
       throw conflict(`${peer.node} has not begun a refill. If it runs 0.9.0 or earlier, upgrade it first.`);
   }
 
@@ -104,8 +106,8 @@ export class Refills implements RefillService {
 
   /**
    * With `isStart`, makes the peer refill its own store. Otherwise asks whether this store may start a refill, which
-   * the peer checks with `ensureVoting`. Both travel as an extra field of an empty ABSENT call. Returns the peer's
-   * store id.
+   * the peer checks with `ensureVoting`. Both requests are an extra field on an ABSENT call (which asks what keys a
+   * peer lacks) with no keys. Returns the peer's store id.
    */
   async #call({ node }: Peer, isStart: boolean, { requestId, timeoutMs }: RequestOptions): Promise<StoreId> {
     try {

@@ -74,11 +74,11 @@ export interface Repair {
   readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
   readonly corruptRecords: Pick<CorruptRecords, 'onCorrupt'>;
   readonly corruptStore: Pick<CorruptStore, 'beginBootstrap'>;
-  /** At startup: makes the next backup a full copy if the store has repaired itself. */
+  /** At startup: makes the next backup a full one if the store has repaired itself. */
   backUpRepairedStore(): Promise<void>;
   /** During a bootstrap: compares the eventual namespaces with each live store. */
   compareInBootstrap(): Promise<void>;
-  /** During a bootstrap: records the strong keys whose majority is lost. */
+  /** During a bootstrap: records a data loss if a majority of some keys' replicas has lost its data. */
   recordLostMajority(): Promise<void>;
   readonly calls: CallHandlers<typeof ABSENT | typeof DIGESTS>;
   /** `wiring/background-tasks.ts` describes and orders these tasks. */
@@ -92,9 +92,13 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
   const refills = new Refills(context, collaborators.identity);
   const comparison = new StoreComparison(context, collaborators.namespaces, missingRows);
   const lostClaims = new ClaimsOfLostStores(context);
-  const regular = new RegularComparisons(context, collaborators.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
+  const regularComparisons = new RegularComparisons(
+    context,
+    collaborators.linkOwner,
+    options.compareEveryMs ?? COMPARE_EVERY_MS,
+  );
   const retirements = new RetirementComparisons(context);
-  const pending = new PendingComparisons(context, comparison, lostClaims, regular, retirements);
+  const pending = new PendingComparisons(context, comparison, lostClaims, regularComparisons, retirements);
   const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
   const corruptRecords = new CorruptRecords(context, corruptionReportedMs);
   const corruptStore = new CorruptStore(context, options.onStoreCorrupt, corruptionReportedMs);
@@ -113,8 +117,10 @@ export function buildRepair(context: Dependencies, collaborators: Collaborators,
     calls: {
       [DIGESTS]: (call, from, request) =>
         handleDigestsCall(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
-      // ABSENT asks which of some keys this store lacks. Its extra fields carry three more requests: start a refill
-      // here (`refill` is true), check that the sender may start one (false), or check why the sender lacks the keys.
+      // ABSENT asks which of some keys this store lacks. Its extra fields carry three more requests:
+      // - `refill: true`: bootstrap this store again, to restore rows that it has lost.
+      // - `refill: false`: check that this store can vote, so that the sender may start its own refill.
+      // - `senderLacks`: find out whether the sender lacks these keys because they were deleted, or has lost them.
       [ABSENT]: async (call, from, request) => {
         const [, keys] = call;
         const [requestId, timeoutMs] = [request[REQUEST_FIELD.requestId], request[REQUEST_FIELD.timeoutMs]];

@@ -11,7 +11,9 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalo
 
 /** What must still hold at the end of a comparison for it to count. */
 interface ComparisonStart {
+  /** The layout version of the latest retirement. */
   readonly version: number;
+  /** This store's id. */
   readonly id: StoreId;
   readonly bootstrapCount: number;
 }
@@ -32,27 +34,28 @@ export class RetirementComparisons {
   }
 
   /**
-   * Whether this store has every surviving write of the retired disk `id` to some set of keys. `matters` must return
-   * true for every replica of those keys.
+   * Whether this store has every surviving write of the retired disk `id` to the keys that the caller needs.
+   * `isRelevantStore` must return true for every replica of those keys.
    */
-  hasAllOf(id: StoreId, matters: (store: StoreName) => boolean): boolean {
+  hasAllOf(id: StoreId, isRelevantStore: (store: StoreName) => boolean): boolean {
     const { bootstrap, catalog } = this.#context;
     // An id that the retirement does not list may be the store's new id, after a return that this node has not learned of yet.
+    // `away` lists the retired stores that have not returned. `since` is the layout version of a retirement.
     const retired = catalog.layout.away().find(({ ids }) => ids.includes(id));
     if (!retired || !catalog.layout.isRetiredAndAway(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
-    return !this.#uncompared(retired.since).some(matters);
+    return !this.#storesNotComparedSince(retired.since).some(isRelevantStore);
   }
 
   /** The stores with which a comparison is required, and would count if it began now. */
   due(): readonly StoreName[] {
-    const version = this.#version();
-    return version === 0 ? [] : this.#uncompared(version).filter((name) => this.#wouldCount(name));
+    const version = this.#latestRetirementVersion();
+    return version === 0 ? [] : this.#storesNotComparedSince(version).filter((name) => this.#wouldCount(name));
   }
 
   /** Whether `due` has gained a store since the last call. */
   hasNewlyDue(): boolean {
     const before = this.#known;
-    this.#known = new Set(this.due().map((name) => `${name} ${this.#version()}`));
+    this.#known = new Set(this.due().map((name) => `${name} ${this.#latestRetirementVersion()}`));
     return [...this.#known].some((entry) => !before.has(entry));
   }
 
@@ -60,21 +63,26 @@ export class RetirementComparisons {
   begin(other: StoreName): ComparisonStart | undefined {
     const { bootstrap, store } = this.#context;
     if (!this.due().includes(other)) return undefined;
-    return { version: this.#version(), id: store.id, bootstrapCount: bootstrap.count };
+    return { version: this.#latestRetirementVersion(), id: store.id, bootstrapCount: bootstrap.count };
   }
 
-  async onCompared(other: StoreName, begun: ComparisonStart | undefined): Promise<void> {
+  async onCompared(other: StoreName, comparisonStart: ComparisonStart | undefined): Promise<void> {
     const { appliedSequences, bootstrap, store } = this.#context;
-    while (begun?.id === store.id && begun.bootstrapCount === bootstrap.count) {
+    while (comparisonStart?.id === store.id && comparisonStart.bootstrapCount === bootstrap.count) {
       const before = store.metadataEntry(RETIREMENT_ENTRY);
-      const after = entryWithComparison(before, begun.id, [other, begun.version], this.#survivors());
+      const after = entryWithComparison(
+        before,
+        comparisonStart.id,
+        [other, comparisonStart.version],
+        this.#survivors(),
+      );
       if (await store.replaceMetadataEntry(RETIREMENT_ENTRY, before, after)) return appliedSequences.onProgress();
       await store.shared?.refresh();
     }
   }
 
   /** The layout version of the latest retirement whose store has not returned, or 0. */
-  #version(): number {
+  #latestRetirementVersion(): number {
     return Math.max(0, ...this.#context.catalog.layout.away().map(({ since }) => since));
   }
 
@@ -83,7 +91,7 @@ export class RetirementComparisons {
     return peers.otherStores().flatMap(([name]) => (catalog.layout.isRetiredAndAway(name) ? [] : name));
   }
 
-  #uncompared(version: number): readonly StoreName[] {
+  #storesNotComparedSince(version: number): readonly StoreName[] {
     const { store } = this.#context;
     const compared = comparedSinceIn(store.metadataEntry(RETIREMENT_ENTRY), store.id);
     return this.#survivors().filter((name) => !isComparedSince(compared, name, version));

@@ -25,7 +25,11 @@ export class ClaimDeferral {
     this.#context = context;
   }
 
-  /** Defers the claim of a batch without rows that directly follows `mergedTo`. Returns false if the batch must be committed. */
+  /**
+   * Defers the claim of a batch without rows that directly follows `mergedTo`, the sequence up to which its stream has
+   * been merged. Returns false if the batch must be committed. `origin` is the sending store. A batch `isWhole` if it
+   * reaches that store's latest write, and only then does it advance the claim.
+   */
   tryDefer([, origin, _follower, from, upTo, isWhole, rows]: ReplicationBatch, mergedTo: Sequence): boolean {
     if (rows.length > 0 || !isWhole || from !== mergedTo) return false;
     const { bootstrap, catalog, clock, localStore, peers, store } = this.#context;

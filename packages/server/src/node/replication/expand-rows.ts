@@ -26,8 +26,8 @@ import { StreamBases, type StreamName } from './stream-bases.ts';
 
 // To save bandwidth, the *origin* (the store that sends a replication stream) may send a row as a *delta*: its
 // difference from a *base*, a row that the receiver can find nearby. This file turns such deltas back into whole rows.
-// A *neighbour* is another store in this region. A key's *gateway* is the one that gets its rows whole from other
-// regions.
+// A *neighbour* is another store in this region. A key's *gateway* is the store in this region that gets the key's
+// whole rows from other regions. Its neighbours fetch them from it.
 
 export type ExpandDependencies = Pick<
   NodeContext,
@@ -82,6 +82,7 @@ export function hasDeltas(batch: ReplicationBatch): boolean {
  */
 export class RowExpander {
   readonly #context: ExpandDependencies;
+  /** The last row that each stream has delivered for a key. The next delta for the key may be based on it. */
   readonly #received: StreamBases;
   readonly #distrustedUntilMs = new WeakMap<Peer, number>();
 
@@ -101,7 +102,7 @@ export class RowExpander {
     const rows = byBatch.flat();
     await this.#findNearby(source, rows.filter(isUnresolved));
     if (!source.isCurrent()) return undefined;
-    await this.#fetchChanges(source, rows.filter(isUnresolved).filter(isChange));
+    await this.#fetchAsDifferences(source, rows.filter(isUnresolved).filter(isBasedOnStream));
     const unresolved = rows.filter(isUnresolved);
     const fetched = await this.#fetch(source.node, unresolved);
     for (const row of unresolved) row.whole = fetched.get(row.key);
@@ -137,39 +138,41 @@ export class RowExpander {
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
     const localRows = await localStore.readAllBytes(unresolved.map(({ key }) => key));
     for (const [at, row] of unresolved.entries()) {
-      if (isChange(row)) this.#expandChange(source, row, localRows[at]);
+      if (isBasedOnStream(row)) this.#expandFromStreamBase(source, row, localRows[at]);
       else this.#apply(row, row.earlier?.whole, localRows[at]);
       this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
       this.#apply(row, ...localStore.recent.earlierRows(row.key));
     }
-    const left = unresolved.filter(isUnresolved);
-    const byNeighbour = Map.groupBy(left, (row) => this.#neighbourFor(row));
-    const accepted = left.filter(
+    const stillUnresolved = unresolved.filter(isUnresolved);
+    const byNeighbour = Map.groupBy(stillUnresolved, (row) => this.#neighbourFor(row));
+    const rowsAwaitingAccept = stillUnresolved.filter(
       ({ key, isAtNeighbour }) => isAcceptArriving && !isAtNeighbour && isStrong(catalog, key),
     );
     // The large request that is arriving may be for another key. So wait for it only if fetching these rows would be expensive.
-    const acceptedBytes = accepted.reduce((sum, { sent }) => sum + lengthAfter(sent), 0);
-    const awaited = new Set(acceptedBytes >= LARGE_BYTES ? accepted : []);
+    const acceptedBytes = rowsAwaitingAccept.reduce((sum, { sent }) => sum + lengthAfter(sent), 0);
+    const awaited = new Set(acceptedBytes >= LARGE_BYTES ? rowsAwaitingAccept : []);
     const neighbours: Peer[] = [];
     for (const [peer, rows] of byNeighbour) {
       if (!peer) continue;
-      const mayGet = rows.filter((row) => this.#mayGet(peer, source, row));
-      const theirs = await this.#fetch(peer.node, rows).catch(() => undefined);
-      if (!theirs) continue;
-      for (const row of rows) this.#apply(row, row.earlier?.whole, theirs.get(row.key));
-      const late = mayGet.filter((row) => isUnresolved(row) && isBefore(theirs.get(row.key), source.storeId, row));
-      for (const row of late) awaited.add(row);
-      if (late.length > 0) neighbours.push(peer);
+      const rowsOnWayToNeighbour = rows.filter((row) => this.#mayStillReceive(peer, source, row));
+      const neighbourRows = await this.#fetch(peer.node, rows).catch(() => undefined);
+      if (!neighbourRows) continue;
+      for (const row of rows) this.#apply(row, row.earlier?.whole, neighbourRows.get(row.key));
+      const lateRows = rowsOnWayToNeighbour.filter(
+        (row) => isUnresolved(row) && isNeighbourRowOlder(neighbourRows.get(row.key), source.storeId, row),
+      );
+      for (const row of lateRows) awaited.add(row);
+      if (lateRows.length > 0) neighbours.push(peer);
     }
     // A row may be based on the previous row, which a neighbour has only just supplied, or which is still awaited.
-    for (const row of left) {
+    for (const row of stillUnresolved) {
       this.#apply(row, row.earlier?.whole);
       if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
     }
-    return { rows: left.filter((row) => isUnresolved(row) && awaited.has(row)), neighbours };
+    return { rows: stillUnresolved.filter((row) => isUnresolved(row) && awaited.has(row)), neighbours };
   }
 
-  #expandChange(source: SourceStream, row: Row, localRow: Uint8Array | undefined): void {
+  #expandFromStreamBase(source: SourceStream, row: Row, localRow: Uint8Array | undefined): void {
     const { key, sequence } = row;
     const last = this.#received.get(source, key);
     // A record that was fetched already includes the writes of the rows that were in flight meanwhile.
@@ -178,7 +181,7 @@ export class RowExpander {
     if (row.whole) this.#received.keepIfNewer(source, key, { row: row.whole, sequence });
   }
 
-  async #fetchChanges(source: SourceStream, rows: readonly Row[]): Promise<void> {
+  async #fetchAsDifferences(source: SourceStream, rows: readonly Row[]): Promise<void> {
     const calls = [...chunksOf(rows)].map((keys) => fetchDifferences(this.#context, source.node, keys, source.stream));
     const fetched = new Map((await Promise.all(calls)).flat());
     for (const [key, row] of fetched)
@@ -186,6 +189,7 @@ export class RowExpander {
     for (const row of rows) row.whole = fetched.get(row.key);
   }
 
+  /** Tries each candidate as the delta's base, and sets `row.whole` if one matches. */
   #apply(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
     for (const candidate of candidates) if (candidate && isUnresolved(row)) this.#applyTo(row, baseIn(candidate));
   }
@@ -202,7 +206,7 @@ export class RowExpander {
   }
 
   /** Whether the origin's stream to the neighbour may still deliver the row there. */
-  #mayGet(neighbour: Peer, { storeId, isBootstrap }: SourceStream, { upTo }: Row): boolean {
+  #mayStillReceive(neighbour: Peer, { storeId, isBootstrap }: SourceStream, { upTo }: Row): boolean {
     const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();
     const isCutOff = neighbour.layout?.unreachable.includes(storeNameOf(storeId));
     return (
@@ -228,7 +232,7 @@ function isStrong(catalog: NodeContext['catalog'], key: RecordKey): boolean {
 }
 
 /** Whether the delta's base is the key's previous record in the same stream, which both ends cache in `StreamBases`. */
-function isChange({ isAtNeighbour, sequence }: Row): boolean {
+function isBasedOnStream({ isAtNeighbour, sequence }: Row): boolean {
   return !isAtNeighbour && sequence > 0;
 }
 
@@ -258,8 +262,8 @@ function rowsIn(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
 }
 
 /** Whether a neighbour's row is older than the row that the origin sent. If it is newer, waiting for the neighbour is pointless. */
-function isBefore(theirs: Uint8Array | undefined, origin: StoreId, { sequence }: Row): boolean {
-  return theirs === undefined || (!isRegisterBytes(theirs) && lastWriteIn(theirs, origin) < sequence);
+function isNeighbourRowOlder(neighbourRow: Uint8Array | undefined, origin: StoreId, { sequence }: Row): boolean {
+  return neighbourRow === undefined || (!isRegisterBytes(neighbourRow) && lastWriteIn(neighbourRow, origin) < sequence);
 }
 
 /** Splits the rows' distinct keys into groups, one per fetch call. */

@@ -15,8 +15,8 @@ const NO_ROW = new Uint8Array(0);
 /**
  * Fetches a peer's records as deltas against this store's records. As in rsync, the request carries checksums of the
  * blocks of the local records. Any record may be missing from the result. `stream` is the number of the peer's
- * replication stream that is waiting for the records. If it is `null`, only records that exist here and have a small
- * delta are fetched.
+ * replication stream that is waiting for the records, or `null` if none is. Without a waiting stream, only records that
+ * exist here and have a small delta are fetched.
  * @throws CallFailed, MeridianError
  */
 export async function fetchDifferences(
@@ -30,10 +30,10 @@ export async function fetchDifferences(
     keys.flatMap((key, at) => (localRows[at] || stream !== null ? [[key, localRows[at] ?? NO_ROW] as const] : [])),
   );
   if (bases.size === 0) return [];
-  const held: HeldRows = [stream, [...bases.values()].map(blockSumsOf)];
+  const localChecksums: HeldRows = [stream, [...bases.values()].map(blockSumsOf)];
   const timeout = { timeoutMs: STREAM_STALL_MS + (peers.get(node)?.rttMs ?? 0) };
   const deltas = await calls.call(node, 'stream', timeout, [FETCH, [...bases.keys()]], fetchResult, [
-    [EXTRA.held, held],
+    [EXTRA.held, localChecksums],
   ]);
   return deltas.flatMap(([key, delta]) => {
     const row = applyDelta(bases.get(key) ?? NO_ROW, delta, hashes.bytes, MESSAGE_BYTES_MAX);

@@ -29,7 +29,10 @@ const REPORT_LAG_MS = 2_000;
  */
 export class LinkOwner {
   readonly #context: Dependencies;
-  /** For each origin that this store lags behind: the replication position, and the time since which it has not moved. */
+  /**
+   * For each origin that this store lags behind: how far its stream was read (`cursor`), this store's claim
+   * (`applied`), and the time since which neither has moved.
+   */
   readonly #behindSinceMs = new Map<
     StoreName,
     { readonly cursor: number; readonly applied: number; readonly atMs: number }
@@ -42,24 +45,24 @@ export class LinkOwner {
   /** Whether this node, among the nodes that share its store, should replicate from the store `origin`. */
   isFollowedHere(origin: StoreName): boolean {
     const peer = this.#context.peers.ofStore(origin);
-    return this.#isMine(origin) || (peer !== undefined && this.#isStalled(origin, peer));
+    return this.#ownsOrigin(origin) || (peer !== undefined && this.#isStalled(origin, peer));
   }
 
   /** Whether this node is the one that runs `task` for its store. Always true if no other live node shares the store. */
   isDoneHere(task: string): boolean {
-    return this.#hasHighest(task, this.#liveNodes());
+    return this.#winsRendezvousHash(task, this.#liveNodes());
   }
 
-  #isMine(origin: StoreName): boolean {
+  #ownsOrigin(origin: StoreName): boolean {
     const { self, bootstrap } = this.#context;
     const nodes = this.#liveNodes();
     // During a bootstrap, one node replicates from all peers. Finishing the bootstrap needs the claims that each peer had when it was first
     // read, and only the node that read the peer knows them.
     if (!bootstrap.isBootstrapped()) return nodes[0] === self.node;
-    return this.#hasHighest(origin, nodes);
+    return this.#winsRendezvousHash(origin, nodes);
   }
 
-  #hasHighest(origin: string, nodes: readonly NodeName[]): boolean {
+  #winsRendezvousHash(origin: string, nodes: readonly NodeName[]): boolean {
     const { self, hashes } = this.#context;
     // Rendezvous hashing: the node with the highest hash of origin and node name wins (Thaler and Ravishankar, A name-based mapping scheme
     // for rendezvous, 1996).
@@ -77,11 +80,11 @@ export class LinkOwner {
     const { store, clock, peers } = this.#context;
     if (peers.sharingStore().length === 0 || !peer.isUp || !peer.storeId) return false;
     const { cursor, applied } = store.positions.get(peer.storeId) ?? START_POSITION;
-    const since = this.#behindSinceMs.get(origin);
+    const lastPosition = this.#behindSinceMs.get(origin);
     if (applied >= peer.sequence) this.#behindSinceMs.delete(origin);
-    else if (since?.cursor !== cursor || since.applied !== applied)
+    else if (lastPosition?.cursor !== cursor || lastPosition.applied !== applied)
       this.#behindSinceMs.set(origin, { cursor, applied, atMs: clock.monotonicMs() });
-    else return this.#isTooLong(origin, clock.monotonicMs() - since.atMs);
+    else return this.#isTooLong(origin, clock.monotonicMs() - lastPosition.atMs);
     return false;
   }
 

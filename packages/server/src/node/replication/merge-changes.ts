@@ -15,7 +15,8 @@ import { type MergeView, type MissingRecords, mergeRows, type RowToMerge } from 
 
 // The *origin* is the store that sends a replication stream. This store keeps a *position* for each origin: `cursor` is
 // how far it has read the origin's changes, `applied` is its claim, and `isFilled` says that its bootstrap from that
-// origin is done.
+// origin is done. A batch covers the origin's sequences above `from` and up to `upTo`. It `isWhole` if it reaches the
+// origin's latest write.
 
 /** The state of the replication stream that delivered the batches. */
 interface Stream {
@@ -41,8 +42,10 @@ interface Receiver {
    * stream does not carry those writes. Only a stream of all records does.
    */
   readonly missingOfFormerIds: () => readonly (readonly [StoreId, Sequence])[];
+  /** Helps to decide whether a record that this store lacks is new to it, or was deleted and garbage-collected. */
   readonly missingRecords: MissingRecords;
   readonly wallMs: number;
+  /** Marks a register's accepted value as chosen, if this node knows that only in memory so far. */
   readonly addChosen: AddChosen;
   readonly decompress?: Decompress;
 }
@@ -69,12 +72,13 @@ export function mergeChanges(
 ): UpdateDecision<MergedBatches> {
   const { origin, stream, wallMs, addChosen, isBootstrapEnding } = receiver;
   let { mergedTo } = stream;
-  const stored = view.position(origin) ?? START_POSITION;
-  let position = receiver.deferredClaims.extend(origin, stored) ?? stored;
-  const before = position;
-  const isBootstrap = !before.isFilled && !receiver.isBootstrapped;
-  const joined: RowToMerge[] = [];
-  const at: number[] = [];
+  const storedPosition = view.position(origin) ?? START_POSITION;
+  // The position may have advanced in memory only, through batches without rows.
+  let position = receiver.deferredClaims.extend(origin, storedPosition) ?? storedPosition;
+  const positionBefore = position;
+  const isBootstrap = !positionBefore.isFilled && !receiver.isBootstrapped;
+  const rowsToMerge: RowToMerge[] = [];
+  const viewIndexes: number[] = [];
   let offset = 0;
   for (const [, _origin, _follower, from, upTo, isWhole, rows] of batches) {
     const batch = { from, upTo, isWhole };
@@ -89,19 +93,23 @@ export function mergeChanges(
       position = positionAfter(position, batch);
       rows.forEach(([key, bytes], index) => {
         if (!receiver.isHeldHere(key)) return;
-        joined.push({ key, bytes });
-        at.push(offset + index);
+        rowsToMerge.push({ key, bytes });
+        viewIndexes.push(offset + index);
       });
     }
     offset += rows.length;
   }
-  if (position === before)
+  if (position === positionBefore)
     return {
       writes: [],
       result: { position: undefined, mergedTo, rows: 0, newConflicts: 0, missingOwnSequence: undefined },
     };
-  invariant(position.cursor >= before.cursor && position.applied >= before.applied, 'a stream never moves backwards');
-  const shifted = viewOfRows(view, at);
+  invariant(
+    position.cursor >= positionBefore.cursor && position.applied >= positionBefore.applied,
+    'a stream never moves backwards',
+  );
+  const viewOfMergedRows = viewOfRows(view, viewIndexes);
+  // `takesAll` keeps even those Paxos registers that may be older than a tombstone which this store has removed.
   const takesAll = isBootstrap && !isBootstrapEnding;
   const rules = {
     wallMs,
@@ -112,14 +120,16 @@ export function mergeChanges(
     missingRecords: receiver.missingRecords,
     decompress: receiver.decompress,
   };
-  const { writes, result } = mergeRows(shifted, joined, rules);
+  const { writes, result } = mergeRows(viewOfMergedRows, rowsToMerge, rules);
   return {
     writes,
-    ...(isSamePosition(position, stored) ? {} : { positions: positionsAfter(receiver, before, position) }),
+    ...(isSamePosition(position, storedPosition)
+      ? {}
+      : { positions: positionsAfter(receiver, positionBefore, position) }),
     result: {
       position,
       mergedTo,
-      rows: joined.length,
+      rows: rowsToMerge.length,
       newConflicts: result.newConflicts,
       missingOwnSequence: result.missingOwnSequence,
     },
@@ -132,11 +142,11 @@ export function mergeChanges(
  */
 function positionsAfter(
   { origin, stream, missingOfFormerIds }: Receiver,
-  before: StreamPosition,
+  positionBefore: StreamPosition,
   after: StreamPosition,
 ): Map<StoreId, StreamPosition> {
   const positions = new Map([[origin, after]]);
-  if (before.isFilled || !after.isFilled || !stream.isBootstrap) return positions;
+  if (positionBefore.isFilled || !after.isFilled || !stream.isBootstrap) return positions;
   for (const [id, sequence] of missingOfFormerIds()) {
     positions.set(id, { cursor: sequence, applied: sequence, isFilled: true });
   }
@@ -144,11 +154,11 @@ function positionsAfter(
 }
 
 /** The same view, restricted to the records at these indexes. */
-function viewOfRows(view: UpdateView, places: readonly number[]): MergeView {
+function viewOfRows(view: UpdateView, viewIndexes: readonly number[]): MergeView {
   return {
     store: view.store,
     nextSequence: view.nextSequence,
-    record: (at) => view.record(places[at] as number),
+    record: (at) => view.record(viewIndexes[at] as number),
     position: (origin) => view.position(origin),
     metadataEntry: (name) => view.metadataEntry(name),
   };

@@ -18,7 +18,7 @@ const ROUND_MAX = { pages: 64, readBytes: 16 * 1024 * 1024, smallBytes: 4 * LARG
  * Avoids head-of-line blocking: sends a follower (a node that replicates from this store) the small writes that are
  * queued behind a large row of its stream. `SendAhead` does the same for new commits, but skips those over its budget.
  * This class reads the store's index of changes separately from the stream, so it misses no write. For a large
- * record it sends only the key, and the follower fetches the change if that is small.
+ * record it sends only the key, and the follower fetches the difference from its own record if that is small.
  * The stream still delivers all these writes, so failures here are not retried.
  */
 export class Overtaker {
@@ -26,6 +26,7 @@ export class Overtaker {
   readonly #node: NodeName;
   readonly #isWanted: (row: StoredRow) => boolean;
   #heldUpAt: Sequence | undefined;
+  /** The sequence up to which this class has read the index of changes. */
   #readTo = NO_SEQUENCE;
   #isBusy = false;
 

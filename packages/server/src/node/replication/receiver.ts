@@ -72,7 +72,7 @@ interface Collaborators {
   onProgress(origin: StoreId): void;
   /**
    * Called when a merged record refers to a write that this store once made but no longer has on its disk, as after a restore from an old
-   * copy. See `MergeResult.missingOwnSequence`.
+   * snapshot. See `MergeResult.missingOwnSequence`.
    */
   onOwnWriteMissing(sequence: Sequence): void;
 }
@@ -147,8 +147,8 @@ export class StreamReceiver {
   #follow(peer: Peer): void {
     if (!peer.storeId || this.#isStopped || !this.#collaborators.mayFollow()) return;
     for (const other of this.#context.peers.nodesOf(peer.storeName)) if (other !== peer) this.#unfollow(other.node);
-    const known = this.#origins.get(peer.node);
-    if (!known || known.storeId !== peer.storeId) {
+    const existingOrigin = this.#origins.get(peer.node);
+    if (!existingOrigin || existingOrigin.storeId !== peer.storeId) {
       this.#origins.set(peer.node, {
         node: peer.node,
         stream: 0,
@@ -212,11 +212,11 @@ export class StreamReceiver {
 
   /** The claims about other stores that this store may adopt from the origins that it has read completely. */
   inheritedClaims(): VersionVector {
-    const read = [...this.#origins.values()]
+    const fullyReadOrigins = [...this.#origins.values()]
       .filter(({ storeId }) => this.#context.store.positions.get(storeId)?.isFilled)
       .map(({ storeId, claims }) => ({ store: storeNameOf(storeId), claims }));
     const placements = placementsOf(this.#context.catalog.held());
-    return inheritedClaims(storeNameOf(this.#context.store.id), read, placements, this.#context.placement);
+    return inheritedClaims(storeNameOf(this.#context.store.id), fullyReadOrigins, placements, this.#context.placement);
   }
 
   #requestStream(origin: Origin): void {
@@ -235,6 +235,7 @@ export class StreamReceiver {
     origin.isBootstrap = isBootstrap;
     const send = () => {
       const follow: Follow = [FOLLOW, storeId, store.id, from, applied, isBootstrap, stream];
+      // The number of the layout's current phase. It is 0, and omitted, if the layout was never changed online.
       const { epoch } = catalog.layout;
       this.#context.links.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
     };
@@ -295,7 +296,7 @@ export class StreamReceiver {
    * for `STREAM_STALL_MS`, its stream is requested again.
    * A batch that is merely slow must not count as lost, or it would be requested repeatedly, and dropped
    * each time it arrives. So a stream counts as progressing while its sender reports batches in flight. The
-   * silence is measured only up to the sender's last response to a ping.
+   * silence is measured only up to the last ping that the sender has acknowledged (`ackedPingSentAtMs`).
    */
   onTick(): void {
     this.#updateOrigins();
@@ -403,20 +404,26 @@ export class StreamReceiver {
     }
   }
 
-  /** Expands the deltas of all waiting batches together, so that rows which have to be fetched share one round trip. */
+  /**
+   * Rebuilds the rows that arrived as deltas (differences from another row). It handles all waiting batches together,
+   * so that rows which have to be fetched share one round trip.
+   */
   async #expandInbox(origin: Origin): Promise<void> {
     const { node, storeId, stream } = origin;
     // A stream that started as a bootstrap continues as an ordinary stream.
     const isBootstrap = origin.isBootstrap && !this.#context.store.positions.get(storeId)?.isFilled;
     const isCurrent = (): boolean => this.#isFollowed(origin) && origin.stream === stream;
-    const sent = [...origin.inbox];
-    const whole = await this.#expander.expand({ node, stream, storeId, isBootstrap, isCurrent }, sent);
+    const receivedBatches = [...origin.inbox];
+    const expandedBatches = await this.#expander.expand(
+      { node, stream, storeId, isBootstrap, isCurrent },
+      receivedBatches,
+    );
     if (!isCurrent()) return;
-    if (!whole) {
+    if (!expandedBatches) {
       this.#requestStream(origin);
       return;
     }
-    origin.inbox = [...whole, ...origin.inbox.slice(sent.length)];
+    origin.inbox = [...expandedBatches, ...origin.inbox.slice(receivedBatches.length)];
     origin.inboxBytes = origin.inbox.reduce((sum, batch) => sum + bytesOfRows(rowsOf(batch)), 0);
   }
 

@@ -46,8 +46,11 @@ interface Collaborators {
 export interface Replication {
   readonly sender: StreamSender;
   readonly receiver: StreamReceiver;
+  /** Gives this store a new id if its disk turns out to lack writes that it once made. */
   readonly identity: StoreIdentity;
+  /** If several nodes share this store, picks the one that replicates from each other store. */
   readonly linkOwner: LinkOwner;
+  /** Lets a write wait until other replicas have acknowledged it in their streams. */
   readonly awaitedClaims: AwaitedClaims;
   readonly messages: MessageHandlers<
     typeof FOLLOW | typeof UNFOLLOW | typeof REPLICATION_BATCH | typeof APPLIED | typeof COMMITTED
@@ -67,12 +70,13 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
   });
   const awaitedClaims: AwaitedClaims = new AwaitedClaims(context, sender);
   const linkOwner = new LinkOwner(context);
+  // Stream requests are numbered from a random start, so that late batches from before a restart match none.
   const receiver: StreamReceiver = new StreamReceiver(context, random.uint32() * 2 ** 16, {
     limits,
     linkOwner,
-    // A shared database may have been restored from a backup, and have lost writes. It follows its peers only after that is ruled out
-    // (`mayReplicate`), because merging their changes advances its sequence, which would hide the loss. An embedded store need not wait, because
-    // it remembers the sequence that it had at startup.
+    // A shared database may have been restored from a backup, and have lost writes. It replicates from peers only after
+    // that is ruled out (`mayReplicate`), because merging their changes advances its sequence, which would hide the
+    // loss. An embedded store need not wait, because it remembers the sequence that it had at startup.
     mayFollow: () => !store.shared || status.mayReplicate,
     onProgress: (origin) => onProgress(context, origin),
     onOwnWriteMissing: (sequence) => identity.takeNewIdIfBehind(sequence),

@@ -26,6 +26,7 @@ export function rowCalls(
 ): CallHandlers<typeof MERGE | typeof FETCH | typeof LATEST> {
   return {
     // Instead of rows, the peer may send the keys of large records that have changed. Those are then fetched as deltas.
+    // The `null` says that no replication stream is waiting for them.
     [MERGE]: ([, rows], from, request) => {
       const changed = extraOf(request, EXTRA.changed, changedKeys);
       if (!changed) return merge(context, rows);
@@ -45,13 +46,13 @@ export function rowCalls(
 async function merge({ catalog, localStore, store }: Dependencies, rows: RowEntries): Promise<readonly unknown[]> {
   // Learn new definitions before writing them. Even if the disk turns out to be full, this node must stop using the old ones.
   catalog.learnRows(rows);
-  const held = rows.filter(([key]) => catalog.isHeldHere(key));
-  if (held.length < rows.length)
+  const replicatedRows = rows.filter(([key]) => catalog.isHeldHere(key));
+  if (replicatedRows.length < rows.length)
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
       'This node holds no replica of one of the keys, or does not know its namespace yet. Try again in a moment.',
     );
-  const { changed } = await localStore.merge(held.map(([key, bytes]) => ({ key, bytes })));
+  const { changed } = await localStore.merge(replicatedRows.map(([key, bytes]) => ({ key, bytes })));
   return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
 }
 
@@ -62,15 +63,15 @@ async function read(
   request: Request,
   keys: readonly RecordKey[],
 ): Promise<RowEntries> {
-  const found = await context.localStore.readAllBytes(keys);
+  const localRecords = await context.localStore.readAllBytes(keys);
   const rows = keys.flatMap((key, at) => {
-    const bytes = found[at];
+    const bytes = localRecords[at];
     // Omit a corrupt record, because the caller would fail to decode it.
     return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
   });
   // If the caller has sent checksums of the records that it already holds, respond with deltas against those.
-  const held = extraOf(request, EXTRA.held, heldRows);
-  if (!held) return rows;
-  sender.onFetched(from, held[heldRows.field.stream], rows);
-  return differencesOf(context, keys, held, rows);
+  const callerChecksums = extraOf(request, EXTRA.held, heldRows);
+  if (!callerChecksums) return rows;
+  sender.onFetched(from, callerChecksums[heldRows.field.stream], rows);
+  return differencesOf(context, keys, callerChecksums, rows);
 }

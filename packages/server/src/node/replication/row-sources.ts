@@ -32,8 +32,9 @@ export function lastWriteIn(row: Uint8Array, origin: StoreId): number {
 
 /**
  * A region's gateway for a key: the replica that receives the key's rows whole from other regions, and from
- * which its neighbours fetch them. The order of preference is the same for all keys. Otherwise two neighbours
- * could each wait for a row in a batch that the other has yet to merge.
+ * which its neighbours fetch them. `undefined` if the region has fewer than two replicas, or during a layout change.
+ * The order of preference is the same for all keys. If A were the gateway for one key and B for another, and a batch
+ * had both keys, each store would wait for the other to merge that batch first.
  */
 export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionName): StoreName | undefined {
   const { catalog, peers, self, bootstrap } = context;
@@ -42,6 +43,7 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
   const isBootstrapped = (store: StoreName): boolean =>
     store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
   // Use only the health grade that a store reports about itself, because only that is known at both ends.
+  // A lower grade is healthier.
   const gradeOf = (store: StoreName): number => {
     const { disk, links } = peers.ofStore(store)?.reportedGrades ?? ALL_WELL;
     return store === self.store ? peers.own.grade : Math.max(disk, links);

@@ -110,10 +110,14 @@ interface Follower {
   /** Batches that were sent and not acknowledged, in order. */
   readonly inFlight: SentBatch[];
   inFlightBytes: number;
-  /** The end of the latest batch whose deltas stand for large rows. The follower may have to wait for their bases, or fetch the rows. */
+  /**
+   * The end of the latest batch in which large rows were replaced by *deltas*: differences from other rows, the
+   * *bases*. The follower may have to wait for those bases, or fetch the rows.
+   */
   largeDeltasTo: Sequence;
   /** The end of the latest batch with a large row, whether sent whole or as a delta. */
   largeRowsTo: Sequence;
+  /** Sends small writes past a large row that holds up the stream. */
   readonly overtaker: Overtaker;
   isReading: boolean;
   /** The monotonic time at which the last batch was sent to the follower. */
@@ -127,7 +131,8 @@ interface Follower {
 
 interface Collaborators {
   readonly limits: StreamLimits;
-  readonly onOwnWriteMissing: (seen: Sequence, isSurelyBehind: boolean) => void;
+  /** Called if a follower has seen writes of this store that the disk may lack, as after a rollback to a snapshot. */
+  readonly onOwnWriteMissing: (seenByFollower: Sequence, isSurelyBehind: boolean) => void;
   /** Records on this store's disk the id of a peer that is about to be bootstrapped from this store. */
   readonly learn: (id: StoreId) => Promise<void>;
   /** Called with each claim that a follower reports about the writes of the store `origin`. */
@@ -153,8 +158,8 @@ export class StreamSender {
    * the same store may resume the stream.
    */
   readonly #served = new Set<StoreName>();
-  readonly #times: CommitTimes;
-  readonly #ahead: SendAhead;
+  readonly #commitTimes: CommitTimes;
+  readonly #sendAhead: SendAhead;
   readonly #shortener: RowShortener;
   readonly #startSequence: Sequence;
   #isStopped = false;
@@ -165,16 +170,16 @@ export class StreamSender {
     const { store, clock } = context;
     this.#context = context;
     this.#collaborators = collaborators;
-    this.#ahead = new SendAhead(context);
+    this.#sendAhead = new SendAhead(context);
     this.#shortener = new RowShortener(context);
     this.#startSequence = store.shared ? store.sequence : heldAtStart(store);
-    this.#times = new CommitTimes(store.sequence, clock.monotonicMs());
+    this.#commitTimes = new CommitTimes(store.sequence, clock.monotonicMs());
   }
 
   /**
-   * Keeps newly joined stores from raising a false alarm that this disk was restored from an old copy. `onFollow` raises that alarm if a
-   * follower's first request claims more of this store's writes than the disk held at startup. A follower that joined since startup may
-   * rightly claim more, because it has adopted the claims of its peers.
+   * Keeps newly joined stores from raising a false alarm that this disk was rolled back to a snapshot. `onFollow`
+   * raises that alarm if a follower's first request claims more of this store's writes than the disk held at startup. A
+   * follower that joined since startup may rightly claim more, because it has adopted the claims of its peers.
    */
   onJoined(stores: Iterable<StoreName>): void {
     for (const store of stores) this.#served.add(store);
@@ -199,10 +204,13 @@ export class StreamSender {
   deliveredTo(): Sequence {
     const { catalog, peers, store } = this.#context;
     if (catalog.layout.isChanging) return NO_SEQUENCE;
-    let least: number = store.sequence;
+    let lowestSequence: number = store.sequence;
     for (const [, nodes] of peers.otherStores())
-      least = Math.min(least, Math.max(...nodes.map(({ node }) => deliveredTo(this.#followers.get(node)))));
-    return least as Sequence;
+      lowestSequence = Math.min(
+        lowestSequence,
+        Math.max(...nodes.map(({ node }) => deliveredTo(this.#followers.get(node)))),
+      );
+    return lowestSequence as Sequence;
   }
 
   /** Immediately sends the rows that are buffered for this peer. */
@@ -255,8 +263,8 @@ export class StreamSender {
 
   #lagSinceStartMs(follower: Follower): number {
     if (follower.claim >= follower.wantedTo) return 0;
-    const before = Math.max(follower.claim, follower.wantedFrom) as Sequence;
-    return Math.max(0, this.#context.clock.monotonicMs() - this.#times.after(before));
+    const lagStartSequence = Math.max(follower.claim, follower.wantedFrom) as Sequence;
+    return Math.max(0, this.#context.clock.monotonicMs() - this.#commitTimes.after(lagStartSequence));
   }
 
   /**
@@ -265,7 +273,7 @@ export class StreamSender {
    */
   lagOfClaimMs(claim: Sequence): number {
     if (claim >= this.#context.store.sequence) return 0;
-    return Math.max(0, this.#context.clock.monotonicMs() - this.#times.after(claim));
+    return Math.max(0, this.#context.clock.monotonicMs() - this.#commitTimes.after(claim));
   }
 
   /** Handles a follower's request for the changes after its cursor. */
@@ -281,19 +289,20 @@ export class StreamSender {
     // A retired store (one that was declared lost) gets no stream. It may have missed deletes whose tombstones this store has since
     // removed, and at the end of the stream it would wrongly report that it has merged those deletes.
     if (this.#context.catalog.layout.isRetired(followerId)) return;
-    const former = this.#followers.get(node);
+    const previousFollower = this.#followers.get(node);
     // Ignore a duplicate of the request. A second stream with the same number would be mixed up with the one that is running.
-    if (former?.storeId === followerId && former.stream === stream) return;
-    // Detect that this store was restored from an old copy: the follower has then seen writes that this store no longer has. On the
-    // follower's first request to this process, compare with the sequence that the disk held at startup. For a shared store, compare with
-    // the current sequence on every request, because another node may have sent the follower newer writes.
-    const seen = Math.max(cursor, applied) as Sequence;
-    if (!this.#served.has(storeName) && seen > this.#startSequence && !this.#context.store.shared)
-      this.#collaborators.onOwnWriteMissing(seen, true);
-    if (this.#context.store.shared && seen > this.#context.store.sequence)
-      this.#collaborators.onOwnWriteMissing(seen, false);
+    if (previousFollower?.storeId === followerId && previousFollower.stream === stream) return;
+    // Detect that this store was rolled back to a snapshot: the follower has then seen writes that this store no longer
+    // has. On the follower's first request to this process, compare with the sequence that the disk held at startup.
+    // For a shared store, compare with the current sequence on every request, because another node may have sent the
+    // follower newer writes.
+    const seenByFollower = Math.max(cursor, applied) as Sequence;
+    if (!this.#served.has(storeName) && seenByFollower > this.#startSequence && !this.#context.store.shared)
+      this.#collaborators.onOwnWriteMissing(seenByFollower, true);
+    if (this.#context.store.shared && seenByFollower > this.#context.store.sequence)
+      this.#collaborators.onOwnWriteMissing(seenByFollower, false);
     this.#served.add(storeName);
-    if (former) this.#cancelBatches(former);
+    if (previousFollower) this.#cancelBatches(previousFollower);
     const follower: Follower = {
       node,
       storeName,
@@ -306,9 +315,9 @@ export class StreamSender {
       claim: applied,
       isBootstrap,
       wholeTo: isBootstrap ? NO_SEQUENCE : applied,
-      wantedTo: former?.storeId === followerId ? former.wantedTo : NO_SEQUENCE,
-      wantedFrom: former?.storeId === followerId ? former.wantedFrom : NO_SEQUENCE,
-      oldWrite: former?.storeId === followerId ? former.oldWrite : undefined,
+      wantedTo: previousFollower?.storeId === followerId ? previousFollower.wantedTo : NO_SEQUENCE,
+      wantedFrom: previousFollower?.storeId === followerId ? previousFollower.wantedFrom : NO_SEQUENCE,
+      oldWrite: previousFollower?.storeId === followerId ? previousFollower.oldWrite : undefined,
       inFlight: [],
       inFlightBytes: 0,
       largeDeltasTo: NO_SEQUENCE,
@@ -428,23 +437,24 @@ export class StreamSender {
 
   /** Sends a new commit to each follower that has been sent all earlier ones. The other followers catch up from the index. */
   onCommit(commit: StoreCommit): void {
-    this.#times.add(commit.upTo, this.#context.clock.monotonicMs());
-    const isSorted = this.#followers.size > FEW_FOLLOWERS && !this.#context.catalog.change;
-    const rowsByStore = isSorted ? this.#ownRowsByStore(commit) : undefined;
+    this.#commitTimes.add(commit.upTo, this.#context.clock.monotonicMs());
+    const isGroupedByStore = this.#followers.size > FEW_FOLLOWERS && !this.#context.catalog.change;
+    const rowsByStore = isGroupedByStore ? this.#ownRowsByStore(commit) : undefined;
     for (const follower of this.#followers.values()) {
-      const mayWant = rowsByStore && !follower.isBootstrap ? rowsByStore.get(follower.storeName) : commit.rows;
-      if (!mayWant && !follower.isReading && follower.readTo === commit.from && this.#knowsEnd(follower)) {
+      const candidateRows = rowsByStore && !follower.isBootstrap ? rowsByStore.get(follower.storeName) : commit.rows;
+      // No candidate rows: the commit has nothing for this follower, so only its read position advances.
+      if (!candidateRows && !follower.isReading && follower.readTo === commit.from && this.#knowsEnd(follower)) {
         follower.readTo = commit.upTo;
         follower.isWhole = commit.isWhole;
         continue;
       }
       if (this.#hasBacklog(follower)) {
         const rows = commit.rows.filter((row) => this.#isWantedBy(follower, row));
-        if (this.#ahead.offer(follower.node, rows)) follower.overtaker.onSentAhead(commit);
+        if (this.#sendAhead.offer(follower.node, rows)) follower.overtaker.onSentAhead(commit);
       }
       if (follower.isReading) continue;
       if (follower.readTo === commit.from && this.#knowsEnd(follower) && this.#hasRoom(follower)) {
-        this.#hold(follower, mayWant ?? [], commit.upTo, commit.isWhole);
+        this.#bufferRows(follower, candidateRows ?? [], commit.upTo, commit.isWhole);
         this.#sendPaced(follower);
       } else {
         if (commit.rows.some((row) => this.#isWantedBy(follower, row))) {
@@ -503,7 +513,7 @@ export class StreamSender {
    */
   onTick(): void {
     this.#shortener.onTick();
-    this.#ahead.onTick();
+    this.#sendAhead.onTick();
     for (const follower of this.#followers.values()) {
       follower.overtaker.onTick(this.#heldUpAt(follower));
       this.#pump(follower);
@@ -564,17 +574,17 @@ export class StreamSender {
   }
 
   async #readNextPage(follower: Follower): Promise<void> {
-    const before = follower.readTo;
-    const page = await this.#context.store.changes(before, {
+    const readToBefore = follower.readTo;
+    const page = await this.#context.store.changes(readToBefore, {
       rowsMax: this.#collaborators.limits.batchRowsMax,
       bytesMax: this.#collaborators.limits.batchBytesMax,
     });
     follower.isReading = false;
     if (this.#isStopped || this.#followers.get(follower.node) !== follower) return;
     // The transport has rejected a batch meanwhile, so this page would leave a gap. The next tick reads again.
-    if (follower.readTo !== before) return;
-    this.#hold(follower, page.rows, page.upTo, page.isComplete);
-    if (before < this.#startSequence) this.#recordOldWrite(follower);
+    if (follower.readTo !== readToBefore) return;
+    this.#bufferRows(follower, page.rows, page.upTo, page.isComplete);
+    if (readToBefore < this.#startSequence) this.#recordOldWrite(follower);
     if (follower.held.length > 0) this.#send(follower, follower.isWhole);
     // A long stretch of the index may have nothing for this follower. Report the progress, or it would consider the stream lost.
     const isSilent = this.#context.clock.monotonicMs() - follower.sentAtMs >= SILENCE_MS_MAX;
@@ -582,7 +592,7 @@ export class StreamSender {
       this.#send(follower, follower.isWhole);
     // Continue only if the stream has advanced. If the transport rejected the batch, rereading the same
     // page in a loop would starve client requests, so wait for the next tick.
-    if (follower.readTo > before) this.#pump(follower);
+    if (follower.readTo > readToBefore) this.#pump(follower);
   }
 
   /**
@@ -599,14 +609,14 @@ export class StreamSender {
   /**
    * Adds the rows that the follower needs to its next batch. If there are none, a later batch or tick reports how far the index was read.
    */
-  #hold(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
+  #bufferRows(follower: Follower, rows: readonly StoredRow[], upTo: Sequence, isWhole: boolean): void {
     const wanted: RowEntries = rows
-      .filter((row) => this.#isWantedBy(follower, row) && !this.#isEcho(follower, row))
+      .filter((row) => this.#isWantedBy(follower, row) && !this.#hasNoNewOwnWrite(follower, row))
       .map((row) => [row.key, row.record] as const);
     const [from, bytes] = [follower.readTo, bytesOfRows(wanted)];
     if (wanted.length > 0) this.#recordWanted(follower, from, upTo);
-    const isTooMuch = this.#isFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
-    if (isTooMuch && follower.held.length > 0) this.#send(follower, follower.isWhole);
+    const exceedsBatch = this.#isFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
+    if (exceedsBatch && follower.held.length > 0) this.#send(follower, follower.isWhole);
     // If the transport has rejected that batch, these rows are read from the index later.
     if (follower.readTo !== from) return;
     follower.readTo = upTo;
@@ -647,7 +657,7 @@ export class StreamSender {
    * own writes in it are covered by an earlier whole batch, which the follower may not have acknowledged yet. Small
    * records are not worth the check.
    */
-  #isEcho({ isBootstrap, wholeTo }: Follower, { record }: StoredRow): boolean {
+  #hasNoNewOwnWrite({ isBootstrap, wholeTo }: Follower, { record }: StoredRow): boolean {
     if (isBootstrap || record.length < this.#context.links.limits.deltasFromBytes || isRegisterBytes(record))
       return false;
     return lastWriteIn(record, this.#context.store.id) <= wholeTo;
@@ -672,7 +682,7 @@ export class StreamSender {
     const { links, store } = this.#context;
     const { node, storeId, sentTo, stream } = follower;
     // Replace rows by deltas where the follower can reconstruct them.
-    const short = this.#shortener.shorten(follower, rows);
+    const shortened = this.#shortener.shorten(follower, rows);
     const batch: ReplicationBatch = [
       REPLICATION_BATCH,
       store.id,
@@ -680,12 +690,12 @@ export class StreamSender {
       sentTo,
       upTo,
       isWhole,
-      short?.rows ?? rows,
+      shortened?.rows ?? rows,
       stream,
     ];
     const transfer = links.transfer(
       node,
-      short ? withExtras(batch, [[EXTRA.deltas, short.deltas]]) : batch,
+      shortened ? withExtras(batch, [[EXTRA.deltas, shortened.deltas]]) : batch,
       'replication',
     );
     if (!transfer) {
@@ -699,7 +709,7 @@ export class StreamSender {
     follower.sentTo = upTo;
     follower.inFlight.push({ from: sentTo, upTo, isWhole, bytes, transfer });
     follower.inFlightBytes += bytes;
-    if (short && bytes - bytesOfRows(short.rows) >= LARGE_BYTES) follower.largeDeltasTo = upTo;
+    if (shortened && bytes - bytesOfRows(shortened.rows) >= LARGE_BYTES) follower.largeDeltasTo = upTo;
     if (bytes >= LARGE_BYTES && rows.some(([, row]) => row.length >= LARGE_BYTES)) follower.largeRowsTo = upTo;
     if (isWhole) {
       follower.isBootstrap = false;

@@ -63,15 +63,17 @@ interface Progress {
 
 /**
  * Copies the keys that an existing store gains in an online layout change. A new store is bootstrapped instead.
- * This store's claims (its replication watermarks) cover only the keys that it held before. They become true for
- * the gained keys in two steps. First, every old replica starts to stream its new writes of those keys to this
+ * Say a key moves from store A to this store, which claims to have merged A's writes up to 100. That claim covers only
+ * the keys that this store held before, so it may lack A's write 80 to the moved key.
+ * Two steps close the gap. First, every old replica starts to stream its new writes of the gained keys to this
  * store. Then this store copies the earlier writes from every old replica. No write is missed, because only the
  * old replicas accept clients' writes of those keys meanwhile.
+ * `epoch` is the number of the layout's current phase. `since` is the epoch in which the change began, and is its id.
  */
 export class Arrivals {
   readonly #context: Dependencies;
   readonly #absentRecords: AbsentRecords;
-  #copied = ZERO_SIZE;
+  #copiedSize = ZERO_SIZE;
   /** Not persisted, because a node cannot know whether a source was bootstrapped again just before a crash. */
   #progress: Progress | undefined;
 
@@ -110,10 +112,12 @@ export class Arrivals {
   }
 
   /** The namespaces in which this store gains keys. */
-  #gaining(): readonly Namespace[] {
+  #namespacesWithGainedKeys(): readonly Namespace[] {
     const { catalog, self } = this.#context;
     const { change } = catalog;
-    return change ? withSomePartition(catalog.held(), (one, at) => change.isGained(self.store, one, at)) : [];
+    return change
+      ? withSomePartition(catalog.held(), (namespace, partition) => change.isGained(self.store, namespace, partition))
+      : [];
   }
 
   /**
@@ -127,24 +131,24 @@ export class Arrivals {
     if (!change || change.isNew(self.store)) return true;
     const sources = reachable(this.#context, change.originalStores());
     if (this.#isCopyPending()) {
-      const reports = () =>
+      const sourceStates = () =>
         sources.map(({ storeId, bootstrappingReports }) => `${storeId} ${bootstrappingReports}`).join();
-      const before = reports();
-      const { claimedBefore, cursors } = this.#progressOn(`${epoch} ${before}`, sources);
+      const statesAtStart = sourceStates();
+      const { claimedBefore, cursors } = this.#progressOn(`${epoch} ${statesAtStart}`, sources);
       // Copy the catalog first, because this node may not know all namespaces yet.
       for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since, new Map());
-      const gained = this.#gaining().map(({ id }) => id);
+      const gained = this.#namespacesWithGainedKeys().map(({ id }) => id);
       for (const peer of sources)
         await inParallel(gained, CONCURRENT_NAMESPACES, (id) => this.#copyFrom(peer, id, since, cursors));
       await lowerClaimsOfRetired(this.#context, claimedBefore);
       // Start over if a source store began to bootstrap again during the copy. `StreamReceiver` skips the gained keys in the stream of such
       // a store, so this store may have missed some of their writes.
-      if (reports() !== before)
+      if (sourceStates() !== statesAtStart)
         throw new MeridianError(
           'REPLICA_UNAVAILABLE',
           'A store restarted its bootstrap while keys were being copied from it.',
         );
-      // Adopt the peers' summaries of the keys that they have garbage-collected. The version vectors in these summaries
+      // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. Their version vectors
       // are capped at this store's claims, so the claims must be lowered first, as done above.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
       await adoptPeerFloors(this.#context, gained, mayLack);
@@ -154,13 +158,15 @@ export class Arrivals {
     // Remove the copied records that the old replicas have since garbage-collected. If this were done
     // earlier, a late message could resurrect an old value. At this point this store's claims cover the
     // gained keys, so such a message is dropped as already seen.
-    await inParallel(this.#gaining(), CONCURRENT_NAMESPACES, ({ id }) => this.#removeDeleted(sources, id));
+    await inParallel(this.#namespacesWithGainedKeys(), CONCURRENT_NAMESPACES, ({ id }) =>
+      this.#removeDeleted(sources, id),
+    );
     return true;
   }
 
   #progressOn(basis: string, sources: readonly Peer[]): Progress {
     if (this.#progress?.basis !== basis) {
-      this.#copied = ZERO_SIZE;
+      this.#copiedSize = ZERO_SIZE;
       this.#progress = { basis, claimedBefore: sources.map(({ applied }) => applied), cursors: new Map() };
     }
     return this.#progress;
@@ -171,12 +177,12 @@ export class Arrivals {
     const first = cursors.get(name) ?? recordKey(id, '');
     if (first === end) return;
     for await (const page of fingerprintsAt(this.#context, peer, first, end)) {
-      const wanted = await this.#differing(page);
+      const keysToFetch = await this.#differingKeys(page);
       const fetching: Promise<void>[] = [];
-      for (let at = 0; at < wanted.length; at += FETCH_MAX)
-        fetching.push(this.#fetch(peer, wanted.slice(at, at + FETCH_MAX)));
+      for (let at = 0; at < keysToFetch.length; at += FETCH_MAX)
+        fetching.push(this.#fetch(peer, keysToFetch.slice(at, at + FETCH_MAX)));
       await Promise.all(fetching);
-      await this.#count(peer, page, since);
+      await this.#countCopied(peer, page, since);
       const last = [...page.keys()].at(-1);
       if (last) cursors.set(name, above(last));
     }
@@ -187,27 +193,27 @@ export class Arrivals {
    * Adds the keys of one page from a peer to the reported progress of the copy. Every old replica sends the same keys, so a key is counted
    * only when it comes from the first of its replicas that is not retired.
    */
-  async #count({ storeName }: Peer, page: Fingerprints, since: number): Promise<void> {
+  async #countCopied({ storeName }: Peer, page: Fingerprints, since: number): Promise<void> {
     const { catalog, localStore, store } = this.#context;
-    const counted = [...page.keys()].filter((key) => {
+    const keysToCount = [...page.keys()].filter((key) => {
       if (isInCatalog(key) || !this.#isGained(key)) return false;
       return (
         catalog.replicas(key).find((replica) => !catalog.layout.isRetiredAndAway(replica.store))?.store === storeName
       );
     });
-    const before = this.#copied;
-    for (const bytes of await localStore.readAllBytes(counted))
-      if (bytes) this.#copied = plus(this.#copied, { keys: 1, bytes: bytes.length });
-    if (this.#copied !== before) await recordCopied(store, since, this.#copied);
+    const before = this.#copiedSize;
+    for (const bytes of await localStore.readAllBytes(keysToCount))
+      if (bytes) this.#copiedSize = plus(this.#copiedSize, { keys: 1, bytes: bytes.length });
+    if (this.#copiedSize !== before) await recordCopied(store, since, this.#copiedSize);
   }
 
   /** The gained keys and catalog keys of a peer's page whose records this store lacks, or has with other contents. */
-  async #differing(page: Fingerprints): Promise<readonly RecordKey[]> {
+  async #differingKeys(page: Fingerprints): Promise<readonly RecordKey[]> {
     const { localStore, hashes } = this.#context;
     const keys = [...page.keys()].filter((key) => isInCatalog(key) || this.#isGained(key));
-    const own = await localStore.readAllBytes(keys);
+    const localRecords = await localStore.readAllBytes(keys);
     return keys.filter((key, at) => {
-      const bytes = own[at];
+      const bytes = localRecords[at];
       return !bytes || !sameBytes(fingerprintOf(bytes, hashes), page.get(key) as Uint8Array);
     });
   }
@@ -224,12 +230,12 @@ export class Arrivals {
     // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
     // phase `rewriting` proposes them again.
     const chosen = rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []);
-    // A store normally ignores a register value that is as old as the deleted registers that it has garbage-collected
-    // (its *floor*), because that may be a late copy of a removed value. `takesAll` skips this check for gained keys:
-    // their rows were read from a replica after all removals had stopped. With the check, the store would serve such
-    // a key as absent until it had read it through consensus.
+    // Normally a store ignores an incoming register that may be older than a tombstone that it has garbage-collected,
+    // because a late message could otherwise resurrect a deleted value. `takesAll` turns this check off for gained
+    // keys: their rows were read from a replica after garbage collection had stopped. With the check, the store would
+    // serve a gained key as absent until it had read the key through consensus.
     const takesAll = !keys.some(isInCatalog);
-    await localStore.merge(chosen, false, takesAll);
+    await localStore.merge(chosen, /* areLost */ false, takesAll);
   }
 
   async #removeDeleted(sources: readonly Peer[], id: NamespaceId): Promise<void> {
@@ -246,9 +252,9 @@ export class Arrivals {
 /**
  * Prevents this store from claiming writes of a retired (lost) store that it does not have. Such a claim
  * would make it drop those writes as already seen, if the retired store came back.
- * This store has copied its gained keys from live peers only. For those keys, it has a retired store's
- * writes only as far as the peers had them. So its claim is lowered to the lowest claim that any peer
- * had before the copy. The new claims are durable when this resolves.
+ * Say this store had the retired store's writes up to 100, but copied its gained keys from a peer that had them only
+ * up to 90. For the gained keys it may lack writes 91 to 100, so its claim (`applied`) drops to 90: the lowest claim
+ * that any peer had before the copy. The new claims are durable when this resolves.
  */
 async function lowerClaimsOfRetired(
   { store, catalog }: Dependencies,
@@ -258,9 +264,9 @@ async function lowerClaimsOfRetired(
   await changePositions(store, (view) =>
     [...store.positions.keys()].flatMap((id) => {
       const position = view.position(id);
-      const least = Math.min(...claimedBefore.map((claims) => sequenceIn(claims, id))) as Sequence;
-      if (!catalog.layout.isRetiredAndAway(storeNameOf(id)) || !position || position.applied <= least) return [];
-      return [[id, { ...position, cursor: least, applied: least }] as const];
+      const lowestClaim = Math.min(...claimedBefore.map((claims) => sequenceIn(claims, id))) as Sequence;
+      if (!catalog.layout.isRetiredAndAway(storeNameOf(id)) || !position || position.applied <= lowestClaim) return [];
+      return [[id, { ...position, cursor: lowestClaim, applied: lowestClaim }] as const];
     }),
   );
 }

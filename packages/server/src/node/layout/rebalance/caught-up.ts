@@ -10,6 +10,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalo
  */
 export class CaughtUp {
   readonly #context: Dependencies;
+  /** The number of the layout phase for which `#goal` was computed. */
   #epoch = 0;
   /**
    * For each other store, a sequence that it reported after it had entered the phase `#epoch`, which covers all its writes of earlier
@@ -25,7 +26,9 @@ export class CaughtUp {
     const { bootstrap, appliedSequences } = this.#context;
     if (!bootstrap.isBootstrapped()) return false;
     // Compute the goal again if a store has a new id, because no stream will ever reach the sequence of its old id.
-    const isOutdated = [...this.#goal.keys()].some((id) => !this.#others().some(([peer]) => peer?.storeId === id));
+    const isOutdated = [...this.#goal.keys()].some(
+      (id) => !this.#liveNodesOfOtherStores().some(([peer]) => peer?.storeId === id),
+    );
     if (this.#epoch !== epoch || isOutdated) {
       const goal = this.#goalOf(epoch);
       if (!goal) return false;
@@ -35,8 +38,8 @@ export class CaughtUp {
     return [...this.#goal].every(([id, sequence]) => appliedSequences.appliedOf(id) >= sequence);
   }
 
-  /** The live nodes of each other store, except for retired ones. */
-  #others(): readonly (readonly Peer[])[] {
+  /** The live nodes of each other store, except for retired stores (those declared lost). */
+  #liveNodesOfOtherStores(): readonly (readonly Peer[])[] {
     const { peers, catalog } = this.#context;
     return peers
       .otherStores()
@@ -47,10 +50,10 @@ export class CaughtUp {
   /** The current sequence of each other store. `undefined` until all of them have entered the layout phase with the number `epoch`. */
   #goalOf(epoch: number): Map<StoreId, Sequence> | undefined {
     const goal = new Map<StoreId, Sequence>();
-    for (const nodes of this.#others()) {
-      const reached = nodes.filter(({ progress, storeId }) => progress.epoch >= epoch && storeId !== undefined);
-      if (reached.length === 0) return undefined;
-      for (const { storeId, sequence } of reached) {
+    for (const nodes of this.#liveNodesOfOtherStores()) {
+      const nodesInPhase = nodes.filter(({ progress, storeId }) => progress.epoch >= epoch && storeId !== undefined);
+      if (nodesInPhase.length === 0) return undefined;
+      for (const { storeId, sequence } of nodesInPhase) {
         const id = storeId as StoreId;
         goal.set(id, Math.max(sequence, goal.get(id) ?? 0) as Sequence);
       }

@@ -36,12 +36,13 @@ type Row = Pick<StoredRow, 'key' | 'record'>;
  */
 export async function cleanUp(context: Dependencies, leftoverBytes: LeftoverBytes): Promise<void> {
   const { catalog, self } = context;
-  const stays = catalog.layout.latest?.running?.after.some(({ stores }) =>
+  const staysInCluster = catalog.layout.latest?.running?.after.some(({ stores }) =>
     stores.some(({ name }) => name === self.store),
   );
-  // `expect` records that deleted data must also be erased from the store's files, and `remove` erases it.
+  // A deleted row leaves its bytes in the store's files. `leftoverBytes.expect` records that they must be erased too,
+  // and `leftoverBytes.remove` erases them.
   // A store that leaves the cluster always erases its data.
-  if (!stays) await leftoverBytes.expect();
+  if (!staysInCluster) await leftoverBytes.expect();
   await inParallel(catalog.held(), CONCURRENT_NAMESPACES, ({ id, placement }) =>
     cleanNamespace(context, id, replicasPerRegion({ placement }, self.region) > 0 ? undefined : leftoverBytes),
   );
@@ -60,14 +61,14 @@ async function cleanNamespace(context: Dependencies, id: NamespaceId, leftoverBy
 }
 
 async function cleanPage(context: Dependencies, rows: readonly Row[], leftoverBytes?: LeftoverBytes): Promise<void> {
-  let left: readonly Row[] = rows.filter(({ key }) => !context.catalog.isHeldHere(key));
-  while (left.length > 0) {
+  let remainingRows: readonly Row[] = rows.filter(({ key }) => !context.catalog.isHeldHere(key));
+  while (remainingRows.length > 0) {
     // Check only ordinary records with the new replicas. Paxos registers need no check, because the earlier phase `rewriting` has already
     // proposed their values to the new replicas.
-    const records = left.filter(({ record }) => !isRegisterBytes(record));
+    const records = remainingRows.filter(({ record }) => !isRegisterBytes(record));
     if (records.length > 0) await confirm(context, records);
     await leftoverBytes?.expect();
-    left = await deleteRows(context, left);
+    remainingRows = await deleteRows(context, remainingRows);
   }
 }
 
@@ -81,21 +82,24 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
       'REPLICA_UNAVAILABLE',
       'Some keys cannot be moved, because all their destination stores were retired. This store keeps the keys until one of those stores is back.',
     );
-  const near = peers.filter(({ region }) => region === self.region);
+  const peersInRegion = peers.filter(({ region }) => region === self.region);
   // Replicas in this region are always asked whether they have a row. If the row has such a replica, a replica in
   // another region is not asked when its claims cover the row's version vector. That saves a round trip per page.
-  const staysNear = ({ key }: Row): boolean => near.some(({ storeName }) => catalog.isHeldBy(storeName, key));
+  const hasReplicaInRegion = ({ key }: Row): boolean =>
+    peersInRegion.some(({ storeName }) => catalog.isHeldBy(storeName, key));
   const vectors = rows.map((row) =>
-    staysNear(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,
+    hasReplicaInRegion(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,
   );
-  const confirmed = peers.map((peer) => {
-    const claims = near.includes(peer) || !peer.isBootstrapped ? undefined : claimsOf(peer)?.claims;
+  const confirmations = peers.map((peer) => {
+    const claims = peersInRegion.includes(peer) || !peer.isBootstrapped ? undefined : claimsOf(peer)?.claims;
     const isClaimed = (vector: VersionVector | undefined) =>
       claims !== undefined && vector !== undefined && descends(claims, vector);
-    const wanted = rows.filter(({ key }, at) => catalog.isHeldBy(peer.storeName, key) && !isClaimed(vectors[at]));
-    return confirmAt(context, peer, wanted);
+    const rowsToConfirm = rows.filter(
+      ({ key }, at) => catalog.isHeldBy(peer.storeName, key) && !isClaimed(vectors[at]),
+    );
+    return confirmAt(context, peer, rowsToConfirm);
   });
-  await Promise.all(confirmed);
+  await Promise.all(confirmations);
 }
 
 /**
@@ -125,12 +129,14 @@ async function deleteRows(
 ): Promise<readonly Row[]> {
   const keys = rows.map(({ key }) => key);
   const changed = await store.update(keys, (view) => {
-    const left = rows.flatMap(({ key, record }, at) => {
-      const now = view.record(at);
-      return now === undefined || catalog.isHeldHere(key) ? [] : [{ key, record: now, isSame: sameBytes(now, record) }];
+    const remainingRows = rows.flatMap(({ key, record }, at) => {
+      const currentRecord = view.record(at);
+      return currentRecord === undefined || catalog.isHeldHere(key)
+        ? []
+        : [{ key, record: currentRecord, isSame: sameBytes(currentRecord, record) }];
     });
-    const writes = left.filter(({ isSame }) => isSame).map(({ key }) => ({ key, record: null }));
-    return { writes, result: left.filter(({ isSame }) => !isSame) };
+    const writes = remainingRows.filter(({ isSame }) => isSame).map(({ key }) => ({ key, record: null }));
+    return { writes, result: remainingRows.filter(({ isSame }) => !isSame) };
   });
   storeChunks.onRemoved(keys);
   return changed;

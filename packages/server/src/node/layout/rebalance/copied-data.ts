@@ -1,4 +1,6 @@
 // Tracks how much data the stores have copied in the current layout change, for progress reports.
+// `running` describes that change: `since` is its id, `before` is the old layout, and `planned` is the amount of data
+// that it is expected to move. Its phase is `stable` once it is over.
 
 import type { StoreName } from '@meridian/core/base/ids';
 import { plus, type Size, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
@@ -24,7 +26,7 @@ export function recordCopied(store: Store, since: number, { keys, bytes }: Size)
 const liveEstimates = new WeakMap<Store, Size & { readonly since: number }>();
 
 /** The progress that this store has recorded on disk for the current layout change. */
-function recordedHere({ store, catalog }: Dependencies): Size {
+function progressOnDisk({ store, catalog }: Dependencies): Size {
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable') return ZERO_SIZE;
   const [since, keys = 0, bytes = 0] = store.metadataEntry(COPIED_METADATA_NAME)?.split(' ').map(Number) ?? [];
@@ -34,10 +36,10 @@ function recordedHere({ store, catalog }: Dependencies): Size {
 /** The keys and bytes that this store has received in the current layout change, not counting what it held before. */
 export function copiedHere(context: Dependencies): Size {
   const running = context.catalog.layout.latest?.running;
-  const recorded = recordedHere(context);
-  const held = liveEstimates.get(context.store);
-  return held && held.since === running?.since && running.phase !== 'stable' && held.keys > recorded.keys
-    ? { keys: held.keys, bytes: held.bytes }
+  const recorded = progressOnDisk(context);
+  const estimate = liveEstimates.get(context.store);
+  return estimate && estimate.since === running?.since && running.phase !== 'stable' && estimate.keys > recorded.keys
+    ? { keys: estimate.keys, bytes: estimate.bytes }
     : recorded;
 }
 
@@ -51,11 +53,12 @@ export async function recordBootstrapProgress(context: Dependencies): Promise<vo
   const running = catalog.layout.latest?.running;
   if (!running || running.phase === 'stable' || running.isCancelled) return;
   if (running.before.some(({ stores }) => stores.some(({ name }) => name === self.store))) return;
-  const held = catalog.held().reduce((sum, { id }) => plus(sum, storeChunks.usage(id)), ZERO_SIZE);
-  if (held.keys > recordedHere(context).keys) await recordCopied(store, running.since, held);
+  const storedSize = catalog.held().reduce((sum, { id }) => plus(sum, storeChunks.usage(id)), ZERO_SIZE);
+  if (storedSize.keys > progressOnDisk(context).keys) await recordCopied(store, running.since, storedSize);
   // The sizes per namespace come from a background scan, which lags far behind the incoming data. So also estimate the progress from the
   // store's total number of records.
   const { records } = await store.metrics();
+  // The bytes are estimated from the average record size in the plan of the change.
   const keys = records - catalog.layout.rows;
   const { planned = ZERO_SIZE, since } = running;
   const bytes = planned.keys > 0 ? Math.round((planned.bytes / planned.keys) * keys) : 0;

@@ -26,6 +26,7 @@ export async function* fingerprintsAt(
   end: RecordKey,
 ): AsyncGenerator<Fingerprints> {
   for (let from = first; ; ) {
+    // The final `true` asks for fingerprints instead of whole records.
     const call = [SCAN, from, end, PAGE_ROWS_MAX, PAGE_BYTES_MAX, null, true] as const;
     const [, rows, isComplete] = await calls.call(node, 'layout', { timeoutMs: CALL_TIMEOUT_MS }, call, scanResult);
     // The pause after this page is as long as the caller's work on it. The wait for the peer's response is

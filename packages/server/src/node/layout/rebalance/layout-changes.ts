@@ -39,6 +39,8 @@ const STEP_AGAIN_MS = 500;
  * stores are at most one phase apart.
  * - The phase is stored in the layout's register and the stores report their own progress, so any node
  * can take over from a node that stopped.
+ * `running` describes the latest layout change, from the layout `before` to the layout `after`. Its phase is `stable`
+ * once it is over. The `epoch` numbers the phases of all changes. A *retired* store is one that was declared lost.
  */
 export class LayoutChanges {
   readonly job: Job;
@@ -77,14 +79,14 @@ export class LayoutChanges {
       : [...problemsOfHistory(before, after), ...problemsOfNewStores(before, after, retired)];
     if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
     this.#ensureReady();
-    return this.#agreement.change(options, (found = agreed): LayoutDefinition => {
-      if (found.version !== version || (found.running?.phase ?? 'stable') !== 'stable')
+    return this.#agreement.change(options, (currentLayout = agreed): LayoutDefinition => {
+      if (currentLayout.version !== version || (currentLayout.running?.phase ?? 'stable') !== 'stable')
         throw new MeridianError(
           'LAYOUT_CONFLICT',
-          `The layout has changed since this plan was made: it has version ${found.version} now. Plan again.`,
-          { version: found.version },
+          `The layout has changed since this plan was made: it has version ${currentLayout.version} now. Plan again.`,
+          { version: currentLayout.version },
         );
-      return this.#ensureReplicas(withChange(found, before, after, { planned, isRemoved: this.#isRemoved }));
+      return this.#ensureReplicas(withChange(currentLayout, before, after, { planned, isRemoved: this.#isRemoved }));
     });
   }
 
@@ -93,18 +95,22 @@ export class LayoutChanges {
    * namespace already has that placement.
    * @throws LAYOUT_CONFLICT if the layout is changing; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
-  async move({ id, placement: defined }: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
+  async move(
+    { id, placement: definedPlacement }: Namespace,
+    placement: Placement,
+    options: RequestOptions,
+  ): Promise<void> {
     const agreed = await this.#agreement.agreed(options);
     this.#ensureReady();
-    await this.#agreement.change(options, (found = agreed) => {
-      const { running } = found;
+    await this.#agreement.change(options, (currentLayout = agreed) => {
+      const { running } = currentLayout;
       if ((running?.phase ?? 'stable') !== 'stable')
         throw new MeridianError('LAYOUT_CONFLICT', 'The layout is changing. Try again when that is done.');
-      const present = running ? placedIn(running, id, defined).placement : defined;
-      if (isSamePlacement(present, placement)) return undefined;
+      const currentPlacement = running ? placedIn(running, id, definedPlacement).placement : definedPlacement;
+      if (isSamePlacement(currentPlacement, placement)) return undefined;
       const regions = running?.after ?? this.#context.placement.layout.regions;
       const details = { moved: { [id]: placement }, isRemoved: this.#isRemoved };
-      return this.#ensureReplicas(withChange(found, regions, regions, details));
+      return this.#ensureReplicas(withChange(currentLayout, regions, regions, details));
     });
   }
 
@@ -123,6 +129,7 @@ export class LayoutChanges {
   /**
    * Rejects a layout change that would leave a namespace without replicas. The planner has already checked that, but a namespace
    * may have been created since. Namespaces that are created after this check are caught by `cancelIfStranding`.
+   * A dropped namespace counts as long as it can be restored (`losesDropped`).
    */
   #ensureReplicas(definition: LayoutDefinition): LayoutDefinition {
     const { running } = definition;
@@ -139,22 +146,22 @@ export class LayoutChanges {
    * @throws LAYOUT_CONFLICT if it is too late to cancel; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async steer(action: 'pause' | 'resume' | 'cancel', options: RequestOptions): Promise<void> {
-    await this.#agreement.change(options, (found) => {
-      if (!found) return undefined;
-      if (action !== 'cancel') return withPause(found, action === 'pause');
-      if (found.running?.phase === 'cleaning' && !found.running.isCancelled)
+    await this.#agreement.change(options, (currentLayout) => {
+      if (!currentLayout) return undefined;
+      if (action !== 'cancel') return withPause(currentLayout, action === 'pause');
+      if (currentLayout.running?.phase === 'cleaning' && !currentLayout.running.isCancelled)
         throw new MeridianError(
           'LAYOUT_CONFLICT',
           'The change is almost done: the old replicas are deleting their data. To go back, apply the old layout as a new change.',
         );
-      this.#rejectLoss(found);
-      return withCancel(found);
+      this.#rejectLoss(currentLayout);
+      return withCancel(currentLayout);
     });
   }
 
   /**
-   * Rejects the cancellation of a change if the old layout has lost all replicas of some keys, because a
-   * store was retired during the change.
+   * Rejects a cancellation that would lose data: if a store was retired during the change, the old layout may have no
+   * replica left for some keys.
    */
   #rejectLoss({ running }: LayoutDefinition): void {
     const { catalog } = this.#context;
@@ -196,10 +203,13 @@ export class LayoutChanges {
 
   async #step(epoch: number): Promise<PassEnd> {
     const options = { requestId: 'layout', level: 'strong', timeoutMs: STEP_TIMEOUT_MS } as const;
-    const stepped = await this.#agreement.change(options, (found) => found && withNextPhase(found, epoch));
-    if (stepped)
+    const advancedLayout = await this.#agreement.change(
+      options,
+      (currentLayout) => currentLayout && withNextPhase(currentLayout, epoch),
+    );
+    if (advancedLayout)
       this.#context.log.info(
-        { event: 'layout.change_advanced', phase: stepped.running?.phase },
+        { event: 'layout.change_advanced', phase: advancedLayout.running?.phase },
         'the layout change has advanced to its next phase',
       );
     return { pauseMs: STEP_AGAIN_MS };

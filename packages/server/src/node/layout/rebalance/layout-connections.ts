@@ -26,15 +26,18 @@ export class LayoutConnections {
   }
 
   follow({ before, after, phase }: RunningLayout): void {
-    const old = before.flatMap(({ nodes }) => nodes);
-    const remaining = after.flatMap(({ nodes }) => nodes);
-    // Keep the old address of a node whose address changes, because it may use either one until the change is complete.
-    const moved = old.filter(({ name, peer }) => !remaining.some((node) => node.name === name && node.peer === peer));
-    this.#transport.follow([...remaining, ...moved]);
-    this.#remaining = phase === 'stable' ? remaining : undefined;
-    this.#leaving = moved.filter(({ name }) => !remaining.some((node) => node.name === name));
+    const oldNodes = before.flatMap(({ nodes }) => nodes);
+    const newLayoutNodes = after.flatMap(({ nodes }) => nodes);
+    // Keep the addresses (`peer`) that only the old layout has. They belong to nodes that leave, or whose address
+    // changes. The latter may use either address until the change is complete, which is the phase `stable`.
+    const nodesAtOldAddress = oldNodes.filter(
+      ({ name, peer }) => !newLayoutNodes.some((node) => node.name === name && node.peer === peer),
+    );
+    this.#transport.follow([...newLayoutNodes, ...nodesAtOldAddress]);
+    this.#remaining = phase === 'stable' ? newLayoutNodes : undefined;
+    this.#leaving = nodesAtOldAddress.filter(({ name }) => !newLayoutNodes.some((node) => node.name === name));
     this.#changedAtMs = this.#context.clock.monotonicMs();
-    if (phase === 'stable' && !this.#isIn(remaining))
+    if (phase === 'stable' && !this.#isIn(newLayoutNodes))
       this.#context.log.info({ event: 'layout.node_removed' }, 'this node has left the cluster and can be stopped');
   }
 
@@ -44,11 +47,11 @@ export class LayoutConnections {
 
   /** After a change, keeps sending the layout to the nodes that have left, and disconnects them after `LEAVING_MS`. */
   onTick(): void {
-    const remaining = this.#remaining;
-    if (!remaining) return;
+    const newLayoutNodes = this.#remaining;
+    if (!newLayoutNodes) return;
     if (this.#context.clock.monotonicMs() - this.#changedAtMs >= LEAVING_MS) {
       this.#remaining = undefined;
-      this.#transport.follow(remaining);
-    } else if (this.#isIn(remaining)) for (const { name } of this.#leaving) this.#propagation.sendLayoutTo(name);
+      this.#transport.follow(newLayoutNodes);
+    } else if (this.#isIn(newLayoutNodes)) for (const { name } of this.#leaving) this.#propagation.sendLayoutTo(name);
   }
 }

@@ -57,11 +57,11 @@ export class LayoutPropagation {
     if (epoch > ownEpoch) return 'ahead';
     if (epoch < ownEpoch - 1) return 'behind';
     if (epoch > 0) return 'fits';
-    // The other node still places keys by its cluster file, because it has not learned of the first online
+    // Epoch 0: the other node still places keys by its cluster file, because it has not learned of the first online
     // layout change. That is safe only if its file has the old layout. A joining node's file has the new
     // layout, and a restarted node's file may have it too.
-    const before = catalog.layout.latest?.running?.before;
-    return before && peers.get(node)?.layout?.file === fingerprintOf(before, hashes) ? 'fits' : 'behind';
+    const oldRegions = catalog.layout.latest?.running?.before;
+    return oldRegions && peers.get(node)?.layout?.file === fingerprintOf(oldRegions, hashes) ? 'fits' : 'behind';
   }
 
   /** Called every `PING_MS`. */
@@ -79,8 +79,9 @@ export class LayoutPropagation {
     // Send the layout to nodes that are behind. Just after a phase starts, the others have had no time to
     // report it, and every node would send the layout to all others. So for a short while, only nodes that
     // also missed the previous phase count as behind.
-    const expected = nowMs - this.#epochSinceMs < REPORTED_MS ? epoch - 1 : epoch;
-    for (const { node, isUp, progress } of peers.all()) if (isUp && progress.epoch < expected) this.sendLayoutTo(node);
+    const expectedEpoch = nowMs - this.#epochSinceMs < REPORTED_MS ? epoch - 1 : epoch;
+    for (const { node, isUp, progress } of peers.all())
+      if (isUp && progress.epoch < expectedEpoch) this.sendLayoutTo(node);
   }
 
   sendLayoutTo(node: NodeName): void {

@@ -65,14 +65,17 @@ export class LayoutRequests implements LayoutService {
     return this.#resultOf(await this.#agreement.agreed(options));
   }
 
+  /** Declares a store permanently lost, so that the other stores stop waiting for it. */
   async retire(store: string, options: RequestOptions): Promise<LayoutResult> {
     return this.#resultOf(await retireStore(this.#context, this.#agreement, this.#knownStores, store, options));
   }
 
+  /** Records that the operator accepts a detected data loss, which unblocks the affected keys. */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss> {
     return acceptLoss(this.#context, this.#agreement, this.#definitions, options);
   }
 
+  /** Lets this node start without the peers that it is waiting for. */
   startAlone(_options: RequestOptions): Promise<LoneStart> {
     return startAlone(this.#context);
   }
@@ -101,21 +104,22 @@ export class LayoutRequests implements LayoutService {
   }
 
   /**
-   * Starts a change to the layout `wanted`. If that is omitted, it balances the data among the stores of each region, and does nothing if
-   * they are balanced already.
+   * Starts a change to the requested regions. If they are omitted, it balances the data among the stores of each
+   * region, and does nothing if they are balanced already.
    */
   async change(
-    wanted: readonly RequestedRegion[] | undefined,
+    requestedRegions: readonly RequestedRegion[] | undefined,
     version: number,
     options: RequestOptions,
   ): Promise<LayoutChangeStatus> {
     // Plan the change first, because the planner rejects an impossible change and gives the reason.
-    const { moves } = await planChange(this.#context, this.#agreement, wanted, options);
-    const { regions: present } = this.#context.placement.layout;
-    const regions = wanted
-      ? continuedLayout(present, completeRegions(wanted, present))
+    const { moves } = await planChange(this.#context, this.#agreement, requestedRegions, options);
+    const { regions: currentRegions } = this.#context.placement.layout;
+    const regions = requestedRegions
+      ? continuedLayout(currentRegions, completeRegions(requestedRegions, currentRegions))
       : await balancedLayout(this.#context);
-    if (!wanted && layoutFingerprint({ regions }) === layoutFingerprint({ regions: present })) return this.status();
+    if (!requestedRegions && layoutFingerprint({ regions }) === layoutFingerprint({ regions: currentRegions }))
+      return this.status();
     this.#rejectAfterLoss();
     await this.#waitForPreviousChange();
     await this.#changes.apply(regions, version, options, rounded(moves.reduce<Size>(plus, ZERO_SIZE)));
@@ -137,6 +141,7 @@ export class LayoutRequests implements LayoutService {
     await isDoneWithin(this.#context.clock, SETTLE_MS_MAX, () => this.#changes.waitsFor().length === 0);
   }
 
+  /** Pauses, resumes or cancels the running layout change. */
   async steer(action: LayoutAction, options: RequestOptions): Promise<LayoutChangeStatus> {
     await this.#changes.steer(action, options);
     return this.status();

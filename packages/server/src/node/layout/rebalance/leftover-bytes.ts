@@ -23,8 +23,8 @@ export class LeftoverBytes {
    * Whether more records may have been deleted since the latest erasure started. If so, the flag on disk
    * that requests an erasure must stay set when that erasure ends.
    */
-  #isMoreExpected = false;
-  #removing: Promise<void> = Promise.resolve();
+  #mayHaveNewDeletes = false;
+  #lastErasure: Promise<void> = Promise.resolve();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -43,7 +43,7 @@ export class LeftoverBytes {
    */
   async expect(): Promise<void> {
     const { store } = this.#context;
-    this.#isMoreExpected = true;
+    this.#mayHaveNewDeletes = true;
     if (store.eraseRemoved && !this.#isDue) await store.setMetadataEntry(METADATA_NAME, IS_DUE);
   }
 
@@ -53,15 +53,15 @@ export class LeftoverBytes {
 
   async #pass(): Promise<PassEnd> {
     await this.remove();
-    return this.#isDue && !this.#isMoreExpected ? { problem: 'the files of the store could not be rewritten' } : {};
+    return this.#isDue && !this.#mayHaveNewDeletes ? { problem: 'the files of the store could not be rewritten' } : {};
   }
 
   /** Erases the bytes of deleted records, if `expect` was called. A failure is logged, and the job retries later. */
   remove(): Promise<void> {
     // Run erasures sequentially: the erasure from startup may still be running when a layout change requests the next.
-    const removed = this.#removing.then(() => this.#erase());
-    this.#removing = removed.catch(() => undefined);
-    return removed;
+    const erasure = this.#lastErasure.then(() => this.#erase());
+    this.#lastErasure = erasure.catch(() => undefined);
+    return erasure;
   }
 
   /**
@@ -69,15 +69,15 @@ export class LeftoverBytes {
    * @throws StoreFailedError
    */
   eraseNow(): Promise<void> {
-    const erased = this.#removing.then(() => this.#context.store.eraseRemoved?.());
-    this.#removing = erased.catch(() => undefined);
+    const erased = this.#lastErasure.then(() => this.#context.store.eraseRemoved?.());
+    this.#lastErasure = erased.catch(() => undefined);
     return erased;
   }
 
   async #erase(): Promise<void> {
     const { store, log } = this.#context;
     if (!store.eraseRemoved || !this.#isDue) return;
-    this.#isMoreExpected = false;
+    this.#mayHaveNewDeletes = false;
     try {
       await store.eraseRemoved();
     } catch (error) {
@@ -89,6 +89,6 @@ export class LeftoverBytes {
       );
       return;
     }
-    if (!this.#isMoreExpected) await store.setMetadataEntry(METADATA_NAME, '');
+    if (!this.#mayHaveNewDeletes) await store.setMetadataEntry(METADATA_NAME, '');
   }
 }

@@ -6,12 +6,12 @@ import type { NodeContext } from '../../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self'>;
 
 /**
- * Returns a live node for each of `stores`, skipping this node's own store and retired stores.
+ * Returns a live node for each of `stores`, skipping this node's own store and retired stores (those declared lost).
  * @throws REPLICA_UNAVAILABLE if one of them cannot be reached or is being bootstrapped
  */
 export function reachable({ peers, self, catalog }: Dependencies, stores: Iterable<StoreName>): readonly Peer[] {
-  const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isRetiredAndAway(name));
-  return wanted.map((name) => {
+  const requiredStores = [...stores].filter((name) => name !== self.store && !catalog.layout.isRetiredAndAway(name));
+  return requiredStores.map((name) => {
     const peer = peers.ofStore(name);
     if (!peer || !peers.isLive(peer) || !peer.isBootstrapped)
       throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${name} cannot be reached, or is bootstrapping.`);

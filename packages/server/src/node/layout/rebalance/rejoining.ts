@@ -18,6 +18,8 @@ const METADATA_NAME = 'rejoined-since';
  * own old writes. With a new id, it is bootstrapped like a new store.
  */
 export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {
+  // An epoch is the number of a layout phase, and `since` is the one in which this change began. A disk that has
+  // recorded an earlier epoch was in the cluster before. A new disk has recorded none, which reads as 0.
   const epochBefore = recordedEpoch(store);
   const wasAway = catalog.change?.isNew(self.store) === true && epochBefore > 0 && epochBefore < since;
   return wasAway && store.metadataEntry(METADATA_NAME) !== String(since);

@@ -22,14 +22,15 @@ const REWRITE_TIMEOUT_MS = 5_000;
  */
 export async function rewriteMoved(context: Dependencies, registers: Strong['proposer']): Promise<void> {
   const { catalog, store, clock } = context;
-  const strong = catalog.held().filter(({ mode }) => mode === 'strong');
-  const ids = [CATALOG_NAMESPACE, ...strong.map(({ id }) => id)];
+  const strongNamespaces = catalog.held().filter(({ mode }) => mode === 'strong');
+  const ids = [CATALOG_NAMESPACE, ...strongNamespaces.map(({ id }) => id)];
   for (const isFirst of [true, false])
     for (const id of ids)
       for await (const rows of pagesOf(store, id, PAGE, clock)) {
         const moved = rows
           .filter(({ key, record }) => isRegisterBytes(record) && isMoved(context, id, key))
           .filter(({ key }) => isFirstReplica(context, key) === isFirst);
+        // `spread` makes sure that a majority of the current replicas has the value, by proposing it if necessary.
         await Promise.all(
           moved.map(({ key }) => registers.spread(key, 'layout', new Deadline(context.clock, REWRITE_TIMEOUT_MS))),
         );
@@ -43,6 +44,7 @@ function isFirstReplica({ catalog, peers, self }: Dependencies, key: RecordKey):
 }
 
 function isMoved({ catalog, hashes }: Dependencies, id: NamespaceId, key: RecordKey): boolean {
+  // The running layout change, if any.
   const { change } = catalog;
   if (!change) return false;
   if (id === CATALOG_NAMESPACE) return change.isCatalogMoved;

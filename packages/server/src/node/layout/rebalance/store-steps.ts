@@ -31,6 +31,7 @@ interface Collaborators {
 /**
  * Does this store's work for each phase of a layout change, and records its progress on disk. A phase is on disk before
  * its work starts, and the work counts as done only if the phase is still the same when it ends.
+ * An *epoch* is the number of a phase. `savedRunning` is the latest layout change that this store has on disk.
  */
 export class StoreSteps {
   readonly job: Job;
@@ -43,7 +44,7 @@ export class StoreSteps {
     this.job = new Job(context, {
       name: 'rebalancing',
       onCheck: () => this.#onCheck(),
-      isDue: () => this.#due() !== undefined,
+      isDue: () => this.#layoutWithWorkDue() !== undefined,
       pass: () => this.#pass(),
       backlog: () => keysToCopy(context),
       behindAfterMs: WHOLE_STORE_MS,
@@ -59,7 +60,7 @@ export class StoreSteps {
   }
 
   /** The running layout, if this node has work to do in its current phase. */
-  #due(): RunningLayout | undefined {
+  #layoutWithWorkDue(): RunningLayout | undefined {
     const { catalog, store } = this.#context;
     const running = catalog.layout.savedRunning;
     if (!running || running.epoch !== catalog.layout.epoch) return undefined;
@@ -71,15 +72,15 @@ export class StoreSteps {
   }
 
   async #pass(): Promise<PassEnd> {
-    const running = this.#due();
+    const running = this.#layoutWithWorkDue();
     if (running) await this.#work(running, recordedEpoch(this.#context.store));
-    return { isUnfinished: this.#due() !== undefined };
+    return { isUnfinished: this.#layoutWithWorkDue() !== undefined };
   }
 
   async #work(running: RunningLayout, epochBefore: number): Promise<void> {
     const { store, bootstrap, askToWrite } = this.#context;
     // `askToWrite` returns a promise while the store is not ready for writes. Do no work then, because its disk may
-    // still prove to be an old copy that lacks writes which peers have seen.
+    // still prove to be an old snapshot that lacks writes which peers have seen.
     if (askToWrite()) return;
     // A store that had left the cluster, and is added again with its old disk, first needs a new id.
     if (mustRejoin(this.#context, running)) {

@@ -17,9 +17,10 @@ const OPTIONS = { requestId: 'layout', level: 'strong', timeoutMs: 5_000 } as co
 /**
  * Cancels a layout change if it would leave a namespace without replicas. The change was checked
  * before it started, but a namespace may have been created just after that check.
- * Every store runs this on the namespace definitions that it has accepted in Paxos. That finds every such
- * namespace, because some store must have accepted its definition, and did so before it knew of the change.
- * Afterwards it would have rejected the definition (`DurableAcceptor`).
+ * For example, a change removes Tokyo just as a client creates a namespace with replicas only in Tokyo.
+ * Every store checks the namespace definitions that it has accepted in Paxos, and that misses none. A store that knows
+ * of the change rejects a definition like this one (`DurableAcceptor`). So any store that has accepted the definition
+ * did so earlier, and finds it here.
  * Returns whether the change may continue.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN; the caller must then retry
  */
@@ -32,8 +33,9 @@ export async function cancelIfStranding(
   const names = await strandedBy(running, store, namespaces);
   if (names.length === 0) return true;
   const reason = strandedText(names);
-  await agreement.change(OPTIONS, (found) =>
-    found?.running?.epoch === running.epoch ? withCancel(found, reason) : undefined,
+  // Cancel only if the layout is still in the phase (`epoch`) that was checked.
+  await agreement.change(OPTIONS, (currentLayout) =>
+    currentLayout?.running?.epoch === running.epoch ? withCancel(currentLayout, reason) : undefined,
   );
   log.warn(
     { event: 'layout.change_cancelled', reason },

@@ -7,27 +7,27 @@ import type { RequestedRegion } from '../../service/layout.ts';
  * @throws INVALID_BODY if a store would have no node, or a node would change its store
  */
 export function completeRegions(
-  wanted: readonly RequestedRegion[],
-  present: readonly LayoutRegion[],
+  requestedRegions: readonly RequestedRegion[],
+  currentRegions: readonly LayoutRegion[],
 ): readonly LayoutRegion[] {
-  const regions = wanted.map((region): LayoutRegion => {
-    const known = present.find(({ name }) => name === region.name);
-    const stays = ({ store }: LayoutNode): boolean => region.stores.some(({ name }) => name === store);
+  const regions = requestedRegions.map((region): LayoutRegion => {
+    const currentRegion = currentRegions.find(({ name }) => name === region.name);
+    const isStoreKept = ({ store }: LayoutNode): boolean => region.stores.some(({ name }) => name === store);
     return {
       ...region,
-      latitude: region.latitude ?? known?.latitude ?? 0,
-      longitude: region.longitude ?? known?.longitude ?? 0,
-      nodes: region.nodes ?? known?.nodes.filter(stays) ?? [],
+      latitude: region.latitude ?? currentRegion?.latitude ?? 0,
+      longitude: region.longitude ?? currentRegion?.longitude ?? 0,
+      nodes: region.nodes ?? currentRegion?.nodes.filter(isStoreKept) ?? [],
     };
   });
-  const problem = problemOfNodes(regions, present);
+  const problem = problemOfNodes(regions, currentRegions);
   if (problem !== undefined) throw invalidBody(problem);
   return regions;
 }
 
-function problemOfNodes(regions: readonly LayoutRegion[], present: readonly LayoutRegion[]): string | undefined {
+function problemOfNodes(regions: readonly LayoutRegion[], currentRegions: readonly LayoutRegion[]): string | undefined {
   const nodes = regions.flatMap((region) => region.nodes);
-  const before = new Map(present.flatMap((region) => region.nodes).map((node) => [node.name, node]));
+  const currentNodes = new Map(currentRegions.flatMap((region) => region.nodes).map((node) => [node.name, node]));
   for (const { name, stores, nodes: regionNodes } of regions) {
     const storeWithoutNode = stores.find((store) => regionNodes.every((node) => node.store !== store.name));
     if (storeWithoutNode)
@@ -37,18 +37,19 @@ function problemOfNodes(regions: readonly LayoutRegion[], present: readonly Layo
       return `The node ${strayNode.name} has the store ${strayNode.store}, which is not among the stores of ${name}.`;
   }
   for (const [at, node] of nodes.entries()) {
-    const others = nodes.slice(0, at);
-    if (others.some(({ name }) => name === node.name)) return `Two nodes have the name ${node.name}.`;
-    const former = before.get(node.name);
+    const earlierNodes = nodes.slice(0, at);
+    if (earlierNodes.some(({ name }) => name === node.name)) return `Two nodes have the name ${node.name}.`;
+    const currentNode = currentNodes.get(node.name);
     // Two nodes may not share an address, unless both keep the addresses that they have in the current layout.
-    const isKept = ({ name, peer, http }: LayoutNode): boolean =>
-      before.get(name)?.peer === peer && before.get(name)?.http === http;
-    const sharing = others.find(
-      (other) => !(isKept(node) && isKept(other)) && (other.peer === node.peer || other.http === node.http),
+    const keepsAddresses = ({ name, peer, http }: LayoutNode): boolean =>
+      currentNodes.get(name)?.peer === peer && currentNodes.get(name)?.http === http;
+    const nodeWithSameAddress = earlierNodes.find(
+      (other) =>
+        !(keepsAddresses(node) && keepsAddresses(other)) && (other.peer === node.peer || other.http === node.http),
     );
-    if (sharing) return `The nodes ${sharing.name} and ${node.name} have the same address.`;
-    if (former && (former.store !== node.store || former.region !== node.region))
-      return `The node ${node.name} has the store ${former.store} in ${former.region}. A node cannot change its store or region. Use another name for the new node.`;
+    if (nodeWithSameAddress) return `The nodes ${nodeWithSameAddress.name} and ${node.name} have the same address.`;
+    if (currentNode && (currentNode.store !== node.store || currentNode.region !== node.region))
+      return `The node ${node.name} has the store ${currentNode.store} in ${currentNode.region}. A node cannot change its store or region. Use another name for the new node.`;
   }
   return undefined;
 }
