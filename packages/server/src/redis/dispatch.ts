@@ -12,14 +12,14 @@ import { RedisError } from './protocol/replies.ts';
  * Validates an incoming Redis command, and returns the work that will execute it. For an invalid or rejected command,
  * the work only replies with the error that an HTTP request would also get. This function never throws or rejects.
  * It returns a promise if there are too many arguments to check synchronously, or if the command must
- * wait for the `earlier` commands. No further command may be dispatched meanwhile.
+ * wait for the `earlierCommands`. No further command may be dispatched meanwhile.
  * `isOverloaded`: the node has no capacity for commands on keys.
  */
 export function dispatch(
   client: Client,
   command: readonly string[] | RedisError,
   isOverloaded: boolean,
-  earlier?: Pick<Pipeline, 'isIdle' | 'untilIdle'>,
+  earlierCommands?: Pick<Pipeline, 'isIdle' | 'untilIdle'>,
 ): CommandWork | Promise<CommandWork> {
   try {
     if (command instanceof RedisError) throw command;
@@ -28,30 +28,31 @@ export function dispatch(
     if (client.isOnlySubscriber) checkWhileSubscribed(name, definition, command);
     const queuedReply = client.transaction && queued(client, client.transaction, nameAndDefinition, command);
     if (queuedReply) return queuedReply;
-    // Unfinished commands may still read the client's namespace and permissions.
-    if (definition.changesKeyspace && earlier?.isIdle === false)
-      return earlier.untilIdle().then(() => dispatch(client, command, isOverloaded, earlier));
+    // A command that changes the client's namespace or permissions waits, because unfinished commands may read them.
+    if (definition.changesKeyspace && earlierCommands?.isIdle === false)
+      return earlierCommands.untilIdle().then(() => dispatch(client, command, isOverloaded, earlierCommands));
     const planning = definition.work(command.slice(1), client);
     const work = isCoroutine(planning) ? client.budget.queue.run(planning) : planning;
     if (work instanceof Promise)
       return work.then(
-        (later) => admitted(client, later, isOverloaded),
-        (thrown: unknown) => rejected(client, command, thrown),
+        (plannedWork) => admitOrReject(client, plannedWork, isOverloaded),
+        (thrown: unknown) => errorReplyFor(client, command, thrown),
       );
     // `MULTI` is always admitted. If it were rejected, the following commands would run outside a transaction.
-    return name === 'multi' ? work : admitted(client, work, isOverloaded);
+    return name === 'multi' ? work : admitOrReject(client, work, isOverloaded);
   } catch (thrown) {
-    return rejected(client, command, thrown);
+    return errorReplyFor(client, command, thrown);
   }
 }
 
-function rejected(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
+function errorReplyFor(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
   onRejected(client, command instanceof RedisError ? '' : (command[0] as string));
-  return admitted(client, replying(client.failed(thrown)), false);
+  return admitOrReject(client, replying(client.failed(thrown)), false);
 }
 
 /** Returns `work`, or an error reply in its place if the node is overloaded or the client is over its rate limit. */
-function admitted(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
+function admitOrReject(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
+  // `ALONE` marks a command that lists no keys, and that must not overlap with the connection's other commands.
   const keys = work.keys === ALONE ? 0 : work.keys.length;
   if (isOverloaded && keys > 0) {
     client.frontEnd.rejectedForLoad += 1;
@@ -67,8 +68,8 @@ function overLimit(client: Client, count: number): Error | undefined {
   if (!requestLimits) return undefined;
   const { address } = client.options;
   const identity = client.isLoggedIn ? client.keyspace().service.client : undefined;
-  const reached =
+  const exceededLimit =
     (address === undefined ? undefined : requestLimits.countAddress(address, count)) ??
     (identity && requestLimits.countClient(identity, count));
-  return reached && requestLimits.reject(reached, client.options);
+  return exceededLimit && requestLimits.reject(exceededLimit, client.options);
 }

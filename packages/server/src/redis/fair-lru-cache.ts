@@ -1,4 +1,4 @@
-interface Holdings {
+interface OwnerUsage {
   /** Least recently used first. */
   readonly names: Set<string>;
   bytes: number;
@@ -13,7 +13,7 @@ export class FairLruCache {
   readonly #bytesMax: number;
   #bytes = 0;
   readonly #entries = new Map<string, { readonly owner: string; readonly value: string }>();
-  readonly #byOwner = new Map<string, Holdings>();
+  readonly #byOwner = new Map<string, OwnerUsage>();
 
   constructor(countMax: number, bytesMax = Infinity) {
     this.#countMax = countMax;
@@ -30,21 +30,21 @@ export class FairLruCache {
   /** The new entry is never the one evicted. */
   set(owner: string, name: string, value: string): void {
     this.delete(name);
-    const ownerHoldings = this.#byOwner.get(owner) ?? { names: new Set<string>(), bytes: 0 };
-    ownerHoldings.names.add(name);
-    ownerHoldings.bytes += value.length;
+    const ownerUsage = this.#byOwner.get(owner) ?? { names: new Set<string>(), bytes: 0 };
+    ownerUsage.names.add(name);
+    ownerUsage.bytes += value.length;
     this.#bytes += value.length;
-    this.#byOwner.set(owner, ownerHoldings);
+    this.#byOwner.set(owner, ownerUsage);
     this.#entries.set(name, { owner, value });
-    if (this.#entries.size > this.#countMax) this.#evict(ownerHoldings, ({ names }) => names.size);
-    while (this.#bytes > this.#bytesMax && this.#entries.size > 1) this.#evict(ownerHoldings, ({ bytes }) => bytes);
+    if (this.#entries.size > this.#countMax) this.#evict(ownerUsage, ({ names }) => names.size);
+    while (this.#bytes > this.#bytesMax && this.#entries.size > 1) this.#evict(ownerUsage, ({ bytes }) => bytes);
   }
 
-  #evict(newest: Holdings, amountOf: (holdings: Holdings) => number): void {
-    let largest = newest.names.size > 1 ? newest : undefined;
+  #evict(insertingOwner: OwnerUsage, amountOf: (usage: OwnerUsage) => number): void {
+    let largestOwner = insertingOwner.names.size > 1 ? insertingOwner : undefined;
     for (const other of this.#byOwner.values())
-      if (other !== newest && (!largest || amountOf(other) > amountOf(largest))) largest = other;
-    this.delete((largest ?? newest).names.keys().next().value as string);
+      if (other !== insertingOwner && (!largestOwner || amountOf(other) > amountOf(largestOwner))) largestOwner = other;
+    this.delete((largestOwner ?? insertingOwner).names.keys().next().value as string);
   }
 
   deleteAll(prefix: string): void {
@@ -55,10 +55,10 @@ export class FairLruCache {
     const entry = this.#entries.get(name);
     if (!entry) return;
     this.#entries.delete(name);
-    const holdings = this.#byOwner.get(entry.owner) as Holdings;
-    holdings.names.delete(name);
-    holdings.bytes -= entry.value.length;
+    const usage = this.#byOwner.get(entry.owner) as OwnerUsage;
+    usage.names.delete(name);
+    usage.bytes -= entry.value.length;
     this.#bytes -= entry.value.length;
-    if (holdings.names.size === 0) this.#byOwner.delete(entry.owner);
+    if (usage.names.size === 0) this.#byOwner.delete(entry.owner);
   }
 }

@@ -23,6 +23,7 @@ export interface FrontEnd {
   readonly log: Log;
   readonly version: string;
   readonly limits: RespLimits;
+  /** Detects when this process was paused for so long that clients may have timed out. */
   readonly pauses: Pauses;
   /** Limits the memory for the large values of running commands. */
   readonly memory: ByteSemaphore;
@@ -31,7 +32,7 @@ export interface FrontEnd {
   /** The scripts that clients have loaded, by their namespace and their hash. */
   readonly scripts: FairLruCache;
   readonly lua: ScriptEngine;
-  /** Serializes, per key, the atomic steps that are discovering keys which they did not name. */
+  /** Scripts that use keys outside `KEYS` are rerun until all their keys are known. This serializes them per key. */
   readonly searches: KeyOrder;
   /** The number of rejections per unsupported command. */
   readonly refused: Map<string, number>;

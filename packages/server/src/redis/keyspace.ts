@@ -29,11 +29,12 @@ export type OnCopy<Result> = (copy: WorkingCopy, head: ResultHead) => Result | C
 const FIELDS_GROWTH = 8;
 /** A string that a command builds is in memory four times: as text, as bytes, in the compression thread, and in its record. */
 const COPIES_PER_BUILT_STRING = 4;
-const GONE = new RedisError('ERR The connection has ended.');
+const DISCONNECTED_ERROR = new RedisError('ERR The connection has ended.');
 
 /** One client's access to the keys of one namespace. Commands reach the node only through this class. */
 export class Keyspace {
   readonly frontEnd: FrontEnd;
+  /** The connection's share of memory and of event loop time. */
   readonly budget: Budget;
   readonly service: Service;
   readonly name: string;
@@ -67,7 +68,7 @@ export class Keyspace {
 
   /** @throws RedisError if the client has disconnected */
   ensureConnected(): void {
-    if (this.budget.isGone) throw GONE;
+    if (this.budget.isGone) throw DISCONNECTED_ERROR;
   }
 
   /** The owner of the cache entries that the node keeps for this client. */
@@ -106,7 +107,10 @@ export class Keyspace {
   }
 
   #read(key: string, reserve: Reserve): KeyReadResult | Promise<KeyReadResult> {
-    return this.#reservedOnceRead(this.service.keyValues.get(this.name, key, this.#optionsOfRead(reserve)), reserve);
+    return this.#reserveMemoryAfterRead(
+      this.service.keyValues.get(this.name, key, this.#optionsOfRead(reserve)),
+      reserve,
+    );
   }
 
   /** The fields are listed one by one, because a spread would take a tenth of the time of a read. */
@@ -130,16 +134,16 @@ export class Keyspace {
 
   readonly #inWorkQueue: RequestOptions['scheduleDecode'] = (work) => this.budget.queue.call(work);
 
-  #reservedOnceRead(
+  #reserveMemoryAfterRead(
     readResult: KeyReadResult | Promise<KeyReadResult>,
     reserve: Reserve,
   ): KeyReadResult | Promise<KeyReadResult> {
     return readResult instanceof Promise
-      ? readResult.then((later) => this.#reserved(later, reserve))
-      : this.#reserved(readResult, reserve);
+      ? readResult.then((result) => this.#reserveMemoryFor(result, reserve))
+      : this.#reserveMemoryFor(readResult, reserve);
   }
 
-  #reserved(readResult: KeyReadResult, reserve: Reserve): KeyReadResult {
+  #reserveMemoryFor(readResult: KeyReadResult, reserve: Reserve): KeyReadResult {
     reserve(this.memoryOf(readResult));
     return readResult;
   }
@@ -186,12 +190,12 @@ export class Keyspace {
   ): Result | Promise<Result> {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
-      const reserved = (readResults: readonly KeyReadResult[]): Result => {
+      const reserveAndUse = (readResults: readonly KeyReadResult[]): Result => {
         reserve(readResults.reduce((sum, readResult) => sum + this.memoryOf(readResult), 0));
         return use(readResults);
       };
       const readResults = this.service.severalKeys.get(this.name, keys, this.#optionsOfRead(reserve, true));
-      return readResults instanceof Promise ? readResults.then(reserved) : reserved(readResults);
+      return readResults instanceof Promise ? readResults.then(reserveAndUse) : reserveAndUse(readResults);
     });
   }
 
@@ -246,7 +250,9 @@ export class Keyspace {
     }
     function* readAndUse(): Coroutine<Result | Promise<Result>> {
       const readResult = read();
-      return readResult instanceof Promise ? readResult.then((later) => queue.run(use(later))) : yield* use(readResult);
+      return readResult instanceof Promise
+        ? readResult.then((result) => queue.run(use(result)))
+        : yield* use(readResult);
     }
     return queue.run(readAndUse());
   }
@@ -259,7 +265,7 @@ export class Keyspace {
    */
   async update<Result>(key: string, onCopy: OnCopy<Result>): Promise<Result> {
     const { queue } = this.budget;
-    function* decided(copy: WorkingCopy, head: ResultHead, reserve: Reserve): Coroutine<Updated<Result>> {
+    function* runCommand(copy: WorkingCopy, head: ResultHead, reserve: Reserve): Coroutine<Updated<Result>> {
       const result = yield* stepsOf(onCopy(copy, head));
       reserve(COPIES_PER_BUILT_STRING * copy.madeBytes);
       const { mutation, edits } = yield* copy.writes();
@@ -268,8 +274,8 @@ export class Keyspace {
     }
     return this.budget.withMemory((reserve) => {
       const updater: Updater<Result> = {
-        schedule: (read) => queue.call(() => this.#reservedOnceRead(read(), reserve)),
-        decide: (found, namespace) => queue.run(decided(this.copyOf(found, namespace), found.head, reserve)),
+        schedule: (read) => queue.call(() => this.#reserveMemoryAfterRead(read(), reserve)),
+        decide: (found, namespace) => queue.run(runCommand(this.copyOf(found, namespace), found.head, reserve)),
       };
       return this.service.keyValues.update(this.name, key, updater, { ...this.options, onDecompress: reserve });
     });

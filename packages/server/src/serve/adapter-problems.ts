@@ -10,7 +10,7 @@ export const EXPIRES_SOON_MS = 14 * 24 * 3_600_000;
 /** How long overload is still reported after the last rejected request. */
 const REJECTIONS_SHOWN_MS = 60_000;
 
-interface Watched {
+interface MonitoredAdapters {
   readonly certificates: CertificateFiles | undefined;
   readonly jwtVerifier: JwtVerifier | undefined;
   /** The requests rejected since startup because the node was overloaded. */
@@ -29,13 +29,13 @@ export function adapterProblems({
   rejectedForLoad,
   alerts,
   clock,
-}: Watched): () => readonly string[] {
-  let rejected = 0;
+}: MonitoredAdapters): () => readonly string[] {
+  let lastRejectedCount = 0;
   let rejectedAtMs = Number.NEGATIVE_INFINITY;
   return () => {
     const nowMs = clock.monotonicMs();
-    if (rejectedForLoad() > rejected) rejectedAtMs = nowMs;
-    rejected = rejectedForLoad();
+    if (rejectedForLoad() > lastRejectedCount) rejectedAtMs = nowMs;
+    lastRejectedCount = rejectedForLoad();
     const expiresAtMs = Math.min(...(certificates?.current.expiries ?? []).map((expiry) => expiry.expiresAtMs));
     const date = expiresAtMs - clock.wallMs() < EXPIRES_SOON_MS && new Date(expiresAtMs).toISOString().slice(0, 10);
     return [

@@ -71,6 +71,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   const found = findNode(clusterFile, nodeName);
   if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
   replaceLookup(systemClock);
+  // `inOwnFamily` makes the node listen on IPv6 too, if its host name has only IPv6 addresses.
   const nodeConfig = {
     place: found.node,
     inFile: found.region,
@@ -157,10 +158,20 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
  * `node/wiring/connect-components.ts` builds the node's internals.
  */
 export async function assembleNode(options: NodeStart) {
-  const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreCorrupt } = options;
+  const {
+    clusterFile,
+    secrets,
+    nodeName,
+    settings,
+    version,
+    place: nodeEntry,
+    inFile: regionEntry,
+    log,
+    onStoreCorrupt,
+  } = options;
   const node = nodeName as NodeName;
-  const region = inFile.name as RegionName;
-  const nodes = nodesWithDifferentCache(inFile, place);
+  const region = regionEntry.name as RegionName;
+  const nodes = nodesWithDifferentCache(regionEntry, nodeEntry);
   if (nodes.length > 0)
     log.warn(
       { event: 'cache.config_mismatch', nodes },
@@ -170,14 +181,21 @@ export async function assembleNode(options: NodeStart) {
   const storeDependencies = {
     ...system,
     onReplaced: options.onReplaced,
-    databaseUser: databaseUser(clusterFile, place, secrets),
+    databaseUser: databaseUser(clusterFile, nodeEntry, secrets),
   };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
-  const tcp = openTcp({ ...place, peer: settings.peerListen ?? place.peer }, placement, clusterFile, secrets, tls, log);
+  const tcp = openTcp(
+    { ...nodeEntry, peer: settings.peerListen ?? nodeEntry.peer },
+    placement,
+    clusterFile,
+    secrets,
+    tls,
+    log,
+  );
   const wan = settings.wanLab ? simulateWan(tcp, region, placement, clusterFile) : undefined;
   const { store, engine, storeMetrics, cacheProblem, cacheReads } = await openStore(
-    place,
+    nodeEntry,
     placement.allStores().length > 1,
     settings,
     storeDependencies,
@@ -187,6 +205,7 @@ export async function assembleNode(options: NodeStart) {
   const alerts = openAlerts(clusterFile, { node, region }, system);
   const jwtVerifier = await openJwtVerifier(clusterFile.access?.issuers, system);
   const compressor = new ThreadedCompressor();
+  // Load shedding. The node counts in `refused` the requests that it rejects for overload.
   const shedding = { isOn: settings.queueMsMax > 0, refused: 0 };
   const meridian = new MeridianNode({
     ...system,
@@ -196,7 +215,7 @@ export async function assembleNode(options: NodeStart) {
     store,
     version,
     compressor,
-    storeName: place.storeName as StoreName,
+    storeName: nodeEntry.storeName as StoreName,
     transport: wan ?? tcp,
     messageCodec,
     linkLimits: { bulkBytesPerSecondMax: (clusterFile.bulkMbitMax ?? Number.POSITIVE_INFINITY) * BYTES_IN_MBIT },
@@ -284,7 +303,7 @@ export async function assembleNode(options: NodeStart) {
   const machine = openMachine({
     clusterFile,
     secrets,
-    place,
+    place: nodeEntry,
     settings,
     tls,
     tokenEnds: () => meridian.tokenEnds(),
@@ -343,7 +362,7 @@ export async function assembleNode(options: NodeStart) {
     alertMetrics,
     history,
     cpuLoad,
-    address: settings.httpListen ?? place.http,
+    address: settings.httpListen ?? nodeEntry.http,
   };
 }
 
@@ -371,6 +390,7 @@ function runningNode(
   return {
     log,
     reloadCertificates: () => tls?.files.reload(),
+    // The first stage of a shutdown: clients get time to move to other nodes, unless `hurry` cuts it short.
     leave: async (hurry) => {
       meridian.drain();
       await http.drainClients(settings.stopDelayMs, hurry);
@@ -379,6 +399,7 @@ function runningNode(
       await closeFrontEnds();
       if (await closesInTime(stopNode(), log, options)) log.info({ event: 'node.stopped' }, 'stopped');
     },
+    // For a restart: waits until the store is closed, without a time limit.
     stopWhole: () => closeFrontEnds().then(stopNode),
   };
 }
@@ -395,14 +416,14 @@ async function closesInTime(closing: Promise<void>, log: Log, { onStoreLeftOpen 
 
 /** The connections to all other nodes of the cluster. */
 function openTcp(
-  place: ClusterNode,
+  nodeEntry: ClusterNode,
   placement: PlacementTable,
   { cluster, relayRegions }: ClusterFile,
   secrets: ServeOptions['secrets'],
   tls: OpenedTls | undefined,
   log: Log,
 ): TcpTransport {
-  const node = place.name as NodeName;
+  const node = nodeEntry.name as NodeName;
   const [secret, ...otherSecrets] = secrets.map((one) => deriveKey(one, 'peers')) as [Uint8Array, ...Uint8Array[]];
   const others = placement.layout.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== node);
   return tcpTransport({
@@ -411,7 +432,7 @@ function openTcp(
     log,
     secret,
     otherSecrets,
-    listen: splitAddress(place.peer),
+    listen: splitAddress(nodeEntry.peer),
     regionOf: (name) => placement.node(name)?.region,
     relayRegions,
     peers: others.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) })),

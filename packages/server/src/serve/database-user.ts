@@ -14,12 +14,14 @@ export function databaseUser(
   node: ClusterNode,
   secrets: readonly [Uint8Array, ...Uint8Array[]],
 ): DatabaseUser {
-  const sharing = file.regions.flatMap(({ nodes }) => nodes).filter(({ storeName }) => storeName === node.storeName);
+  const nodesOfSameStore = file.regions
+    .flatMap(({ nodes }) => nodes)
+    .filter(({ storeName }) => storeName === node.storeName);
   return {
     cluster: file.cluster,
     node: node.name,
     fingerprint: fingerprintOf(node, secrets[0]),
-    clusterFingerprints: sharing.flatMap((one) => secrets.map((secret) => fingerprintOf(one, secret))),
+    clusterFingerprints: nodesOfSameStore.flatMap((one) => secrets.map((secret) => fingerprintOf(one, secret))),
     owns: (metadata) => metadata.get(CLUSTER_ENTRY) === file.cluster,
   };
 }

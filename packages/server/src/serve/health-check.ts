@@ -16,10 +16,10 @@ const RESPONSE_MS_MAX = 4_000;
  */
 export async function checkHealth(probe: string, sources: Omit<SettingSources, 'flags'>): Promise<void> {
   const { cluster, node, ...settings } = readSettings(['cluster', 'node', ...NODE_SETTINGS], { ...sources, flags: {} });
-  const written = addressInFile(resolve(sources.folder, cluster), node);
-  const listening = settings.httpListen?.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
+  const configuredAddress = addressInFile(resolve(sources.folder, cluster), node);
+  const listenAddress = settings.httpListen?.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
   const scheme = (tlsSettings(settings)?.http ?? 'off') === 'off' ? 'http' : 'https';
-  const url = `${scheme}://${listening ?? written}/health/${probe}`;
+  const url = `${scheme}://${listenAddress ?? configuredAddress}/health/${probe}`;
   const status = await statusOf(url, scheme);
   if (status !== 200) throw new Error(`${url} responded with status ${status}.`);
 }

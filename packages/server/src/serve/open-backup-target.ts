@@ -59,7 +59,7 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
     const clusterDirectory = targetOfCluster(location, number);
     const { store } = await claim(clusterDirectory, target, marker, writer);
     // Another cluster may have marked the location concurrently.
-    if (!(await isOwn(clusterDirectory, store, writer))) throw usedByAnother(target, cluster);
+    if (!(await belongsToWritersCluster(clusterDirectory, store, writer))) throw usedByAnother(target, cluster);
     numbers.set(url, number);
     return new CodedBackup(clusterDirectory, { publicKey });
   };
@@ -74,22 +74,22 @@ async function numberIn(
   target: string,
   wanted: Marker,
   writer: BackupWriter,
-  known: number | undefined,
+  cachedNumber: number | undefined,
 ): Promise<number> {
-  const numbers = known === undefined ? await clusterNumbersIn(location) : [known];
+  const numbers = cachedNumber === undefined ? await clusterNumbersIn(location) : [cachedNumber];
   let latest: Marker | undefined;
   for (const number of numbers) {
     const clusterDirectory = targetOfCluster(location, number);
     const marker = await markerOf(clusterDirectory, target);
     const hasOtherName = marker && !(await hasName(clusterDirectory, marker, wanted.cluster));
-    if (await isOwn(clusterDirectory, marker?.store, writer, numbers.length === 1 && !hasOtherName)) {
+    if (await belongsToWritersCluster(clusterDirectory, marker?.store, writer, numbers.length === 1 && !hasOtherName)) {
       if (hasOtherName) await addName(clusterDirectory, target, marker, wanted, writer);
       return number;
     }
     if (hasOtherName && !latest) throw otherName(target, marker, wanted);
     latest ??= marker;
   }
-  if (known !== undefined) return numberIn(location, target, wanted, writer, undefined);
+  if (cachedNumber !== undefined) return numberIn(location, target, wanted, writer, undefined);
   // The location belongs to another cluster. `maySucceed` means that this cluster may take over from that one.
   if (!writer.maySucceed) throw usedByAnother(target, wanted.cluster);
   ensureEncrypted(target, latest, wanted);
@@ -166,6 +166,7 @@ async function hasSegments(location: BackupTarget): Promise<boolean> {
 /** Marks the target for this cluster. Two clusters must not write to the same target: a restore would mix their data. */
 async function claim(location: BackupTarget, target: string, wanted: Marker, writer: BackupWriter): Promise<Marker> {
   const found = await markerOf(location, target);
+  // Only the node that starts a backup may create the marker (`mayBegin`). The other nodes must find it.
   if (!found && !writer.mayBegin)
     throw new BackupTargetError(
       'INVALID',
@@ -198,17 +199,17 @@ function usedByAnother(target: string, cluster: string): BackupTargetError {
 }
 
 /**
- * Whether the location belongs to the writer's cluster: the store in the marker (`marked`), or any store that has
+ * Whether the location belongs to the writer's cluster: the store in the marker (`markerStore`), or any store that has
  * backed up there, is known to that cluster. With `acceptsUnused`, a location that no store has used counts too.
  */
-async function isOwn(
+async function belongsToWritersCluster(
   location: BackupTarget,
-  marked: StoreId | undefined,
+  markerStore: StoreId | undefined,
   { knows }: BackupWriter,
   acceptsUnused = true,
 ): Promise<boolean> {
-  if (marked && knows(marked)) return true;
-  let isUsed = marked !== undefined;
+  if (markerStore && knows(markerStore)) return true;
+  let isUsed = markerStore !== undefined;
   for await (const { name } of location.list('stores/')) {
     const store = parseSegmentName(name)?.store;
     if (store && knows(store)) return true;

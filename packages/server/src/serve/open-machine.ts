@@ -27,17 +27,26 @@ interface Dependencies {
   readonly place: ClusterNode;
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
+  /** When each access token expires. */
   readonly tokenEnds: () => readonly TokenExpiry[];
   readonly cpu: () => CpuStats | null;
 }
 
-export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds, cpu }: Dependencies): Machine {
-  const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== place.name);
+export function openMachine({
+  clusterFile,
+  secrets,
+  place: nodeEntry,
+  settings,
+  tls,
+  tokenEnds,
+  cpu,
+}: Dependencies): Machine {
+  const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== nodeEntry.name);
   const hasUnencryptedLinks =
     settings.peerTls !== 'require' &&
     others.some(({ peer }) => tls !== undefined || !isLoopback(splitAddress(peer).host));
   const { webhook } = clusterFile.alerts;
-  let sync: { readonly atMs: number; readonly ms: Promise<number | null> } | undefined;
+  let lastSyncMeasurement: { readonly atMs: number; readonly ms: Promise<number | null> } | undefined;
   return {
     precautions: () => ({
       hasUnencryptedLinks,
@@ -47,14 +56,14 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
     }),
     stats: async () => {
       const atMs = systemClock.monotonicMs();
-      if (!place.store.includes('://') && (!sync || atMs - sync.atMs > SYNC_EVERY_MS))
-        sync = { atMs, ms: syncMsIn(place.store) };
-      const ends = tls?.files.current.expiries.map(({ expiresAtMs }) => expiresAtMs);
+      if (!nodeEntry.store.includes('://') && (!lastSyncMeasurement || atMs - lastSyncMeasurement.atMs > SYNC_EVERY_MS))
+        lastSyncMeasurement = { atMs, ms: syncMsIn(nodeEntry.store) };
+      const certificateExpiries = tls?.files.current.expiries.map(({ expiresAtMs }) => expiresAtMs);
       return {
-        syncMs: (await sync?.ms) ?? null,
+        syncMs: (await lastSyncMeasurement?.ms) ?? null,
         cpu: cpu(),
         ...(await openFileStats()),
-        certificateExpiresAtMs: ends ? Math.min(...ends) : null,
+        certificateExpiresAtMs: certificateExpiries ? Math.min(...certificateExpiries) : null,
         hasAlertWebhook: webhook !== undefined,
         emptyNodesWait: clusterFile.emptyNodesWaitFromMs !== undefined,
         files: {
@@ -67,8 +76,9 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
     },
     sendTestAlert: async () => {
       if (webhook === undefined) return 'the cluster file has no alerts.webhook';
-      const alert = [{ name: 'MeridianTest', subject: place.name, sinceMs: systemClock.wallMs() }];
+      const alert = [{ name: 'MeridianTest', subject: nodeEntry.name, sinceMs: systemClock.wallMs() }];
       try {
+        // Fire the alert, and then resolve it.
         for (const changes of [
           { begun: alert, ended: [] },
           { begun: [], ended: alert },

@@ -21,10 +21,12 @@ export async function openSpans(
 ): Promise<OpenedSpans | undefined> {
   const { log, clock } = options;
   const read = (name: string) => environment[`OTEL_${name}`]?.trim() || undefined;
-  const word = (name: string) => read(name)?.toLowerCase();
+  const readLowerCase = (name: string) => read(name)?.toLowerCase();
   const url = read('EXPORTER_OTLP_TRACES_ENDPOINT') ?? read('EXPORTER_OTLP_ENDPOINT')?.replace(/\/?$/, '/v1/traces');
-  if (!url || word('SDK_DISABLED') === 'true' || word('TRACES_EXPORTER')?.includes('otlp') === false) return undefined;
-  const protocol = word('EXPORTER_OTLP_TRACES_PROTOCOL') ?? word('EXPORTER_OTLP_PROTOCOL') ?? 'http/protobuf';
+  if (!url || readLowerCase('SDK_DISABLED') === 'true' || readLowerCase('TRACES_EXPORTER')?.includes('otlp') === false)
+    return undefined;
+  const protocol =
+    readLowerCase('EXPORTER_OTLP_TRACES_PROTOCOL') ?? readLowerCase('EXPORTER_OTLP_PROTOCOL') ?? 'http/protobuf';
   if (protocol !== 'http/protobuf' && protocol !== 'http/json') {
     log.warn(
       { event: 'tracing.protocol_unsupported', protocol },

@@ -120,13 +120,13 @@ const REPORT_MS = 2_000;
 function progressReporter(
   unit: 'rows' | 'bytes',
   report: (progress: object) => void,
-): (done: number, inAll: number) => void {
+): (done: number, total: number) => void {
   let reportedAtMs = performance.now();
-  return (done, inAll) => {
+  return (done, total) => {
     if (performance.now() - reportedAtMs < REPORT_MS) return;
     reportedAtMs = performance.now();
-    const percent = Math.floor((100 * done) / Math.max(done, inAll));
-    report({ percent, [`${unit}Done`]: done, [`${unit}InAll`]: inAll });
+    const percent = Math.floor((100 * done) / Math.max(done, total));
+    report({ percent, [`${unit}Done`]: done, [`${unit}InAll`]: total });
   };
 }
 

@@ -18,37 +18,37 @@ export interface Restarts {
 /** Runs a node that restarts within its process on request, so that nothing read from a corrupt store stays in memory. */
 export async function restartingNode({ start, waitFor, onFailed }: Restarts): Promise<RunningNode> {
   let starting: Promise<void> | undefined;
-  let isEnding = false;
+  let isStopping = false;
   const restart = (): void => {
-    if (isEnding) return;
+    if (isStopping) return;
     // The node that requests the restart may not have finished starting yet.
-    const next: Promise<void> = (starting ?? first)
+    const thisRestart: Promise<void> = (starting ?? initialStart)
       .then(async () => {
         await node.stopWhole();
-        if (!isEnding) node = await start(restart);
+        if (!isStopping) node = await start(restart);
       })
       .catch(onFailed)
       .finally(() => {
-        if (starting === next) starting = undefined;
+        if (starting === thisRestart) starting = undefined;
       });
-    starting = next;
+    starting = thisRestart;
   };
   let node: StartedNode;
-  const first: Promise<void> = start(restart).then((started) => {
+  const initialStart: Promise<void> = start(restart).then((started) => {
     node = started;
   });
-  await first;
+  await initialStart;
   return {
     get log() {
       return node.log;
     },
     reloadCertificates: () => node.reloadCertificates?.(),
     leave: async (hurry) => {
-      isEnding = true;
+      isStopping = true;
       if (!starting) await node.leave(hurry);
     },
     stop: async () => {
-      isEnding = true;
+      isStopping = true;
       if (!starting || (await waitFor(starting))) await node.stop();
     },
   };

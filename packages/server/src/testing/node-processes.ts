@@ -23,10 +23,10 @@ export class NodeProcesses {
   readonly nodes: readonly NodeProcess[];
   readonly #directory = newDirectory();
   readonly #children: readonly ChildProcess[];
-  readonly #ended: readonly Promise<unknown>[];
-  #hasEnded = false;
+  readonly #exits: readonly Promise<unknown>[];
+  #hasAnyExited = false;
 
-  /** `ports` has three free ports per region. */
+  /** `ports` has three free ports per region: for HTTP, for peers and for Redis clients. */
   constructor(regions: readonly string[], rttMs: number, ports: readonly number[]) {
     const addressOf = (at: number, kind: number): string => `${HOST}:${ports[3 * at + kind]}`;
     this.nodes = regions.map((region, at) => ({
@@ -53,8 +53,10 @@ export class NodeProcesses {
     writeFileSync(join(this.#directory, 'cluster.yaml'), JSON.stringify(cluster));
     writeFileSync(join(this.#directory, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
     this.#children = this.nodes.map((node) => this.#start(node));
-    this.#ended = this.#children.map((child) =>
-      new Promise((resolve) => child.once('exit', resolve).once('error', resolve)).then(() => (this.#hasEnded = true)),
+    this.#exits = this.#children.map((child) =>
+      new Promise((resolve) => child.once('exit', resolve).once('error', resolve)).then(
+        () => (this.#hasAnyExited = true),
+      ),
     );
     process.once('exit', this.#discard);
   }
@@ -91,7 +93,7 @@ export class NodeProcesses {
 
   /** The nodes' log output, if one of them has exited. */
   get failure(): string | undefined {
-    return this.#hasEnded ? readFileSync(join(this.#directory, 'log'), 'utf8').trim() : undefined;
+    return this.#hasAnyExited ? readFileSync(join(this.#directory, 'log'), 'utf8').trim() : undefined;
   }
 
   async stop(): Promise<void> {
@@ -100,7 +102,7 @@ export class NodeProcesses {
       child.ref();
       child.kill('SIGKILL');
     }
-    await Promise.all(this.#ended);
+    await Promise.all(this.#exits);
     this.#discard();
   }
 

@@ -1,6 +1,7 @@
 // Runs a Redis transaction, script or multi-key command as one atomic step: read the keys, compute on
-// in-memory working copies, commit, and retry on conflict. A script may also use keys that it did not name in advance.
-// The step is then repeated, each time reading the keys that the last attempt was missing. This is called a search.
+// in-memory working copies, commit, and retry on conflict. A script may also use keys that it did not name in advance:
+// it reads 7 from `next-id`, and then uses `order:7`. The attempt is then discarded, and repeated with `order:7` read
+// too. Repeating until no key is missing is called a *search*.
 
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -94,10 +95,10 @@ const QUEUE_TIMEOUT = rejection(
 
 /** Retries a step until it has read all keys that it uses. */
 async function search(step: AtomicBatch): Promise<Reply> {
-  const repeated = { ...step, listings: new KeptListings() };
+  const stepWithCachedListings = { ...step, listings: new KeptListings() };
   for (let count = 0; count < SEARCHES_MAX; count++) {
     try {
-      return await runAndCommit(count === 0 ? step : repeated);
+      return await runAndCommit(count === 0 ? step : stepWithCachedListings);
     } catch (thrown) {
       addMissing(step, thrown);
     }
@@ -139,7 +140,7 @@ export function mayGoKeyByKey(thrown: unknown): boolean {
 
 interface AtomicBatch {
   readonly space: Keyspace;
-  /** The named keys. Each attempt adds the keys that it was missing. */
+  /** The keys to read: at first, those that the command names. Each attempt adds the keys that it was missing. */
   readonly read: string[];
   /** How many keys were named. */
   readonly named: number;
@@ -194,12 +195,14 @@ async function run(
   if (options.isReadOnly) for (const { values } of found) space.frontEnd.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.
   const nowMs = space.nowMs();
-  // Each attempt may discover as many new keys as all previous attempts together, so few keys are read
-  // needlessly. Those few must not push the step past a limit.
-  const room = (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
-  const missingMax = Math.max(1, Math.min(read.length - named, room));
+  // An attempt treats unread keys as empty and continues, to discover several at once. It may then ask for keys that
+  // the real values would not lead to. So it stops after as many as all previous attempts found, or at the key limit.
+  const keysUntilLimit =
+    (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
+  const missingMax = Math.max(1, Math.min(read.length - named, keysUntilLimit));
   const assumeEmpty = (missing: number): WorkingCopy | undefined =>
     missing < missingMax ? space.copyOf(undefined, namespace, nowMs) : undefined;
+  // `madeBytes` is the size of the strings that the commands have built so far.
   const copies: WorkingCopies = new WorkingCopies(assumeEmpty, seededRandom.fromStart(), (madeBytes) => {
     if (madeBytes > STEP_BYTES_MAX && copies.byKey.size > 1) throw writeSizeError();
     reserve(Math.max(readBytes, madeBytes));

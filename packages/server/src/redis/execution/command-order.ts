@@ -6,10 +6,10 @@ import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.
 import { KeyOrder } from './key-order.ts';
 import { attempt, type CommandWork, type EncodedReply } from './work.ts';
 
-/** A command that waits for earlier commands, or for later commands with which to share a run. */
+/** A command that waits for earlier commands, or for later commands with which to share a *run* (one batch). */
 export interface WaitingCommand {
   readonly work: CommandWork;
-  /** Set once a run that combined this command with the preceding ones has been rejected. */
+  /** Whether this command must start a new run, because a run that included the preceding commands was rejected. */
   beginsRun: boolean;
   /** How long the command has waited. Advanced by `CommandOrder.watch`. */
   waitedMs: number;
@@ -29,16 +29,16 @@ const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
  * Makes one connection's commands take effect in order. One command, or one run (a batch of consecutive
  * commands), is in progress at a time. Commands that arrive meanwhile form the next run, which is one atomic
  * step (`command-run.ts`), so they still share a disk sync or a round trip.
- * Where keys cannot be used in one step, order is kept only per key or hash tag. Otherwise a connection
- * in a region without the namespace could send only one command per round trip.
+ * An atomic step is not always possible, for example in a region that has no replica of the namespace. Order is then
+ * kept only per key or hash tag, or the connection could complete only one command per round trip.
  */
 export class CommandOrder<Command extends WaitingCommand> {
   readonly #client: Client;
   readonly #receiver: ReplyReceiver<Command>;
-  readonly #waiting: Command[] = [];
+  readonly #waitingCommands: Command[] = [];
   /** The number of commands or runs in progress. It exceeds 1 only with `#byKey`. */
-  #running = 0;
-  /** The number of commands at the front of `#waiting` that are in progress. */
+  #runningCount = 0;
+  /** The number of commands at the front of `#waitingCommands` that are in progress. */
   #runLength = 0;
   /** Set while commands are ordered only per key or hash tag, because they could not run as one atomic step. */
   #byKey: KeyOrder | undefined;
@@ -60,44 +60,46 @@ export class CommandOrder<Command extends WaitingCommand> {
   mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
     return (
-      this.#running > 0 || this.#waiting.length > 0 || (mayFollow && (work.plain !== undefined || !isLocalRead(work)))
+      this.#runningCount > 0 ||
+      this.#waitingCommands.length > 0 ||
+      (mayFollow && (work.plain !== undefined || !isLocalRead(work)))
     );
   }
 
   enqueue(command: Command): void {
-    this.#waiting.push(command);
+    this.#waitingCommands.push(command);
   }
 
   /** Starts a command that need not be queued, and returns its reply. Never throws or rejects. */
   start(work: CommandWork): EncodedReply {
     const keys = work.keys as readonly string[];
     if (keys.length === 0) return this.#attempt(work);
-    const started = this.#byKey
+    const reply = this.#byKey
       ? this.#byKey.run(
           keys.map((key) => hashedPartOf(key, 'tag')),
           this.#client.budget.queue,
           () => this.#attempt(work),
         )
       : this.#attempt(work);
-    if (started instanceof Promise) {
-      this.#running += 1;
-      void started.then(this.#onDone);
+    if (reply instanceof Promise) {
+      this.#runningCount += 1;
+      void reply.then(this.#onDone);
     }
-    return started;
+    return reply;
   }
 
   /** Runs the waiting commands, until a command or run does not complete synchronously. */
   begin(): void {
     const { queue } = this.#client.budget;
-    while (this.#running === 0 && this.#waiting.length > 0) {
+    while (this.#runningCount === 0 && this.#waitingCommands.length > 0) {
       const outcome = queue.call(this.#runNext);
       if (!(outcome instanceof Promise)) {
         this.#settle(outcome);
         continue;
       }
-      this.#running += 1;
-      void outcome.then((later) => {
-        this.#settle(later);
+      this.#runningCount += 1;
+      void outcome.then((runOutcome) => {
+        this.#settle(runOutcome);
         this.#onDone();
         this.#receiver.onReplied();
       });
@@ -106,12 +108,12 @@ export class CommandOrder<Command extends WaitingCommand> {
 
   /** Called periodically, with the time since the previous call. Returns whether a command that has not started is overdue. */
   watch(sinceMs: number): boolean {
-    for (const command of this.#waiting) command.waitedMs += sinceMs;
+    for (const command of this.#waitingCommands) command.waitedMs += sinceMs;
     return this.#overdueCount > 0;
   }
 
   rejectOverdue(): void {
-    const rejected = this.#waiting.splice(this.#firstRejectableIndex, this.#overdueCount);
+    const rejected = this.#waitingCommands.splice(this.#firstRejectableIndex, this.#overdueCount);
     const reply = this.#client.failed(overloaded());
     this.#client.frontEnd.rejectedForLoad += rejected.length;
     for (const command of rejected) this.#receiver.answer(command, reply);
@@ -124,7 +126,9 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   get #overdueCount(): number {
-    return this.#waiting.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRejectableIndex;
+    return (
+      this.#waitingCommands.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRejectableIndex
+    );
   }
 
   readonly #runNext = (): CommandRunOutcome | Promise<CommandRunOutcome> => {
@@ -142,12 +146,13 @@ export class CommandOrder<Command extends WaitingCommand> {
   /** Reads at the front are not batched with later writes, because most reads complete synchronously. */
   #nextWorks(): readonly CommandWork[] {
     const works: CommandWork[] = [];
-    for (const { work, beginsRun } of this.#waiting) {
+    for (const { work, beginsRun } of this.#waitingCommands) {
       if (beginsRun && works.length > 0) break;
       works.push(work);
     }
     const first = works[0] as CommandWork;
     if (!isLocalRead(first) || this.#hasWaitedForRead) return works.slice(0, runLengthOf(works));
+    // A `plain` read is a `GET`. Only those are batched here.
     const readCount = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
     const readsThatFit = Math.max(1, Math.floor(READ_RUN.bytesMax / (this.#client.expectedBytes + 1)));
     return works.slice(0, Math.min(readCount < 0 ? works.length : readCount, readsThatFit, READ_RUN.keysMax));
@@ -158,7 +163,7 @@ export class CommandOrder<Command extends WaitingCommand> {
    * ordering per key if no atomic step is possible.
    */
   #settle(outcome: CommandRunOutcome): void {
-    const waiting = this.#waiting;
+    const waiting = this.#waitingCommands;
     this.#runLength = 0;
     if (outcome.kind === 'answered') {
       const { replies } = outcome;
@@ -170,7 +175,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     } else {
       this.#byKey = new KeyOrder();
       for (const command of waiting.splice(0)) this.#startByKey(command);
-      if (this.#running === 0) this.#byKey = undefined;
+      if (this.#runningCount === 0) this.#byKey = undefined;
     }
   }
 
@@ -190,9 +195,9 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   readonly #onDone = (): void => {
-    if (--this.#running > 0) return;
+    if (--this.#runningCount > 0) return;
     this.#byKey = undefined;
-    if (this.#waiting.length === 0) return;
+    if (this.#waitingCommands.length === 0) return;
     this.begin();
     this.#receiver.onReplied();
   };

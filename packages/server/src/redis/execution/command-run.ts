@@ -78,10 +78,10 @@ export function runTogether(
 function run(client: Client, works: readonly CommandWork[], replies: SingleReply[]): void | Promise<void> {
   if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
   const space = client.keyspace();
-  const addReplies = (outcomes: readonly Outcome<KeyReadResult>[], places?: readonly number[]): void =>
+  const addReplies = (outcomes: readonly Outcome<KeyReadResult>[], operationIndexes?: readonly number[]): void =>
     works.forEach(({ plain }, at) => {
       try {
-        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[places?.[at] ?? at])));
+        replies.push((plain as PlainCommand).replyTo(resultOf(outcomes[operationIndexes?.[at] ?? at])));
       } catch (thrown) {
         replies.push(client.failed(thrown));
       }
@@ -123,9 +123,10 @@ function afterFailure(
   };
 }
 
-/** A run in which no command depends on another: one operation per key, and per command the index of its operation. */
+/** A run in which no command depends on another: it needs only one operation per key. */
 interface PlainRun {
   readonly operations: readonly StepOperation[];
+  /** For each command, its index in `operations`. */
   readonly places: readonly number[];
 }
 
@@ -133,18 +134,18 @@ interface PlainRun {
 function plainRunOf(works: readonly CommandWork[]): PlainRun | undefined {
   const operations: StepOperation[] = [];
   const places: number[] = [];
-  const placeOfKey = new KeyMap<number>();
+  const operationIndexByKey = new KeyMap<number>();
   for (const work of works) {
     const key = onlyKeyOf(work);
     const action = (work.plain as PlainCommand).action();
-    const earlier = placeOfKey.set(key, operations.length);
-    if (earlier !== undefined) {
-      const kind = kindOf((operations[earlier] as StepOperation).action);
+    const earlierIndex = operationIndexByKey.set(key, operations.length);
+    if (earlierIndex !== undefined) {
+      const kind = kindOf((operations[earlierIndex] as StepOperation).action);
       if (kind !== kindOf(action) || kind === 'delete') return undefined;
-      placeOfKey.set(key, earlier);
+      operationIndexByKey.set(key, earlierIndex);
     }
-    places.push(earlier ?? operations.length);
-    operations[earlier ?? operations.length] = { key, action };
+    places.push(earlierIndex ?? operations.length);
+    operations[earlierIndex ?? operations.length] = { key, action };
   }
   return { operations, places };
 }
@@ -156,40 +157,42 @@ function kindOf(action: StepOperation['action']): string {
 /** The general case: reads the keys, runs the commands on in-memory copies, and commits the net changes. */
 async function readAndWrite(client: Client, works: readonly CommandWork[], replies: SingleReply[]): Promise<void> {
   const space = client.keyspace();
-  const written = new Set<string>();
+  const writtenKeys = new Set<string>();
   for (const work of works)
     for (const key of work.reads ? [] : keysOf(work)) {
       // Check each command's permission here, because the node checks only the run's final writes.
       space.checkAhead(work.deletes ? 'delete' : 'write', key);
-      written.add(key);
+      writtenKeys.add(key);
     }
   const keys = [...new Set(works.flatMap(keysOf))];
   const replaced = onlySetIn(works);
   const read = keys.filter((key) => !replaced.has(key));
   const step = async (unlocked: readonly string[]): Promise<void> => {
-    // Unlike a transaction, a single key gets no reservation under contention.
+    // Attempts are limited if some keys are unlocked. They are also limited for a single key, which gets no reservation
+    // under contention, unlike the keys of a transaction.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
+    // Counts the replies' bytes against the size and memory limits.
     let gathering = new ReplyGathering(client);
     const onCopies = (copies: WorkingCopies) => {
       if (attemptsLeft-- === 0) throw CONTENDED;
       gathering.end();
       gathering = new ReplyGathering(client);
       replies.length = 0;
-      return written.size > 0
+      return writtenKeys.size > 0
         ? runChanging(client, works, copies, gathering, replies)
         : runEach(client, works, copies, gathering, replies);
     };
     await inAtomicBatch(client, read, onCopies, {
       replaced: [...replaced],
-      isReadOnly: written.size === 0,
+      isReadOnly: writtenKeys.size === 0,
       unlocked,
       isTentative: true,
     }).finally(() => gathering.end());
   };
   // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for each other's syncs.
-  const onlyRead = keys.filter((key) => !written.has(key));
-  await step(onlyRead).catch((thrown: unknown) =>
-    thrown === CONTENDED && onlyRead.length > 0 ? step([]) : Promise.reject(thrown),
+  const readOnlyKeys = keys.filter((key) => !writtenKeys.has(key));
+  await step(readOnlyKeys).catch((thrown: unknown) =>
+    thrown === CONTENDED && readOnlyKeys.length > 0 ? step([]) : Promise.reject(thrown),
   );
 }
 
@@ -215,19 +218,19 @@ async function runChanging(
   replies: SingleReply[],
 ): Promise<Reply> {
   const hasValue = (key: string): boolean => copies.of(key).type !== undefined;
-  const present = new Set(works.flatMap(keysOf).filter(hasValue));
+  const keysWithValue = new Set(works.flatMap(keysOf).filter(hasValue));
   // A key flips when it is created or deleted. The run must be split before a command that flips a key a second time.
-  const [flipped, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
+  const [flippedKeys, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
   await runEach(client, works, copies, gathering, replies, (work) => {
     if (work.reads) hits.push(...keysOf(work).map(hasValue));
-    const flips = new Set(keysOf(work).filter((key) => hasValue(key) !== present.has(key)));
-    if ([...flips].some((key) => flipped.has(key))) {
+    const flips = new Set(keysOf(work).filter((key) => hasValue(key) !== keysWithValue.has(key)));
+    if ([...flips].some((key) => flippedKeys.has(key))) {
       cuts.push(replies.length);
-      flipped.clear();
+      flippedKeys.clear();
     }
     for (const key of flips) {
-      flipped.add(key);
-      if (!present.delete(key)) present.add(key);
+      flippedKeys.add(key);
+      if (!keysWithValue.delete(key)) keysWithValue.add(key);
     }
   });
   if (cuts.length > 0) throw new MustSplit(cuts);

@@ -5,17 +5,17 @@ import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
  * that uses all matching keys would never finish while other clients create such keys.
  */
 export class KeptListings {
-  readonly #kept = new Map<string, readonly string[]>();
+  readonly #keysByQuery = new Map<string, readonly string[]>();
   /** The remaining capacity. A listing costs its number of keys plus one. */
-  #room = 2 * LARGE_STEP_KEYS_MAX;
+  #capacityLeft = 2 * LARGE_STEP_KEYS_MAX;
 
   async of(query: string, list: () => Promise<readonly string[]>): Promise<readonly string[]> {
-    const kept = this.#kept.get(query);
-    if (kept) return kept;
+    const cachedKeys = this.#keysByQuery.get(query);
+    if (cachedKeys) return cachedKeys;
     const keys = await list();
-    if (keys.length >= this.#room) return keys;
-    this.#room -= keys.length + 1;
-    this.#kept.set(query, keys);
+    if (keys.length >= this.#capacityLeft) return keys;
+    this.#capacityLeft -= keys.length + 1;
+    this.#keysByQuery.set(query, keys);
     return keys;
   }
 }

@@ -28,9 +28,9 @@ export class Pipeline {
   /** Whether a command that must not overlap with any other is running or waiting. */
   #isAlone = false;
   /** Starts work that has been waiting to run alone. */
-  #onIdle: (() => void) | undefined;
+  #startAloneCommand: (() => void) | undefined;
   /** Resolves the promise of `untilIdle`. */
-  #onEmpty: (() => void) | undefined;
+  #resolveIdle: (() => void) | undefined;
   readonly #onFailure: (thrown: unknown) => void;
 
   /** `onProgress` is called when a command that had to wait ends, and `onFailure` if its reply cannot be delivered. */
@@ -57,7 +57,7 @@ export class Pipeline {
    */
   untilIdle(): Promise<void> {
     return new Promise((resolve) => {
-      this.#onEmpty = resolve;
+      this.#resolveIdle = resolve;
     });
   }
 
@@ -69,6 +69,7 @@ export class Pipeline {
   get hasRoom(): boolean {
     const { length } = this.#slots;
     const { frontEnd, budget, expectedBytes } = this.#client;
+    // `budget.isSpent`: earlier commands are already waiting for event loop time or memory.
     if (this.#isAlone || length >= frontEnd.limits.pipelinedMax || budget.isSpent) return false;
     return this.heldBytes + length * expectedBytes < frontEnd.limits.connectionBytesMax;
   }
@@ -87,7 +88,7 @@ export class Pipeline {
     }
     // Skip the work of a disconnected client, which may have resent the command to another node.
     const reply = mustBeAlone
-      ? this.#alone(() => (client.budget.isGone ? null : attempt(client, work)))
+      ? this.#runAlone(() => (client.budget.isGone ? null : attempt(client, work)))
       : this.#order.start(work);
     if (reply instanceof Promise) {
       const slot = this.#slotFor(work, bytes);
@@ -115,6 +116,7 @@ export class Pipeline {
     const client = this.#client;
     if (client.budget.isGone) return;
     this.#fill(slot, reply);
+    // Estimates the size of the next replies: it follows a large reply at once, and halves with each small one.
     client.expectedBytes = Math.max(bytesOf(reply), client.expectedBytes >>> 1);
   }
 
@@ -129,7 +131,7 @@ export class Pipeline {
     this.#onProgress();
   };
 
-  #alone(start: () => EncodedReply): EncodedReply {
+  #runAlone(start: () => EncodedReply): EncodedReply {
     this.#isAlone = true;
     if (this.isIdle) {
       const reply = start();
@@ -137,7 +139,7 @@ export class Pipeline {
       return reply;
     }
     return new Promise((resolve) => {
-      this.#onIdle = () => resolve(start());
+      this.#startAloneCommand = () => resolve(start());
     });
   }
 
@@ -154,11 +156,11 @@ export class Pipeline {
       slots.splice(0, count);
       if (slots.length === 0) {
         this.#isAlone = false;
-        this.#onEmpty?.();
+        this.#resolveIdle?.();
       }
-      if (slots.length === 1 && this.#onIdle) {
-        this.#onIdle();
-        this.#onIdle = undefined;
+      if (slots.length === 1 && this.#startAloneCommand) {
+        this.#startAloneCommand();
+        this.#startAloneCommand = undefined;
       }
     } catch (thrown) {
       this.#onFailure(thrown);
@@ -168,7 +170,7 @@ export class Pipeline {
   /** Releases the replies, once the client can no longer receive them. */
   clear(): void {
     this.#slots.length = 0;
-    this.#onIdle = undefined;
+    this.#startAloneCommand = undefined;
     while (this.ready.bytes > 0) this.ready.take();
   }
 }

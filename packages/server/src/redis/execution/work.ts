@@ -52,7 +52,7 @@ export interface CommandWork {
   readonly plain?: PlainCommand | undefined;
   /** Whether the work may also use keys that it has not named. */
   readonly hasScript?: boolean | undefined;
-  /** The work names keys, but runs alone like `PUBLISH`, so that its messages follow the earlier commands. */
+  /** The work may publish messages. It then runs alone, like `PUBLISH`, so that they follow the earlier commands. */
   readonly mayPublish?: boolean;
   /** The memory that the work holds besides its command's arguments. */
   readonly bytes?: number;
@@ -118,15 +118,15 @@ export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCo
 }
 
 /** The command name under which a fallback to non-atomic execution is reported. */
-const COUNTED_AS = { read: 'read', write: 'mset', delete: 'del' } as const;
+const REPORTED_COMMAND_NAMES = { read: 'read', write: 'mset', delete: 'del' } as const;
 const TOO_MANY_KEYS = new NotAtomic(
   'size',
   `One atomic operation may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`,
 );
 
-/** A command that does the same to each of several keys, and whose writes do not depend on what it reads. */
+/** A command such as `MSET` or `DEL`: it does the same to each key, and its writes do not depend on what it reads. */
 export interface ForEachKey {
-  readonly verb: keyof typeof COUNTED_AS;
+  readonly verb: keyof typeof REPORTED_COMMAND_NAMES;
   readonly keys: readonly string[];
   /** Called when a key is about to be processed. It must not throw, and its work must not wait when it runs on working copies. */
   readonly workOf: (key: string, at: number) => CommandWork;
@@ -193,7 +193,7 @@ export async function keyByKey(
   }
   await client.budget.queue.run(eachWithPauses(keys, (key) => space.checkAhead(verb, key)));
   const run = () => runAll(client, keyWorks());
-  const replies = await (obstacle ? space.runNonAtomic(COUNTED_AS[verb], obstacle, run) : run());
+  const replies = await (obstacle ? space.runNonAtomic(REPORTED_COMMAND_NAMES[verb], obstacle, run) : run());
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
   const isUntouched = (reply: SingleReply): boolean =>
@@ -243,7 +243,7 @@ const CONCURRENCY_MAX = 64;
 export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
   const { budget } = client;
   const gathering = new ReplyGathering(client);
-  const counted = (reply: SingleReply): SingleReply => {
+  const countReply = (reply: SingleReply): SingleReply => {
     // The memory of a closed connection is not accounted for, so drop the reply.
     if (budget.isGone) return null;
     try {
@@ -256,7 +256,7 @@ export async function runAll(client: Client, works: Iterable<CommandWork>): Prom
   const start = (work: CommandWork): EncodedReply => {
     if (gathering.rejection) return gathering.rejection;
     const result = attempt(client, work);
-    return result instanceof Promise ? result.then(counted) : counted(result);
+    return result instanceof Promise ? result.then(countReply) : countReply(result);
   };
   const order = new KeyOrder();
   const replies: SingleReply[] = [];

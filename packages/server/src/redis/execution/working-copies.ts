@@ -27,7 +27,7 @@ export class MissingKey extends EndOfAttempt {
 export class WorkingCopies {
   readonly byKey = new Map<string, WorkingCopy>();
   readonly effects: (() => unknown)[] = [];
-  readonly #found = new Map<string, KeyReadResult>();
+  readonly #readResults = new Map<string, KeyReadResult>();
   /** The keys that the attempt asked for, but that had not been read. If there are any, the attempt is never committed. */
   readonly missing: string[] = [];
   /** Gives the same numbers in each attempt of the step. */
@@ -39,13 +39,13 @@ export class WorkingCopies {
   readonly #assumeEmpty: (missing: number) => WorkingCopy | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
   /** The total size of the strings that commands have built. */
-  #madeBytes = 0;
+  #builtBytes = 0;
   /** The working copy that a command requested last, and its `madeBytes` at that time. */
-  #last: { readonly copy: WorkingCopy; readonly madeBytes: number } | undefined;
+  #lastRequested: { readonly copy: WorkingCopy; readonly madeBytes: number } | undefined;
 
   /**
-   * `assumeEmpty` may return an empty working copy for a key that was not read. The attempt then continues speculatively, and
-   * reveals more of the keys that it needs before the retry. The argument of `assumeEmpty` is the number of missing keys so far.
+   * `assumeEmpty` is called for a key that was not read, with the number of such keys so far. If it returns an empty
+   * working copy, the attempt continues, and so reveals more missing keys before the retry. Otherwise the attempt ends.
    * `onGrowth` receives the size of the strings that commands have built, and may abort the attempt by throwing.
    */
   constructor(
@@ -61,26 +61,26 @@ export class WorkingCopies {
   /** `found` is missing for a key that is replaced without being read. */
   add(key: string, copy: WorkingCopy, found?: KeyReadResult): void {
     this.byKey.set(key, copy);
-    if (found) this.#found.set(key, found);
+    if (found) this.#readResults.set(key, found);
   }
 
   /** @throws EndOfAttempt */
   of(key: string): WorkingCopy {
-    this.#countLast();
+    this.#countBuiltBytes();
     const copy = this.byKey.get(key) ?? this.#assumeEmpty(this.missing.push(key));
     if (!copy) throw new MissingKey(this.missing);
     this.byKey.set(key, copy);
-    this.#last = { copy, madeBytes: copy.madeBytes };
+    this.#lastRequested = { copy, madeBytes: copy.madeBytes };
     return copy;
   }
 
   /** A short command can build a maximum-size string, so each string is counted before the next command starts. */
-  #countLast(): void {
-    const growth = this.#last ? this.#last.copy.madeBytes - this.#last.madeBytes : 0;
-    this.#last = undefined;
-    this.#madeBytes += growth;
+  #countBuiltBytes(): void {
+    const growth = this.#lastRequested ? this.#lastRequested.copy.madeBytes - this.#lastRequested.madeBytes : 0;
+    this.#lastRequested = undefined;
+    this.#builtBytes += growth;
     try {
-      if (growth > 0) this.#onGrowth(this.#madeBytes);
+      if (growth > 0) this.#onGrowth(this.#builtBytes);
     } catch (cause) {
       throw new EndOfAttempt('There is not enough memory for the values of this operation.', { cause });
     }
@@ -88,7 +88,7 @@ export class WorkingCopies {
 
   /** The version that the key had when it was read. See the function `versionOf` below. */
   versionOf(key: string): string {
-    return versionOf(this.#found.get(key) as KeyReadResult);
+    return versionOf(this.#readResults.get(key) as KeyReadResult);
   }
 
   /**

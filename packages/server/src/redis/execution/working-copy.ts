@@ -12,9 +12,8 @@ import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongTyp
 import { canCount, WorkingFields } from './working-fields.ts';
 
 /**
- * A TTL shorter than this, when set by a command, is sent to the node as a duration, which counts from the write. The
- * node rejects an expiry time that has passed, and reruns the commands. Commands that take longer than the TTL that
- * they set would otherwise never be written.
+ * A script sets a TTL of 5 ms, and runs for 10 ms. The node rejects an expiry time that has passed, and reruns the
+ * script, which would never succeed. So a TTL shorter than this is sent as a duration, which counts from the write.
  */
 const SHORT_TTL_MS = 1000;
 
@@ -36,7 +35,8 @@ export class WorkingCopy {
   readonly nowMs: number;
   readonly #hadValue: boolean;
   /** The value on which the commands build: the one that was read, or one that was copied from another key. */
-  #read: SeenValue | undefined;
+  #baseValue: SeenValue | undefined;
+  /** Whether `#baseValue` comes from another key. */
   #isCopied = false;
   readonly #defaultTtlMs: number | null;
   readonly #limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>;
@@ -49,7 +49,7 @@ export class WorkingCopy {
   #defaultExpiresAtMs: number | null;
   /** An absolute expiry never moves. If it passes while the commands run, the next attempt deletes the key. */
   #isExpiryAbsolute = false;
-  #changed: ChangedText | undefined;
+  #changedText: ChangedText | undefined;
   #fields: WorkingFields | undefined;
 
   /** `read` is the key's winning value, and `defaultTtlMs` the default TTL of its namespace. */
@@ -61,7 +61,7 @@ export class WorkingCopy {
   ) {
     this.nowMs = nowMs;
     this.#hadValue = read !== undefined;
-    this.#read = read;
+    this.#baseValue = read;
     this.#defaultTtlMs = defaultTtlMs;
     this.#limits = limits;
     this.#type = read && typeOf(read);
@@ -82,7 +82,7 @@ export class WorkingCopy {
   text(): string | null {
     if (!this.type) return null;
     if (this.#type !== 'string') throw wrongType();
-    return this.#changed?.text ?? binaryOf(this.#read as SeenValue);
+    return this.#changedText?.text ?? binaryOf(this.#baseValue as SeenValue);
   }
 
   /**
@@ -92,7 +92,7 @@ export class WorkingCopy {
   get length(): number {
     if (!this.type) return 0;
     if (this.#type !== 'string') throw wrongType();
-    return (this.#changed?.text ?? (this.#read as SeenValue).body).length;
+    return (this.#changedText?.text ?? (this.#baseValue as SeenValue).body).length;
   }
 
   /**
@@ -101,13 +101,13 @@ export class WorkingCopy {
    */
   range(start: number, end: number): string | Uint8Array {
     if (this.length === 0) return '';
-    if (this.#changed) return copyOf(this.#changed.text.slice(start, end));
-    return replyOf((this.#read as SeenValue).body.subarray(start, end));
+    if (this.#changedText) return copyOf(this.#changedText.text.slice(start, end));
+    return replyOf((this.#baseValue as SeenValue).body.subarray(start, end));
   }
 
-  /** The length of the string that commands have set. The string takes this memory only once it is written. */
+  /** The length of the string that commands have set. It may take this much memory only later, when it is encoded. */
   get madeBytes(): number {
-    return this.#changed?.text.length ?? 0;
+    return this.#changedText?.text.length ?? 0;
   }
 
   /** Replaces a value of any type, and keeps the TTL. */
@@ -115,23 +115,24 @@ export class WorkingCopy {
     this.ensureRoomFor(text.length);
     if (!this.type) this.#beginNewValue('string');
     this.#type = 'string';
-    this.#changed = { text, written: text };
+    this.#changedText = { text, written: text };
     this.#fields = undefined;
   }
 
   /** Adds to the number in a string, which the command has checked. `sum` is the result. */
   count(by: Amount, sum: string, isDecimal: boolean): void {
-    const step = (this.#changed?.step ?? 0n) + by;
+    const step = (this.#changedText?.step ?? 0n) + by;
+    // A number that the node's CRDT counters cannot represent is written as plain text.
     if (!canCount(this.text(), by, step)) {
       this.setText(sum);
       return;
     }
     if (!this.type) this.#beginNewValue('string');
-    this.#changed = {
+    this.#changedText = {
       text: sum,
-      written: this.#changed?.written,
+      written: this.#changedText?.written,
       step,
-      isDecimal: isDecimal || this.#changed?.isDecimal,
+      isDecimal: isDecimal || this.#changedText?.isDecimal,
     };
   }
 
@@ -150,7 +151,7 @@ export class WorkingCopy {
       this.#fields = new WorkingFields(type, undefined);
     }
     if (this.#fields) return this.#fields;
-    if (this.#read?.fields !== 'too-large')
+    if (this.#baseValue?.fields !== 'too-large')
       throw new RedisError('WRONGTYPE The value has the content type of a hash or a set, but is not a valid one');
     throw rejection(
       'VALUE_TOO_LARGE',
@@ -178,7 +179,7 @@ export class WorkingCopy {
   /** Returns whether there was a value. */
   delete(): boolean {
     const existed = this.type !== undefined;
-    this.#type = this.#changed = this.#fields = this.#read = undefined;
+    this.#type = this.#changedText = this.#fields = this.#baseValue = undefined;
     this.#isNew = true;
     this.#isCopied = false;
     return existed;
@@ -188,9 +189,9 @@ export class WorkingCopy {
   copy(source: WorkingCopy): void {
     if (source.#type !== 'string') source.fields(source.#type as Collection);
     this.#beginNewValue(source.#type as ValueType);
-    this.#read = source.#read;
-    this.#isCopied = source.#read !== undefined;
-    this.#changed = source.#changed;
+    this.#baseValue = source.#baseValue;
+    this.#isCopied = source.#baseValue !== undefined;
+    this.#changedText = source.#changedText;
     this.#fields = source.#fields?.copy();
     this.#expiresAtMs = source.#expiresAtMs;
     this.#isExpiryAbsolute = source.#isExpiryAbsolute;
@@ -204,7 +205,7 @@ export class WorkingCopy {
   *writes(writtenAtMs = this.nowMs): Coroutine<Omit<Updated<unknown>, 'result'>> {
     const deletion = this.#hadValue ? DELETE : undefined;
     if (!this.type) return { mutation: deletion };
-    const { written, step, isDecimal } = this.#changed ?? {};
+    const { written, step, isDecimal } = this.#changedText ?? {};
     const edits: Edit[] =
       step === undefined ? [] : [{ kind: 'increment', by: amountText(step), needsWhole: !isDecimal }];
     if (written !== undefined)
@@ -220,7 +221,7 @@ export class WorkingCopy {
 
   /** The whole value as it was read, with its TTL. The value must exist. */
   value(): PutValue {
-    const read = this.#read as SeenValue;
+    const read = this.#baseValue as SeenValue;
     if (this.#type !== 'string') this.fields(this.#type as Collection);
     return this.#withTtl(typeof read.fields === 'object' ? read.fields.whole() : read);
   }

@@ -20,52 +20,52 @@ interface Entry {
 /** The entries of a hash or set as they were read, with what commands have changed since. */
 export class WorkingFields {
   readonly #type: Collection;
-  readonly #read: CollectionFields | undefined;
-  readonly #changed = new Map<string, Entry>();
+  readonly #storedFields: CollectionFields | undefined;
+  readonly #changedEntries = new Map<string, Entry>();
   /** How many more entries there are than were read. */
   #growth = 0;
 
   constructor(type: Collection, read: CollectionFields | undefined) {
     this.#type = type;
-    this.#read = read;
+    this.#storedFields = read;
   }
 
   /** Returns an independent copy of the entries. */
   copy(): WorkingFields {
-    const copy = new WorkingFields(this.#type, this.#read);
-    for (const [name, entry] of this.#changed) copy.#changed.set(name, entry);
+    const copy = new WorkingFields(this.#type, this.#storedFields);
+    for (const [name, entry] of this.#changedEntries) copy.#changedEntries.set(name, entry);
     copy.#growth = this.#growth;
     return copy;
   }
 
   get size(): number {
-    return (this.#read?.size ?? 0) + this.#growth;
+    return (this.#storedFields?.size ?? 0) + this.#growth;
   }
 
   /** Faster than computing `size`. */
   hasMoreThan(count: number): boolean {
-    return count < this.#growth || (this.#read?.hasMoreThan(count - this.#growth) ?? false);
+    return count < this.#growth || (this.#storedFields?.hasMoreThan(count - this.#growth) ?? false);
   }
 
   has(name: string): boolean {
-    const entry = this.#changed.get(name);
-    return entry ? entry.value !== undefined : (this.#read?.has(name) ?? false);
+    const entry = this.#changedEntries.get(name);
+    return entry ? entry.value !== undefined : (this.#storedFields?.has(name) ?? false);
   }
 
   get(name: string): string | undefined {
-    const entry = this.#changed.get(name);
-    return entry ? entry.value : this.#read?.get(name);
+    const entry = this.#changedEntries.get(name);
+    return entry ? entry.value : this.#storedFields?.get(name);
   }
 
   /** All entries, in the order in which they were added. */
   *all(): Coroutine<Map<string, string>> {
     const all = new Map<string, string>();
     const pace = new Pace();
-    for (const [name, value] of this.#read?.entries() ?? []) {
+    for (const [name, value] of this.#storedFields?.entries() ?? []) {
       all.set(name, value);
       if (pace.isDue(name.length + value.length)) yield;
     }
-    for (const [name, { value }] of this.#changed) {
+    for (const [name, { value }] of this.#changedEntries) {
       if (value === undefined) all.delete(name);
       else all.set(name, value);
       if (pace.isDue(name.length)) yield;
@@ -84,8 +84,9 @@ export class WorkingFields {
 
   /** Adds to the number in a field, which the command has checked. `sum` is the result. */
   count(name: string, by: Amount, sum: string): void {
-    const entry = this.#changed.get(name);
+    const entry = this.#changedEntries.get(name);
     const step = (entry?.step ?? 0n) + by;
+    // A field that an earlier command removed must count from 0, and not from its stored value.
     const set = entry && entry.value === undefined ? '0' : entry?.set;
     this.#change(name, canCount(this.get(name), by, step) ? { value: sum, set, step } : { value: sum, set: sum });
   }
@@ -99,7 +100,7 @@ export class WorkingFields {
   #change(name: string, entry: Entry): number {
     const growth = Number(entry.value !== undefined) - Number(this.has(name));
     this.#growth += growth;
-    this.#changed.set(name, entry);
+    this.#changedEntries.set(name, entry);
     return growth;
   }
 
@@ -112,7 +113,7 @@ export class WorkingFields {
     const [sets, steps, removals]: [Member[], Member[], Member[]] = [[], [], []];
     const pace = new Pace();
     let addedBytes = 0;
-    for (const [name, { value, set, step }] of this.#changed) {
+    for (const [name, { value, set, step }] of this.#changedEntries) {
       const json = value === undefined ? JSON_NULL : jsonOfEntry(type, set ?? value);
       const quoted = quotedOfBinary(name);
       if (value === undefined) removals.push([quoted, json]);
@@ -130,12 +131,12 @@ export class WorkingFields {
   }
 
   #ensureRoom(addedBytes: number, bytesMax: number): void {
-    const read = this.#read;
+    const read = this.#storedFields;
     if ((read?.storedBytes ?? 0) + addedBytes <= bytesMax) return;
     let growth = addedBytes;
-    for (const name of this.#changed.keys()) {
-      const replaced = read?.get(name);
-      if (replaced !== undefined) growth -= quotedOfBinary(name).length + jsonOfEntry(this.#type, replaced).length;
+    for (const name of this.#changedEntries.keys()) {
+      const oldValue = read?.get(name);
+      if (oldValue !== undefined) growth -= quotedOfBinary(name).length + jsonOfEntry(this.#type, oldValue).length;
     }
     if (growth > 0 && (read?.whole().body.length ?? 0) + growth > bytesMax) throw tooLarge('A value', bytesMax);
   }

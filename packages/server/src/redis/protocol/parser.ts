@@ -27,7 +27,7 @@ const HTTP_LINE = /^(?:[A-Z]+ \S+ HTTP\/\d|host:)/i;
 /** The approximate memory overhead per argument. */
 const ARGUMENT_BYTES = 40;
 /** The most argument slots that are preallocated. An empty array would grow to 17 slots on its first element. */
-const ARGUMENTS_AHEAD_MAX = 16;
+const PREALLOCATED_ARGUMENTS_MAX = 16;
 const NO_ARGUMENTS: string[] = [];
 
 /** The approximate memory that a command takes. */
@@ -43,7 +43,7 @@ export function bytesOfCommand(words: readonly string[]): number {
 export class CommandParser {
   readonly #limits: ParserLimits;
   #text = '';
-  #at = 0;
+  #position = 0;
   /** Joined only when needed, so that a long value is copied once. */
   readonly #pieces: string[] = [];
   #piecesLength = 0;
@@ -53,7 +53,7 @@ export class CommandParser {
   #argumentsLeft = 0;
   #commandBytes = 0;
   /** The length of the argument whose header was read. -1 before a header. */
-  #length = -1;
+  #argumentLength = -1;
   /** Set while the rest of a command is skipped. */
   #rejection: RedisError | undefined;
 
@@ -64,7 +64,7 @@ export class CommandParser {
   push(piece: string): void {
     if (this.unreadBytes === 0) {
       this.#text = piece;
-      this.#at = 0;
+      this.#position = 0;
       return;
     }
     this.#pieces.push(piece);
@@ -72,7 +72,7 @@ export class CommandParser {
   }
 
   get unreadBytes(): number {
-    return this.#text.length - this.#at + this.#piecesLength;
+    return this.#text.length - this.#position + this.#piecesLength;
   }
 
   /** The bytes that the parser holds in memory. */
@@ -93,8 +93,8 @@ export class CommandParser {
    */
   next(isLoggedIn: boolean): readonly string[] | RedisError | undefined {
     if (this.#argumentsLeft === 0) {
-      if (!this.#has(1)) return undefined;
-      if (unitAt(this.#text, this.#at) !== STAR) return this.#inlineCommand();
+      if (!this.#hasBytes(1)) return undefined;
+      if (unitAt(this.#text, this.#position) !== STAR) return this.#inlineCommand();
       if (!this.#beginArray()) return undefined;
     }
     for (; this.#argumentsLeft > 0; this.#argumentsLeft--) if (!this.#readArgument(isLoggedIn)) return undefined;
@@ -104,9 +104,9 @@ export class CommandParser {
     this.#commandBytes = 0;
     this.#rejection = undefined;
     // Release the consumed input: it may be long, and the client may stay idle for days.
-    if (this.#at === this.#text.length) {
+    if (this.#position === this.#text.length) {
       this.#text = '';
-      this.#at = 0;
+      this.#position = 0;
     }
     return command;
   }
@@ -117,37 +117,38 @@ export class CommandParser {
     const { argumentsMax } = this.#limits;
     if (count > argumentsMax)
       throw new ProtocolError(`invalid multibulk length: a command has at most ${argumentsMax} arguments`);
-    this.#arguments = new Array<string>(Math.min(count, ARGUMENTS_AHEAD_MAX));
+    this.#arguments = new Array<string>(Math.min(count, PREALLOCATED_ARGUMENTS_MAX));
     this.#argumentsLeft = count;
     return true;
   }
 
   #readArgument(isLoggedIn: boolean): boolean {
-    if (this.#length < 0 && !this.#beginArgument(isLoggedIn)) return false;
-    while (this.#rejection && this.#length > 0 && this.#has(1)) {
-      const skipped = Math.min(this.#length, this.#text.length - this.#at);
-      this.#at += skipped;
-      this.#length -= skipped;
+    if (this.#argumentLength < 0 && !this.#beginArgument(isLoggedIn)) return false;
+    while (this.#rejection && this.#argumentLength > 0 && this.#hasBytes(1)) {
+      const skipped = Math.min(this.#argumentLength, this.#text.length - this.#position);
+      this.#position += skipped;
+      this.#argumentLength -= skipped;
     }
-    if (!this.#has(this.#length + 2)) return false;
-    const end = this.#at + this.#length;
+    if (!this.#hasBytes(this.#argumentLength + 2)) return false;
+    const end = this.#position + this.#argumentLength;
     if (unitAt(this.#text, end) !== CR || unitAt(this.#text, end + 1) !== LF)
       throw new ProtocolError('an argument is longer than its length says');
-    if (!this.#rejection) this.#arguments[this.#argumentsRead++] = this.#text.slice(this.#at, end);
-    this.#commandBytes += this.#length;
-    this.#at = end + 2;
-    this.#length = -1;
+    if (!this.#rejection) this.#arguments[this.#argumentsRead++] = this.#text.slice(this.#position, end);
+    this.#commandBytes += this.#argumentLength;
+    this.#position = end + 2;
+    this.#argumentLength = -1;
     return true;
   }
 
   #beginArgument(isLoggedIn: boolean): boolean {
-    if (!this.#has(1)) return false;
-    if (unitAt(this.#text, this.#at) !== DOLLAR) throw new ProtocolError(`expected '$', got '${this.#text[this.#at]}'`);
+    if (!this.#hasBytes(1)) return false;
+    if (unitAt(this.#text, this.#position) !== DOLLAR)
+      throw new ProtocolError(`expected '$', got '${this.#text[this.#position]}'`);
     const length = this.#header('bulk');
     if (length === undefined) return false;
     const { valueBytesMax, commandBytesMax, skippedBytesMax, lineBytesMax } = this.#limits;
     if (length > skippedBytesMax) throw new ProtocolError('invalid bulk length');
-    this.#length = length;
+    this.#argumentLength = length;
     const bytes = this.#commandBytes + length;
     if (this.#rejection) return true;
     if (!isLoggedIn && bytes + ARGUMENT_BYTES * this.#argumentsRead > lineBytesMax)
@@ -161,16 +162,16 @@ export class CommandParser {
   #header(kind: string): number | undefined {
     let number = 0;
     for (let offset = 1; offset < HEADER_BYTES_MAX; offset++) {
-      if (!this.#has(offset + 1)) return undefined;
-      const code = unitAt(this.#text, this.#at + offset);
+      if (!this.#hasBytes(offset + 1)) return undefined;
+      const code = unitAt(this.#text, this.#position + offset);
       if (code >= ZERO && code <= ZERO + 9) {
         number = number * 10 + code - ZERO;
         continue;
       }
       if (code !== CR || offset === 1) break;
-      if (!this.#has(offset + 2)) return undefined;
-      if (unitAt(this.#text, this.#at + offset + 1) !== LF) break;
-      this.#at += offset + 2;
+      if (!this.#hasBytes(offset + 2)) return undefined;
+      if (unitAt(this.#text, this.#position + offset + 1) !== LF) break;
+      this.#position += offset + 2;
       return number;
     }
     throw new ProtocolError(`invalid ${kind} length`);
@@ -178,15 +179,16 @@ export class CommandParser {
 
   /** Parses an inline command. An empty line has no arguments. */
   #inlineCommand(): readonly string[] | undefined {
-    if (unitAt(this.#text, this.#at) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
+    if (unitAt(this.#text, this.#position) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
     const { lineBytesMax } = this.#limits;
-    let end = this.#text.indexOf('\n', this.#at);
-    if (end < 0 && this.#has(Math.min(this.unreadBytes, lineBytesMax + 1))) end = this.#text.indexOf('\n', this.#at);
-    if ((end < 0 ? this.#text.length : end) - this.#at > lineBytesMax)
+    let end = this.#text.indexOf('\n', this.#position);
+    if (end < 0 && this.#hasBytes(Math.min(this.unreadBytes, lineBytesMax + 1)))
+      end = this.#text.indexOf('\n', this.#position);
+    if ((end < 0 ? this.#text.length : end) - this.#position > lineBytesMax)
       throw new ProtocolError('too big inline request');
     if (end < 0) return undefined;
-    const line = this.#text.slice(this.#at, end);
-    this.#at = end + 1;
+    const line = this.#text.slice(this.#position, end);
+    this.#position = end + 1;
     if (HTTP_LINE.test(line)) throw new HttpInput('this port speaks the Redis protocol, not HTTP');
     const words = lineArguments(line);
     if (!words) throw new ProtocolError('unbalanced quotes in request');
@@ -194,10 +196,10 @@ export class CommandParser {
   }
 
   /** Whether this many bytes are unread. If so, they are in `#text`. */
-  #has(bytes: number): boolean {
-    const missing = bytes - (this.#text.length - this.#at);
+  #hasBytes(bytes: number): boolean {
+    const missing = bytes - (this.#text.length - this.#position);
     if (missing > 0 && missing <= this.#piecesLength) this.#join(missing);
-    return missing <= 0 || this.#text.length - this.#at >= bytes;
+    return missing <= 0 || this.#text.length - this.#position >= bytes;
   }
 
   /** Moves pieces to `#text` until it has gained this many bytes. */
@@ -208,8 +210,8 @@ export class CommandParser {
       this.#piecesLength -= piece.length;
       return missing <= 0;
     });
-    this.#text = [this.#text.slice(this.#at), ...this.#pieces.splice(0, count + 1)].join('');
-    this.#at = 0;
+    this.#text = [this.#text.slice(this.#position), ...this.#pieces.splice(0, count + 1)].join('');
+    this.#position = 0;
   }
 }
 

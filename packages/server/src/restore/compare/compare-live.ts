@@ -8,11 +8,14 @@ import type { RunningCluster } from './running-cluster.ts';
 /** Values that expire within this time are ignored on both sides, because the cluster's clock may differ from the local clock. */
 export const EXPIRING_MS = 60_000;
 /** Pending differences are classified as soon as they take about this much memory. */
-const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** The approximate memory overhead of one pending difference. */
 const DIFFERENCE_BYTES = 500;
 const EXAMPLES_MAX = 3;
 
+/**
+ * One namespace's result. `counts` has the number of keys per *finding*, such as `equal` or `missing` (in the backup).
+ */
 export interface ComparedNamespace {
   readonly namespace: string;
   readonly counts: Record<DifferenceFinding, number>;
@@ -82,14 +85,15 @@ async function compareNamespace(
     if (++counts[finding] > EXAMPLES_MAX || finding === 'equal' || finding === 'changed') return;
     examples[finding] = [...(examples[finding] ?? []), key];
   };
+  // A namespace with transactions is read from an earlier, transaction-consistent snapshot instead of from `rows`.
   const source = from ? rows.sourceOf(from.id) : rows;
   const mayBeStrong = from?.definition.mode !== 'eventual';
-  const copied = { namespace, mayBeStrong, point: source.point, layoutVersion: (await source.layout())?.version };
-  const waiting: Difference[] = [];
-  let waitingBytes = 0;
-  const judgeWaiting = async (): Promise<void> => {
-    waitingBytes = 0;
-    for await (const [key, finding] of judgeDifferences(waiting.splice(0), copied, cluster))
+  const backup = { namespace, mayBeStrong, point: source.point, layoutVersion: (await source.layout())?.version };
+  const pendingDifferences: Difference[] = [];
+  let pendingBytes = 0;
+  const judgePending = async (): Promise<void> => {
+    pendingBytes = 0;
+    for await (const [key, finding] of judgeDifferences(pendingDifferences.splice(0), backup, cluster))
       recordFinding(key, finding);
   };
   for await (const pair of paired(from && rows.keys(from), cluster.list(namespace))) {
@@ -97,12 +101,12 @@ async function compareNamespace(
     const found = differenceOf(pair, source.atMs, cluster.nowMs());
     if (typeof found === 'string') recordFinding(pair.key, found);
     else {
-      waiting.push(found);
-      waitingBytes += found.bytes;
+      pendingDifferences.push(found);
+      pendingBytes += found.bytes;
     }
-    if (waitingBytes > WAITING_BYTES_MAX) await judgeWaiting();
+    if (pendingBytes > PENDING_BYTES_MAX) await judgePending();
   }
-  await judgeWaiting();
+  await judgePending();
   return { namespace, counts, examples };
 }
 
@@ -113,6 +117,7 @@ interface Pair {
   readonly live?: LiveKey;
 }
 
+/** Returns `changed` if a later write or an expiry explains the difference, so that the stores need not be asked. */
 function differenceOf(
   { key, backed, live }: Pair,
   backedUpAtMs: number,
@@ -131,18 +136,19 @@ function differenceOf(
 /** Merge-joins both lists, which are sorted by the keys' UTF-8 bytes. */
 export async function* paired(
   backed: AsyncGenerator<BackupKey> | undefined,
-  listed: AsyncIterable<LiveKey>,
+  liveKeys: AsyncIterable<LiveKey>,
 ): AsyncGenerator<Pair> {
   const next = async (): Promise<BackupKey | undefined> => (await backed?.next())?.value;
   try {
-    let one = await next();
-    for await (const live of listed) {
-      for (; one && isBefore(one.key, live.key); one = await next()) yield { key: one.key, backed: one };
-      const isInBoth = one?.key === live.key;
-      yield { key: live.key, live, backed: isInBoth ? one : undefined };
-      if (isInBoth) one = await next();
+    let backupKey = await next();
+    for await (const live of liveKeys) {
+      for (; backupKey && isBefore(backupKey.key, live.key); backupKey = await next())
+        yield { key: backupKey.key, backed: backupKey };
+      const isInBoth = backupKey?.key === live.key;
+      yield { key: live.key, live, backed: isInBoth ? backupKey : undefined };
+      if (isInBoth) backupKey = await next();
     }
-    for (; one; one = await next()) yield { key: one.key, backed: one };
+    for (; backupKey; backupKey = await next()) yield { key: backupKey.key, backed: backupKey };
   } finally {
     await backed?.return(undefined);
   }

@@ -15,7 +15,7 @@ export type ReadComparison =
   | { readonly isEqual: true; readonly keys: number }
   | { readonly isEqual: false; readonly namespace: string; readonly key: string };
 
-/** The part of a restore plan that a comparison needs. */
+/** The part of a restore plan that a comparison needs. Each namespace is restored `from` the backup `into` a name. */
 export interface ComparedBackup {
   readonly namespaces: readonly { readonly from: BackupNamespace; readonly into: string; readonly keys: number }[];
   readonly rows: MergedRows;
@@ -48,13 +48,14 @@ export async function compareReads(
           into,
           batch.map(({ key }) => key),
         );
-        const endedMs = cluster.nowMs() + SLACK_MS;
+        const expiryCutoffMs = cluster.nowMs() + SLACK_MS;
         for (const [at, { key, values }] of batch.entries()) {
-          const isLive = ({ expiresAtMs }: Pick<Sibling, 'expiresAtMs'>): boolean =>
-            expiresAtMs === null || expiresAtMs > endedMs;
-          const live = values.filter(isLive);
-          if (!areSame(results[at]?.filter(isLive) ?? [], live)) return { isEqual: false, namespace: from.name, key };
-          if (live.length > 0) keys += 1;
+          const isUnexpired = ({ expiresAtMs }: Pick<Sibling, 'expiresAtMs'>): boolean =>
+            expiresAtMs === null || expiresAtMs > expiryCutoffMs;
+          const unexpiredValues = values.filter(isUnexpired);
+          if (!areSame(results[at]?.filter(isUnexpired) ?? [], unexpiredValues))
+            return { isEqual: false, namespace: from.name, key };
+          if (unexpiredValues.length > 0) keys += 1;
         }
         progress.update(keys, keys);
       }

@@ -9,8 +9,9 @@ interface ReportedCopy {
 }
 
 /**
- * Names the stores whose newest backup objects are missing: they report a finished backup that is later than anything
- * that was `read` from the target. Such a loss leaves no gap in the backup, so only the store can reveal it.
+ * Names the stores whose newest backup objects are missing: a store reports that it completed a backup that began at
+ * 12:00, but its last restore point that was `read` from the target is from 11:00. Objects that are missing at the end
+ * leave no gap in the backup, so only the store can reveal them.
  * The reports must have been fetched before the backup was listed.
  */
 export function storesWithLostEnd(
@@ -20,8 +21,8 @@ export function storesWithLostEnd(
   return reports
     .filter(({ state, records }) => state === 'done' && records > 0)
     .filter(({ store, startedAtMs }) => {
-      const ends = read.filter((point) => point.store === store);
-      return ends.length > 0 && ends.every(({ atMs }) => atMs < (startedAtMs ?? 0));
+      const storePoints = read.filter((point) => point.store === store);
+      return storePoints.length > 0 && storePoints.every(({ atMs }) => atMs < (startedAtMs ?? 0));
     })
     .map(({ store }) => store);
 }

@@ -14,7 +14,9 @@ import type { RestoreRisk } from './restore-risk.ts';
 /*
  * The dependencies that `restore/` gets from its caller. It opens no connection, reads no clock and prints
  * nothing itself, so the command line and tests on simulated time run the same code.
- * A "copy" is the backup of one store, and a "cut" is a transaction-consistent snapshot across stores.
+ * A "copy" is the backup of one store, and a "cut" is a transaction-consistent snapshot across stores. A "loss" means
+ * that a majority of some keys' replicas lost their disks. A "writer" is a machine that backs up a store. There are two
+ * if the machine was cloned.
  */
 
 /**
@@ -96,11 +98,13 @@ export interface Time {
 
 /** The effect of a data loss on a namespace that is restored anyway. */
 export type Caveat =
-  /** The namespace has had transactions, and is restored with the parts of them that survived a loss. */
+  /**
+   * The cluster continued after a loss, and that state is restored. Some transactions may have survived only in part.
+   */
   | { readonly kind: 'went-on'; readonly namespace: string }
   /**
-   * The backup has writes that are not part of the restored state. `plan/alternatives.ts` tries the
-   * candidates in `leads` to find the restores (`ways`) that include them.
+   * The restore omits some writes that the backup has, and `doubts` says which and why. `leads` are other restore
+   * points that may include those writes. `ways` are the ones that `plan/alternatives.ts` has tried with success.
    */
   | {
       readonly kind: 'left-out';
@@ -156,16 +160,25 @@ export type Warning =
   | { readonly kind: 'no-match'; readonly namespace: string; readonly prefix: string }
   /** Several clusters have written to the backup location, and the cluster with this number is read. */
   | { readonly kind: 'one-of-several'; readonly number: number }
-  /** These unreachable regions or nodes continue with their current data, and learn of the restore when they return. */
+  /**
+   * These unreachable regions or nodes continue with their current data, and learn of the restore when they return.
+   * `isReplaced`: the restore replaces whole namespaces, instead of writing keys into a live one.
+   */
   | {
       readonly kind: 'away';
       readonly away: readonly string[];
       readonly namespaces: readonly string[];
       readonly isReplaced: boolean;
     }
-  /** These strong namespaces have keys with a TTL, such as locks. Currently `held` locks are replaced, and `former` locks reappear. */
+  /**
+   * These strong namespaces have keys with a TTL, such as locks. `held`: the restore replaces locks that clients hold
+   * now. `former`: it brings back locks that were held at the time of the backup.
+   */
   | { readonly kind: 'locks'; readonly which: 'held' | 'former'; readonly namespaces: readonly string[] }
-  /** These nodes neither restore idempotency keys, nor wait for the increments that a value includes. */
+  /**
+   * These nodes run an older release. They restore no idempotency keys, and they write a restored counter without first
+   * waiting for the increments that its value already includes.
+   */
   | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
   /** The restored cluster could not resume a backup in its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };

@@ -12,6 +12,7 @@ export type RestoreRejection =
    * keys have moved to a store since its last copy.
    */
   | { readonly kind: 'not-copied'; readonly stores: readonly StoreName[]; readonly namespace: string }
+  /** The restored namespace may be wrong, for the reasons in `doubts`. */
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
   /** The last changes of roles and tokens may be missing. */
   | { readonly kind: 'access-in-doubt' }
@@ -59,7 +60,7 @@ export type RestoreRejection =
   | { readonly kind: 'moment-needed'; readonly namespace: string }
   | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
 
-/** One of two machines that have written as the same store, with the times of its first and last segment. */
+/** One of two machines that have written as the same store, with the times of its first and last backup object. */
 export interface RivalWriter {
   readonly name: string;
   readonly sinceMs: number;
@@ -68,11 +69,13 @@ export interface RivalWriter {
 
 /** Alternatives that may work when the requested restore point is uncertain. */
 export interface CandidateRestorePoints {
-  /** Most promising first. */
+  /** Times before the requested one, the most promising first. */
   readonly earlierMs: readonly number[];
+  /** Times after the requested one. */
   readonly laterMs?: readonly number[];
   /** Times sampled across the whole backup, newest first, in case the other candidates fail. */
   readonly sampledMs?: readonly number[];
+  /** The lost disks whose backups a restore could exclude. */
   readonly lostDisks: readonly StoreId[];
   /** The new disks whose copies hide the copies of the disks that they replaced. */
   readonly newDisks?: readonly StoreId[];
@@ -81,7 +84,10 @@ export interface CandidateRestorePoints {
 /** An alternative to a rejected restore, which was tried and works. */
 export type RestoreAlternative =
   | { readonly kind: 'earlier' | 'later' | 'latest'; readonly atMs: number }
-  /** A restore point before a loss that only `allowsMissing` restores, because no transaction snapshot covers it. */
+  /**
+   * A restore point from before disks were lost. It may have partial transactions, so the operator must accept
+   * incomplete data (the option `allowsMissing`).
+   */
   | { readonly kind: 'earlier-in-part'; readonly atMs: number }
   | { readonly kind: 'without-lost-disks' | 'without-new-disks'; readonly stores: readonly string[] };
 

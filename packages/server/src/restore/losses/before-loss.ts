@@ -6,10 +6,12 @@ import { lossesKnownTo } from './lost-disks.ts';
 import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 
 /*
- * Chooses the state to restore for a strong namespace in which a majority of some keys' replicas lost their disks. Such
- * a loss (a *break* in history) may leave partial transactions, which the last backups (*copies*) of the lost disks do
- * not repair. So unless clients have written since the loss, a restore uses the last consistent state from before it.
- * If the backup has none, the restore uses the state that survived in the cluster, and reports that.
+ * A transaction writes keys A and B, and then a majority of B's replicas lose their disks. The cluster now has half of
+ * the transaction. The last backups (*copies*) of the lost disks do not repair that, because they may predate it.
+ * This file chooses what to restore for a strong namespace after such a loss (a *break* in its history):
+ * - If clients have written since the loss: the state that survived in the cluster.
+ * - Otherwise: the last consistent state from before the loss.
+ * - If the backup has no such state: the state that survived, and the restore reports that.
  */
 
 /** The stores finish their parts of a cut (a transaction-consistent snapshot across stores) within this time. */
@@ -41,21 +43,21 @@ export async function judgeBreak(
 ): Promise<boolean> {
   const { id } = namespace;
   const found = rows.breaks.get(id);
-  // Stores remember a loss for longer than the backup keeps the lost disks.
+  // No break is found once the lost disks' backups have been pruned. The other stores still remember the loss.
   if (!found) return lossesKnownTo(rows.copies).some(({ namespaces }) => namespaces.includes(id));
   if (found.isWrittenSinceLoss) return true;
   const before = await consistentStateBefore(rows, id, found.disks, states);
   if (!before) {
-    const surviving = maySplit ? undefined : await states.withoutLost(rows.point);
-    if (surviving) await useSurvivingState(rows, surviving, id, found.disks);
+    const survivingState = maySplit ? undefined : await states.withoutLost(rows.point);
+    if (survivingState) await useSurvivingState(rows, survivingState, id, found.disks);
     else rows.risks.add(id, 'no-cut-before-loss', found.disks);
-    return surviving !== undefined;
+    return survivingState !== undefined;
   }
   try {
     await flagWritesSinceCut(id, rows, before, found.disks);
     const usesSurvivingState = before.hasTransactions(id) && (await judgeBreak(before, namespace, states, maySplit));
-    const differs = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
-    if (maySplit || (!differs && before.sourceOf(id) === before)) rows.risks.takeOver(before.risks, id);
+    const differsFromCut = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
+    if (maySplit || (!differsFromCut && before.sourceOf(id) === before)) rows.risks.takeOver(before.risks, id);
     else useStateBeforeLoss(rows, before, id, found.disks);
     return usesSurvivingState;
   } finally {
@@ -72,16 +74,17 @@ async function consistentStateBefore(
 ): Promise<MergedRows | undefined> {
   const isOfLostDisk = (end: StorePoint): boolean =>
     disks.some(({ point, isBootstrapped }) => isBootstrapped && point.id === end.id && end.atMs <= point.atMs);
-  const isBefore = (point: Point): boolean => point.some(isOfLostDisk) && point.every(({ atMs }) => atMs < rows.atMs);
+  const isBeforeLoss = (point: Point): boolean =>
+    point.some(isOfLostDisk) && point.every(({ atMs }) => atMs < rows.atMs);
   const lostAtMs = Math.max(...disks.map(({ point }) => point.atMs));
-  // Bound the search by time, or the packs from the weeks since the loss would exhaust it.
-  const atCut = await states.atCut(isBefore, lostAtMs + CUT_MS_MAX);
+  // Bound the search by time, because it opens only a few archives, and would waste them on the time since the loss.
+  const atCut = await states.atCut(isBeforeLoss, lostAtMs + CUT_MS_MAX);
   if (atCut) return atCut;
-  // The other stores may have finished their copies a little later.
+  // The other stores may have finished their copies a little later, by up to `HOLD_MS_MAX`.
   for (const atMs of [lostAtMs + HOLD_MS_MAX, lostAtMs]) {
-    const copied = await states.at(atMs, isBefore);
-    if (copied && !copied.hasTransactions(id)) return copied;
-    await copied?.close();
+    const stateAtLoss = await states.at(atMs, isBeforeLoss);
+    if (stateAtLoss && !stateAtLoss.hasTransactions(id)) return stateAtLoss;
+    await stateAtLoss?.close();
   }
   return undefined;
 }
@@ -89,6 +92,7 @@ async function consistentStateBefore(
 /** Takes the namespace from the state `before` the loss of `disks`, and records that the later writes are omitted. */
 function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: HistoryBreak['disks']): void {
   rows.takeFrom(before, id);
+  // `recovered` lists the namespaces that include writes from lost disks.
   const { risks, recovered, atMs } = before.sourceOf(id);
   risks.takeOver(rows.risks, id, 'lost-since-cut');
   risks.add(id, 'lost-since-cut', disks);
@@ -100,12 +104,12 @@ function useStateBeforeLoss(rows: MergedRows, before: MergedRows, id: NamespaceI
 /** Takes the namespace from the state that survived the loss, and records that the lost disks' writes are omitted. */
 async function useSurvivingState(
   rows: MergedRows,
-  surviving: MergedRows,
+  survivingState: MergedRows,
   id: NamespaceId,
   disks: HistoryBreak['disks'],
 ): Promise<void> {
-  rows.takeFrom(surviving, id);
-  surviving.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
-  await flagLostWrites(id, surviving, rows, disks);
-  surviving.risks.markLeftOut(id, 'no-cut-before-loss');
+  rows.takeFrom(survivingState, id);
+  survivingState.risks.takeOver(rows.risks, id, 'lost-disk-damaged');
+  await flagLostWrites(id, survivingState, rows, disks);
+  survivingState.risks.markLeftOut(id, 'no-cut-before-loss');
 }

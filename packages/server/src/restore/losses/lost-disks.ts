@@ -22,10 +22,13 @@ import { flagMixedHistories } from './mixed-histories.ts';
  * This file recovers those writes from the last backups of the lost disks. But the cluster has continued without them,
  * and its history wins: a lost write is added only if nothing that clients have done since can contradict it.
  * A *copy* is one store's backup. Its *summary* records the losses that the store knew of, and its tombstone removals.
- * `rows` are the merged copies at the restore point, and `lost` the merged copies of the lost disks.
+ * `rows` are the merged copies at the restore point, and `lostRows` the merged copies of the lost disks.
  */
 
-/** A loss of disks. Its `mark` is a clock-based version number, above all versions that were issued before the loss. */
+/**
+ * A loss of disks. Its `mark` is the time at which it was detected, converted to a key version by `versionByClock`. All
+ * writes from before the loss have lower versions.
+ */
 export type KnownLoss = StoreSummary['losses'][number];
 
 export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[] {
@@ -33,22 +36,22 @@ export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[
 }
 
 /**
- * Whether a loss may have affected a namespace. If several stores were lost, the loss's list may be incomplete: the
- * store that detected it lists only its own namespaces, and none that was lost together with its definition.
+ * Whether a loss may have affected a namespace. If several stores were lost, any namespace may be affected.
+ * `namespaces` has only those of the store that detected the loss, and lacks any whose definition was lost too.
  */
 export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
 
-/** Whether the lost stores may have been a majority of these replicas. */
+/** Whether the lost stores may have been a majority of a key's replicas. The map's values are replication factors. */
 export const areLostIn = ({ stores }: KnownLoss, replicas: Replicas): boolean =>
   [...replicas.values()].some((count) => quorumOf(count) <= stores.length);
 
 /** The stores' last copies from before the loss was detected. */
 export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
-  const before = segments.filter(
+  const segmentsBeforeLoss = segments.filter(
     ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
   );
-  return lastPoints(before, Number.POSITIVE_INFINITY, true);
+  return lastPoints(segmentsBeforeLoss, Number.POSITIVE_INFINITY, true);
 }
 
 /**
@@ -63,69 +66,75 @@ export async function suspectedLosses(
   const losses: KnownLoss[] = [];
   for (const copy of rows.copies.filter(({ summary }) => !summary)) {
     const { id, store, atMs } = copy.point;
-    const [former] = lastPoints(
+    const [previousDisk] = lastPoints(
       segments.filter((one) => storeNameOf(one.store) === store && one.store !== id),
       atMs,
     );
-    if (!former) continue;
+    if (!previousDisk) continue;
     const singleReplica: NamespaceId[] = [];
     for (const namespace of await rows.namespaces())
       if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) singleReplica.push(namespace.id);
     if (singleReplica.length === 0) continue;
-    const kept = await namespacesKeptSince(backup, copy, former.atMs);
+    const survivingNamespaces = await namespacesKeptSince(backup, copy, previousDisk.atMs);
     losses.push({
       stores: [store],
-      namespaces: singleReplica.filter((one) => !kept.has(one)),
-      mark: versionByClock(former.atMs + 1),
+      namespaces: singleReplica.filter((one) => !survivingNamespaces.has(one)),
+      mark: versionByClock(previousDisk.atMs + 1),
     });
   }
   return losses;
 }
 
 /**
- * Adds to `rows` the writes that only the lost disks had. `later` are the copies made since the loss. Writes that may
+ * Adds to `rows` the writes that only the lost disks had. `laterCopies` were made since the loss. Writes that may
  * contradict those copies are added only with `mayMix`. Returns the number of changed rows.
  */
 export async function recoverLost(
   rows: MergedRows,
-  lost: MergedRows,
+  lostRows: MergedRows,
   loss: KnownLoss,
-  later: readonly StoreCopy[],
+  laterCopies: readonly StoreCopy[],
   mayMix = false,
 ): Promise<number> {
   let recovered = 0;
   if (loss.namespaces.includes(CATALOG_NAMESPACE))
-    recovered += await recoverIn(CATALOG_NAMESPACE, rows, lost, (key) => key !== definitionKey(LAYOUT_NAME));
+    recovered += await recoverIn(CATALOG_NAMESPACE, rows, lostRows, (key) => key !== definitionKey(LAYOUT_NAME));
   for (const { id, definition } of await rows.namespaces()) {
     if (!mayHaveLost(loss, id)) continue;
-    const [before, since] = [await rows.replicaMap(id, lost.copies), await rows.replicaMap(id, later)];
+    const [replicasBeforeLoss, replicasSinceLoss] = [
+      await rows.replicaMap(id, lostRows.copies),
+      await rows.replicaMap(id, laterCopies),
+    ];
     const wereLost = (replicas: Replicas): boolean => areLostIn(loss, replicas);
-    const isLost = (key: RecordKey): boolean => wereLost(before.of(key));
-    const wasThere = loss.namespaces.includes(id) || lost.copies.some(({ namespaces }) => namespaces.has(id));
+    const isLost = (key: RecordKey): boolean => wereLost(replicasBeforeLoss.of(key));
+    const existedBeforeLoss =
+      loss.namespaces.includes(id) || lostRows.copies.some(({ namespaces }) => namespaces.has(id));
+    // Whether this store has removed tombstones since the lost disks' backup, so that a key it lacks may be deleted.
+    // `copy.first` is its earliest summary, and `isOwn` means that this very disk has removed tombstones.
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
-      const removed = copy.first && copy.first.atMs > lost.earliestAtMs ? copy.first.removed[id] : undefined;
+      const removed = copy.first && copy.first.atMs > lostRows.earliestAtMs ? copy.first.removed[id] : undefined;
       // The new disk has inherited its peers' removal stats, which concern other keys.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
-    if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
-      await flagMixedHistories(id, rows, lost, loss.mark, isLost);
-    const corrupt = lost.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
-    if (corrupt.length > 0) rows.risks.add(id, 'lost-disk-damaged', corrupt);
+    if (definition.mode === 'strong' && existedBeforeLoss && replicasBeforeLoss.hasKeyWith(wereLost))
+      await flagMixedHistories(id, rows, lostRows, loss.mark, isLost);
+    const corruptCopies = lostRows.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
+    if (corruptCopies.length > 0) rows.risks.add(id, 'lost-disk-damaged', corruptCopies);
     const mayLeaveOut = !mayMix && (await hasAllSurvivingData(rows, id));
     if (mayLeaveOut && rows.risks.has(id, 'written-since-loss')) {
       rows.risks.markLeftOut(id, 'written-since-loss');
       continue;
     }
     // Omitting individual keys could split a transaction. `read/cut-points.ts` goes back to before the loss instead.
-    const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lost.hasTransactions(id);
-    recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
-      if (![...since.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
-      rows.flagRisk('lost-disk', key, lost.copies);
+    const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lostRows.hasTransactions(id);
+    recovered += await recoverIn(id, rows, lostRows, isLost, (key, row) => {
+      if (![...replicasSinceLoss.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
+      rows.flagRisk('lost-disk', key, lostRows.copies);
       return !leavesKeysOut;
     });
     if (leavesKeysOut) rows.risks.markLeftOut(id, 'lost-disk');
-    rows.risks.takeOver(lost.risks, id);
+    rows.risks.takeOver(lostRows.risks, id);
   }
   return recovered;
 }
@@ -139,29 +148,29 @@ async function hasAllSurvivingData(rows: MergedRows, id: NamespaceId): Promise<b
 }
 
 /**
- * Merges one namespace's lost rows into `rows`, and returns the number of recovered keys. `addsAbsent` decides whether
- * to add a key that `rows` lacks entirely.
+ * Merges one namespace's lost rows into `rows`, and returns the number of recovered keys. `shouldAddAbsentKey` decides
+ * whether to add a key that `rows` lacks entirely.
  */
 async function recoverIn(
   id: NamespaceId,
   rows: MergedRows,
-  lost: MergedRows,
+  lostRows: MergedRows,
   isLost: (key: RecordKey) => boolean,
-  addsAbsent: (key: RecordKey, row: Uint8Array) => boolean = () => true,
+  shouldAddAbsentKey: (key: RecordKey, row: Uint8Array) => boolean = () => true,
 ): Promise<number> {
   let recovered = 0;
-  for await (const all of lost.table.pages(id)) {
-    const page = all.filter(([key]) => isLost(key));
+  for await (const wholePage of lostRows.table.pages(id)) {
+    const page = wholePage.filter(([key]) => isLost(key));
     const found = await rows.table.get(page.map(([key]) => key));
     const changed = new Map<RecordKey, Uint8Array>();
-    for (const [at, [key, copied]] of page.entries()) {
-      const row = await withIntentApplied(id, lost, copied);
-      const present = unlessEmpty(found[at]);
-      if (!present && !addsAbsent(key, row)) continue;
-      const newest = present ? newestOf(present, row, lost.atMs) : row;
-      if (newest === present || !rows.keeps({ key, record: newest })) continue;
+    for (const [at, [key, lostRow]] of page.entries()) {
+      const row = await withIntentApplied(id, lostRows, lostRow);
+      const survivingRow = unlessEmpty(found[at]);
+      if (!survivingRow && !shouldAddAbsentKey(key, row)) continue;
+      const newest = survivingRow ? newestOf(survivingRow, row, lostRows.atMs) : row;
+      if (newest === survivingRow || !rows.keeps({ key, record: newest })) continue;
       changed.set(key, newest);
-      if (present || rows.hasValue(newest)) recovered += 1;
+      if (survivingRow || rows.hasValue(newest)) recovered += 1;
     }
     await rows.table.replace(changed);
   }
@@ -173,10 +182,10 @@ async function recoverIn(
  * Applies a row's intent (a transaction's pending write), if the transaction committed. An intent has not yet raised
  * the version, so it would otherwise lose to a surviving row, while the other keys of its transaction are restored.
  */
-export async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Array): Promise<Uint8Array> {
+export async function withIntentApplied(id: NamespaceId, lostRows: MergedRows, row: Uint8Array): Promise<Uint8Array> {
   if (!isRegisterBytes(row)) return row;
   const state = decodeRegister(row);
-  const accepted = await lost.decided(id, state.accepted);
+  const accepted = await lostRows.decided(id, state.accepted);
   return accepted === state.accepted ? row : encodeRegister({ ...state, accepted, committed: undefined });
 }
 
@@ -186,11 +195,13 @@ export function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined
 }
 
 /** Picks the newer row by time first, because ballots and version vectors do not order writes across a loss. */
-export function newestOf(present: Uint8Array, lost: Uint8Array, lostAtMs: number): Uint8Array {
+export function newestOf(survivingRow: Uint8Array, lostRow: Uint8Array, lostAtMs: number): Uint8Array {
   // A lost namespace may have been created again, in another mode.
-  if (isRegisterBytes(present) !== isRegisterBytes(lost)) return present;
-  if (!isRegisterBytes(present))
-    return (lastTimeOf(decodeRecord(present)) ?? 0) > lostAtMs ? present : mergedBytes(present, lost);
-  const [now, then] = [present, lost].map((bytes) => decodeRegister(bytes).accepted?.value);
-  return (now?.timeMs ?? 0) > lostAtMs || (now?.version ?? 0) >= (then?.version ?? 0) ? present : lost;
+  if (isRegisterBytes(survivingRow) !== isRegisterBytes(lostRow)) return survivingRow;
+  if (!isRegisterBytes(survivingRow))
+    return (lastTimeOf(decodeRecord(survivingRow)) ?? 0) > lostAtMs ? survivingRow : mergedBytes(survivingRow, lostRow);
+  const [survivingValue, lostValue] = [survivingRow, lostRow].map((bytes) => decodeRegister(bytes).accepted?.value);
+  return (survivingValue?.timeMs ?? 0) > lostAtMs || (survivingValue?.version ?? 0) >= (lostValue?.version ?? 0)
+    ? survivingRow
+    : lostRow;
 }

@@ -11,8 +11,8 @@ import type { StoreCopy } from '../merge/store-copy.ts';
  */
 
 /**
- * Records the break in history, and records a risk if each history has a write to the wanted keys that
- * the other lacks. Call this before the histories are merged.
+ * Records the loss in `rows.breaks`. If clients have since written to a key that is being restored, it also records a
+ * risk for each key whose last write only the lost disks have. Call this before the histories are merged.
  */
 export async function flagMixedHistories(
   id: NamespaceId,
@@ -22,8 +22,8 @@ export async function flagMixedHistories(
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
   // The new disks may have been backed up before the loss was detected.
-  const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
-  const disks = gone.length > 0 ? gone : lost.copies;
+  const replacedDisks = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
+  const disks = replacedDisks.length > 0 ? replacedDisks : lost.copies;
   const isWrittenSinceLoss = rows.breaks.get(id)?.isWrittenSinceLoss || (await isWrittenSince(id, rows, lost, mark));
   if (!rows.breaks.has(id))
     rows.breaks.set(id, { disks, isWrittenSinceLoss, hasTransactionsLeft: rows.hasTransactions(id) });
@@ -48,7 +48,10 @@ export async function flagWritesSinceCut(
   rows.risks.recordCut(id, 'lost-since-cut', atCut.atMs);
 }
 
-/** Records a risk in `surviving` for each key to which the lost `disks` have added a write in `mixed`. */
+/**
+ * `surviving` is the state with which the cluster continued, and `mixed` is that state plus the writes of the lost
+ * `disks`. Records a risk in `surviving` for each key that is newer in `mixed`.
+ */
 export async function flagLostWrites(
   id: NamespaceId,
   surviving: MergedRows,
@@ -75,14 +78,16 @@ async function* newerWrites(
 ): AsyncGenerator<{ readonly key: RecordKey; readonly version: number }> {
   const stateIn = async (source: MergedRows, row: Uint8Array | undefined) => {
     const accepted = row && isRegisterBytes(row) ? decodeRegister(row).accepted : undefined;
+    // `decided` applies a transaction's pending write, if the transaction committed.
     const { version = 0, body, expiresAtMs } = (await source.decided(id, accepted))?.value ?? {};
     return { version, hasValue: Boolean(body) && (expiresAtMs ?? Number.POSITIVE_INFINITY) > atMs };
   };
   for await (const page of one.table.pages(id)) {
     const found = await other.table.get(page.map(([key]) => key));
     for (const [at, [key, row]] of page.entries()) {
-      const [here, there] = [await stateIn(one, row), await stateIn(other, found[at])];
-      if (here.version > there.version && (here.hasValue || there.hasValue)) yield { key, version: here.version };
+      const [ourState, theirState] = [await stateIn(one, row), await stateIn(other, found[at])];
+      if (ourState.version > theirState.version && (ourState.hasValue || theirState.hasValue))
+        yield { key, version: ourState.version };
     }
   }
 }

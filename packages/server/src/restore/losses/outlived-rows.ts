@@ -9,11 +9,11 @@ import { pointBefore, type StorePoint } from '../points/restore-point.ts';
 import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied } from './lost-disks.ts';
 
 /*
- * Keeps a lost disk's backup from resurrecting deleted keys. A write was not lost if a surviving or new disk once
- * had it, or a newer write. If a later copy of that disk lacks the key, the key was deleted. The latest copy cannot
- * show that once the tombstone is gone, so the disk's earlier copies (`between`) are checked.
- * A *copy* is one store's backup. `rows` are the merged copies at the restore point, and `lost` those of the lost
- * disks.
+ * Keeps a lost disk's backup from resurrecting deleted keys. Example: the lost disk's backup has key K, and Friday's
+ * backup of another disk has neither K nor its tombstone. Was K lost, or deleted? If that disk's backup from Wednesday
+ * has the same write of K, or a newer one, then K survived the loss and was deleted later.
+ * A *copy* is one store's backup. `rows` are the merged copies at the restore point (Friday), `lost` those of the lost
+ * disks, and `between` those from the time in between (Wednesday).
  * A loss's `mark` is a clock-based version number that separates the writes before the loss from those after it.
  */
 
@@ -39,6 +39,7 @@ export function copiesBetween(
 
 /** Whether the disk has lost writes of `earlier` to a rollback. A key that `copy` lacks may then have been lost, and not deleted. */
 function wasRolledBack(earlier: StorePoint, { summary }: StoreCopy): boolean {
+  // The disk's sequence number when its node last started, and the time of that start.
   const start = summary?.start;
   return start !== undefined && start.atMs > earlier.atMs && earlier.segments.some(({ upTo }) => upTo > start.sequence);
 }
@@ -55,13 +56,13 @@ export async function* onlyInLost(
     const replicas = await rows.replicaMap(id, [copy]);
     for await (const page of lost.table.pages(id)) {
       const found = await rows.table.get(page.map(([key]) => key));
-      const only: KeyedRow[] = [];
-      for (const [at, [key, copied]] of page.entries()) {
+      const rowsOnlyInLost: KeyedRow[] = [];
+      for (const [at, [key, storedRow]] of page.entries()) {
         if (unlessEmpty(found[at]) || !replicas.of(key).has(copy)) continue;
-        const row = await withIntentApplied(id, lost, copied);
-        if (rows.hasValue(row)) only.push([key, row]);
+        const row = await withIntentApplied(id, lost, storedRow);
+        if (rows.hasValue(row)) rowsOnlyInLost.push([key, row]);
       }
-      if (only.length > 0) yield [id, only];
+      if (rowsOnlyInLost.length > 0) yield [id, rowsOnlyInLost];
     }
   }
 }
@@ -73,22 +74,23 @@ export async function keepDeleted(
   { mark }: KnownLoss,
 ): Promise<void> {
   const found = await between.table.get(page.map(([key]) => key));
-  const [tombstones, dropped] = [new Map<RecordKey, Uint8Array>(), new Map<RecordKey, undefined>()];
+  const [tombstones, droppedRows] = [new Map<RecordKey, Uint8Array>(), new Map<RecordKey, undefined>()];
   for (const [at, [key, row]] of page.entries()) {
-    const copied = unlessEmpty(found[at]);
-    const later = copied && (await withIntentApplied(id, between, copied));
-    if (!later || newestOf(later, row, lost.atMs) !== later) continue;
-    // A lost register must be kept, because its transaction markers may decide another register's intent.
-    if (isRegisterBytes(later)) tombstones.set(key, tombstoneAfter(later, mark));
-    else dropped.set(key, undefined);
+    const storedRow = unlessEmpty(found[at]);
+    const betweenRow = storedRow && (await withIntentApplied(id, between, storedRow));
+    if (!betweenRow || newestOf(betweenRow, row, lost.atMs) !== betweenRow) continue;
+    // A strong key gets a tombstone in `rows` instead of being dropped from `lost`, because its lost row may prove
+    // that a transaction on other keys committed.
+    if (isRegisterBytes(betweenRow)) tombstones.set(key, tombstoneAfter(betweenRow, mark));
+    else droppedRows.set(key, undefined);
   }
   await rows.table.replace(tombstones);
-  await lost.table.replace(dropped);
+  await lost.table.replace(droppedRows);
 }
 
 /**
- * Builds the tombstone that follows a register's value. If the backup missed the delete itself, the delete counts as a
- * write since the loss, and gets a version above `mark`.
+ * Builds a tombstone for a strong key. If `row` still has a value, no backup has the delete itself. The delete then
+ * counts as a write since the loss, and gets a version above `mark`.
  */
 function tombstoneAfter(row: Uint8Array, mark: number): Uint8Array {
   const state = decodeRegister(row);

@@ -33,29 +33,29 @@ export async function flagOverwritten(
   loss: KnownLoss,
 ): Promise<void> {
   const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => mayHaveLost(loss, id));
-  const unseen = await RowTable.open(scratchDirectory);
+  const unreplicatedRows = await RowTable.open(scratchDirectory);
   try {
     let count = 0;
     for (const id of ids)
-      for await (const page of overwritten(id, rows, lost, loss)) {
-        await unseen.replace(page);
+      for await (const page of overwrittenPages(id, rows, lost, loss)) {
+        await unreplicatedRows.replace(page);
         count += page.size;
       }
-    for (const around of segmentsAround(loss, lost, segments))
-      if (count > 0) count -= await dropSeen(unseen, backup, around, loss);
+    for (const storeSegments of segmentsAround(loss, lost, segments))
+      if (count > 0) count -= await dropReplicated(unreplicatedRows, backup, storeSegments, loss);
     for (const id of ids) {
-      for await (const page of unseen.pages(id))
+      for await (const page of unreplicatedRows.pages(id))
         for (const [key] of page)
           rows.flagRisk('overwritten-since-loss', key, rows.breaks.get(id)?.disks ?? lost.copies);
       rows.risks.markLeftOut(id, 'overwritten-since-loss');
     }
   } finally {
-    await unseen.close();
+    await unreplicatedRows.close();
   }
 }
 
 /** Pages of the lost disks' rows whose keys were written again. */
-async function* overwritten(
+async function* overwrittenPages(
   id: NamespaceId,
   rows: MergedRows,
   lost: MergedRows,
@@ -64,42 +64,47 @@ async function* overwritten(
   const replicas = await rows.replicaMap(id, lost.copies);
   for await (const page of lost.table.pages(id)) {
     const found = await rows.table.get(page.map(([key]) => key));
-    const replaced = new Map<RecordKey, Uint8Array>();
-    for (const [at, [key, copied]] of page.entries()) {
-      const present = found[at];
-      if (!present || !rows.isWanted(key) || !areLostIn(loss, replicas.of(key))) continue;
-      const row = await withIntentApplied(id, lost, copied);
-      if (isWrittenOver(present, row, loss) && matters(row, present, rows)) replaced.set(key, row);
+    const overwrittenRows = new Map<RecordKey, Uint8Array>();
+    for (const [at, [key, storedRow]] of page.entries()) {
+      const currentRow = found[at];
+      if (!currentRow || !rows.isWanted(key) || !areLostIn(loss, replicas.of(key))) continue;
+      const row = await withIntentApplied(id, lost, storedRow);
+      if (isWrittenOver(currentRow, row, loss) && isWorthReporting(row, currentRow, rows))
+        overwrittenRows.set(key, row);
     }
-    yield replaced;
+    yield overwrittenRows;
   }
 }
 
 /**
- * Whether `present` may have replaced the lost `row`. A strong key that was written since has a version above `mark`.
+ * Whether `currentRow` may have replaced the lost `row`. A strong key that was written since has a version above
+ * `mark`.
  */
-function isWrittenOver(present: Uint8Array, row: Uint8Array, loss: KnownLoss): boolean {
-  if (isRegisterBytes(present) !== isRegisterBytes(row)) return false;
-  return isRegisterBytes(row) ? versionsOf(present).last > loss.mark : !includes(present, row, loss);
+function isWrittenOver(currentRow: Uint8Array, row: Uint8Array, loss: KnownLoss): boolean {
+  if (isRegisterBytes(currentRow) !== isRegisterBytes(row)) return false;
+  return isRegisterBytes(row) ? versionsOf(currentRow).last > loss.mark : !provesWrite(currentRow, row, loss);
 }
 
 /**
- * Whether the lost write in `row` is worth reporting. An expired value is not. A strong delete is if the key currently
- * has a value, because that value may have built on the deleted one.
+ * Whether the lost write in `row` is worth reporting. An expired value is not. The lost delete of a strong key is
+ * reported only if the key has a value now, because that value may have built on the one that was meant to be deleted.
  */
-function matters(row: Uint8Array, present: Uint8Array, rows: MergedRows): boolean {
+function isWorthReporting(row: Uint8Array, currentRow: Uint8Array, rows: MergedRows): boolean {
   const value = isRegisterBytes(row) ? decodeRegister(row).accepted?.value : undefined;
-  return rows.hasValue(value?.body === null && value.version > 0 ? present : row);
+  return rows.hasValue(value?.body === null && value.version > 0 ? currentRow : row);
 }
 
 /** Whether `other` proves that its disk once had the write in `row`. */
-function includes(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): boolean {
+function provesWrite(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): boolean {
   if (isRegisterBytes(other) !== isRegisterBytes(row)) return false;
   if (!isRegisterBytes(row)) return descends(decodeRecord(other).vector, decodeRecord(row).vector);
   const { last, intended } = versionsOf(other);
   return [last, intended].some((version) => version >= versionsOf(row).last && version <= mark);
 }
 
+/**
+ * A strong key's current version (`last`), and the version of a transaction's pending write (`intended`). 0 if none.
+ */
 function versionsOf(register: Uint8Array): { readonly last: number; readonly intended: number } {
   const value = decodeRegister(register).accepted?.value;
   return { last: value?.version ?? 0, intended: value?.markers?.intent?.next?.version ?? 0 };
@@ -110,18 +115,21 @@ function versionsOf(register: Uint8Array): { readonly last: number; readonly int
  * the store's first restore point after the loss.
  */
 function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Segment[]): readonly Segment[][] {
-  const isSince = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;
-  const kept = segments.filter((one) => isSince(one) || !loss.stores.includes(storeNameOf(one.store)));
-  return [...Map.groupBy(kept, ({ store }) => storeNameOf(store)).values()].map((storeSegments) => {
-    const ends = storeSegments.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
-    const [from, until] = [ends.findLast(({ atMs }) => atMs <= lost.earliestAtMs), ends.find(isSince)];
+  const isSinceLoss = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;
+  const relevantSegments = segments.filter((one) => isSinceLoss(one) || !loss.stores.includes(storeNameOf(one.store)));
+  return [...Map.groupBy(relevantSegments, ({ store }) => storeNameOf(store)).values()].map((storeSegments) => {
+    const restorePoints = storeSegments.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
+    const [from, until] = [
+      restorePoints.findLast(({ atMs }) => atMs <= lost.earliestAtMs),
+      restorePoints.find(isSinceLoss),
+    ];
     return storeSegments.filter(({ copy, atMs }) => until && copy >= (from?.copy ?? 0) && atMs <= until.atMs);
   });
 }
 
-/** Removes the rows whose writes these segments contain, and returns their number. */
-async function dropSeen(
-  unseen: RowTable,
+/** Removes from the table each row whose write these segments contain, and so was not lost. Returns how many. */
+async function dropReplicated(
+  unreplicatedRows: RowTable,
   backup: Backup,
   segments: readonly Segment[],
   loss: KnownLoss,
@@ -129,14 +137,14 @@ async function dropSeen(
   let count = 0;
   try {
     for await (const { rows = [] } of readSegments(backup, segments)) {
-      const found = await unseen.get(rows.map(({ key }) => key));
-      const seen = new Map<RecordKey, undefined>();
+      const found = await unreplicatedRows.get(rows.map(({ key }) => key));
+      const replicatedKeys = new Map<RecordKey, undefined>();
       for (const [at, { key, record }] of rows.entries()) {
         const row = found[at];
-        if (row && isReadable(record) && includes(record, row, loss)) seen.set(key, undefined);
+        if (row && isReadable(record) && provesWrite(record, row, loss)) replicatedKeys.set(key, undefined);
       }
-      await unseen.replace(seen);
-      count += seen.size;
+      await unreplicatedRows.replace(replicatedKeys);
+      count += replicatedKeys.size;
     }
   } catch (error) {
     // The segments may have been encrypted with a different key. Without them, more keys are reported.

@@ -21,33 +21,42 @@ export async function excludeWriters(location: Backup, writers: readonly string[
   const targets = (await clusterNumbersIn(location.target)).map((number) => targetOfCluster(location.target, number));
   const logs = await Promise.all(targets.map((target) => WriterLog.read(target)));
   const pairs = logs.flatMap((log) => log.conflicts().map((conflict) => conflict.map(writerName)));
-  const found = new Set(pairs.flat());
-  const unknown = writers.find((writer) => !found.has(writer));
-  if (unknown !== undefined) throw new RestoreRejected({ kind: 'no-such-writer', writer: unknown, found: [...found] });
+  const conflictingWriters = new Set(pairs.flat());
+  const unknown = writers.find((writer) => !conflictingWriters.has(writer));
+  if (unknown !== undefined)
+    throw new RestoreRejected({ kind: 'no-such-writer', writer: unknown, found: [...conflictingWriters] });
   // Two clones can also conflict with each other. Both may be excluded if each conflicts with a writer that is kept.
-  const losesToKept = (name: string): boolean =>
+  const conflictsWithKeptWriter = (name: string): boolean =>
     pairs.some((pair) => pair.includes(name) && pair.some((other) => !writers.includes(other)));
-  const both = pairs.find((pair) => pair.every((name) => writers.includes(name)) && !pair.every(losesToKept));
-  if (both) throw new RestoreRejected({ kind: 'both-writers', writers: both });
-  const later = await Promise.all(targets.map((target, at) => laterWriters(target, logs[at] as WriterLog, writers)));
+  const fullyExcludedPair = pairs.find(
+    (pair) => pair.every((name) => writers.includes(name)) && !pair.every(conflictsWithKeptWriter),
+  );
+  if (fullyExcludedPair) throw new RestoreRejected({ kind: 'both-writers', writers: fullyExcludedPair });
+  const laterByTarget = await Promise.all(
+    targets.map((target, at) => laterWriters(target, logs[at] as WriterLog, writers)),
+  );
   for (const target of targets)
     for (const writer of writers)
       for (const name of (await WriterLog.read(target)).namesToExclude(writer))
         await target.write(name, Buffer.from('\n'));
-  return later.flat();
+  return laterByTarget.flat();
 }
 
+/**
+ * The writer log is a tree in which each writer has a branch. A conflict is the pair of entries that start two
+ * branches.
+ */
 async function laterWriters(target: BackupTarget, log: WriterLog, writers: readonly string[]): Promise<LaterWriter[]> {
-  const isExcluded = (first: WriterEntry): boolean => writers.includes(writerName(first));
-  const decided = log.conflicts().filter(([one, other]) => isExcluded(one) !== isExcluded(other));
-  if (decided.length === 0) return [];
+  const isExcluded = (branchStart: WriterEntry): boolean => writers.includes(writerName(branchStart));
+  const resolvedConflicts = log.conflicts().filter(([one, other]) => isExcluded(one) !== isExcluded(other));
+  if (resolvedConflicts.length === 0) return [];
   const byWriter = Map.groupBy((await listBackup(target)).segments, writerFinder(log));
-  const lastMsOf = (first: WriterEntry): number =>
+  const lastMsOf = (branchStart: WriterEntry): number =>
     log
-      .branchOf(first)
+      .branchOf(branchStart)
       .flatMap((entry) => byWriter.get(entry) ?? [])
       .reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
-  return decided
+  return resolvedConflicts
     .map(([one, other]) => (isExcluded(one) ? ([one, other] as const) : ([other, one] as const)))
     .filter(([excluded, kept]) => lastMsOf(excluded) > lastMsOf(kept))
     .map(([excluded, kept]) => ({ excluded: writerName(excluded), kept: writerName(kept) }));

@@ -3,9 +3,13 @@ import type { Backup } from '../../ports/backup-target.ts';
 import { listClusters } from '../points/listed-clusters.ts';
 import { momentsIn } from '../points/restore-point.ts';
 
+/**
+ * One disk's backups. `momentsIn` adds the times of the first and last restore point, and the number of restore points.
+ */
 export interface ListedStore extends ReturnType<typeof momentsIn> {
   readonly store: StoreId;
   readonly bytes: number;
+  /** Clusters that have used the same backup location one after another are numbered in that order. */
   readonly clusterNumber: number;
 }
 

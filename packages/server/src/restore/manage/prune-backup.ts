@@ -15,28 +15,29 @@ export interface Pruned {
  * @throws BackupTargetError
  */
 export async function pruneBackup(
-  place: Backup,
+  location: Backup,
   fromMs: number,
   confirm: (pruned: Pruned) => Promise<void>,
   observer: Observer,
 ): Promise<Pruned> {
-  const planned = (await listClusters(place)).map(({ backup, listing }) => {
+  const removalsPerCluster = (await listClusters(location)).map(({ backup, listing }) => {
     const names = namesToPrune(listing, fromMs);
-    const needless = new Set(names);
-    const bytesOf = ({ object }: Segment): number => (needless.has(object.name) ? object.bytes : 0);
+    const namesToRemove = new Set(names);
+    const bytesOf = ({ object }: Segment): number => (namesToRemove.has(object.name) ? object.bytes : 0);
+    // A segment is one backup object. `packed` are the segments that an archive also contains.
     const bytes = [...listing.segments, ...listing.packed].reduce((sum, segment) => sum + bytesOf(segment), 0);
     return { target: backup.target, names, bytes };
   });
-  const objects = planned.reduce((sum, { names }) => sum + names.length, 0);
-  const pruned = { objects, bytes: planned.reduce((sum, { bytes }) => sum + bytes, 0) };
+  const objects = removalsPerCluster.reduce((sum, { names }) => sum + names.length, 0);
+  const pruned = { objects, bytes: removalsPerCluster.reduce((sum, { bytes }) => sum + bytes, 0) };
   if (objects === 0) return pruned;
   await confirm(pruned);
   const progress = observer.progress('removed', objects);
-  let before = 0;
+  let removedSoFar = 0;
   try {
-    for (const { target, names } of planned) {
-      await removeAll(target, names, (removed) => progress.update(before + removed, before + removed));
-      before += names.length;
+    for (const { target, names } of removalsPerCluster) {
+      await removeAll(target, names, (removed) => progress.update(removedSoFar + removed, removedSoFar + removed));
+      removedSoFar += names.length;
     }
   } finally {
     progress.stop();

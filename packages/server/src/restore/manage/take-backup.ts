@@ -22,19 +22,22 @@ export async function takeBackup(
   observer: Observer,
 ): Promise<TakenBackup> {
   let status = await cluster.start();
-  const asked = new Set<string>();
+  const askedStores = new Set<string>();
   const progress = observer.progress('backed up', 1_000);
   try {
     for (;;) {
-      for (const { store } of status.stores) asked.add(store);
+      for (const { store } of status.stores) askedStores.add(store);
       await pause(POLL_MS);
       status = await withRetries(() => cluster.status(), pause);
       const stores = status.stores.filter((store) => store.target === target);
-      const copying = new Set(stores.map(({ store }) => store));
+      const storesWithThisBackup = new Set(stores.map(({ store }) => store));
       // A store is unaware of this backup if its node was unreachable at the start, or has restarted since.
-      const mustAskAgain = status.stores.some(({ store }) => !asked.has(store) || !copying.has(store));
+      const mustAskAgain = status.stores.some(
+        ({ store }) => !askedStores.has(store) || !storesWithThisBackup.has(store),
+      );
       if (mustAskAgain) status = await withRetries(() => cluster.start(), pause);
       else if (stores.every(({ state }) => state !== 'running')) return { stores, missing: status.missing };
+      // Each store's `share` is the fraction of its backup that is done. Progress is reported in thousandths.
       const share = stores.reduce((sum, store) => sum + store.share, 0) / Math.max(1, stores.length);
       const records = stores.reduce((sum, store) => sum + store.records, 0);
       progress.update(Math.floor(1_000 * share), records);

@@ -43,8 +43,8 @@ export async function verifyBackup(location: Backup, observer: Observer): Promis
   if (clusters.length === 0) throw new RestoreRejected({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
   const sum = { objects: 0, records: 0, bytes: 0, damage: [] as CorruptCopy[] };
   for (const [at, cluster] of clusters.entries()) {
-    const ofLater = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
-    const { objects, records, bytes, damage } = await verifyCluster(cluster, ofLater, observer);
+    const laterClusterSegments = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
+    const { objects, records, bytes, damage } = await verifyCluster(cluster, laterClusterSegments, observer);
     sum.objects += objects;
     sum.records += records;
     sum.bytes += bytes;
@@ -53,43 +53,47 @@ export async function verifyBackup(location: Backup, observer: Observer): Promis
   return sum;
 }
 
-/** `ofLater` are the segments of the clusters that have since taken over the backup location. */
+/** `laterClusterSegments` are the segments of the clusters that have since taken over the backup location. */
 async function verifyCluster(
   { backup, listing: { segments } }: ListedCluster,
-  ofLater: readonly Segment[],
+  laterClusterSegments: readonly Segment[],
   observer: Observer,
 ): Promise<Verified> {
-  const broken = new Map<string, { readonly copy: Segment; readonly fromMs: number; readonly object?: string }>();
+  const corruptionByCopy = new Map<
+    string,
+    { readonly copy: Segment; readonly fromMs: number; readonly object?: string }
+  >();
   for (const copy of copiesOf(segments)) {
     const next = firstAfterGap(copy);
     // When the missing segments were written is unknown, but it was after the preceding segment.
-    if (next) broken.set(folderOf(next), { copy: next, fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy });
+    if (next)
+      corruptionByCopy.set(folderOf(next), { copy: next, fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy });
   }
   const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', bytes);
-  let [done, records, corrupt] = [0, 0, 0];
+  let [bytesRead, records, corruptRecords] = [0, 0, 0];
   try {
     // A pack is an archive of segments. A corrupt pack is reported even if its original segments still exist and could
     // replace it, because a lifecycle rule of the bucket may remove them first.
     const withoutOriginals = segments.map((segment) => ({ ...segment, originals: [] }));
-    for await (const { segment, rows, bytes: share } of readSegments(backup, withoutOriginals)) {
+    for await (const { segment, rows, bytes: segmentBytes } of readSegments(backup, withoutOriginals)) {
       const fromMs = firstMsOf(segment);
-      if (!rows && fromMs < (broken.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
-        broken.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });
+      if (!rows && fromMs < (corruptionByCopy.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
+        corruptionByCopy.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });
       records += rows?.length ?? 0;
-      corrupt += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
-      done += share;
-      progress.update(Math.floor(done), records);
+      corruptRecords += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
+      bytesRead += segmentBytes;
+      progress.update(Math.floor(bytesRead), records);
     }
   } finally {
     progress.stop();
   }
-  if (corrupt > 0) await observer.warn({ kind: 'records-damaged', records: corrupt });
+  if (corruptRecords > 0) await observer.warn({ kind: 'records-damaged', records: corruptRecords });
   const damage: CorruptCopy[] = [];
-  for (const { copy, object, fromMs } of broken.values()) {
+  for (const { copy, object, fromMs } of corruptionByCopy.values()) {
     const store = storeNameOf(copy.store);
-    const later = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
-    const untilMs = momentsIn([...later, ...ofLater]).fromMs ?? undefined;
+    const laterCopySegments = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
+    const untilMs = momentsIn([...laterCopySegments, ...laterClusterSegments]).fromMs ?? undefined;
     damage.push({ store, object, fromMs, untilMs, isReported: await report(backup, copy) });
   }
   return { objects: segments.length, records, bytes, damage };

@@ -26,13 +26,15 @@ const REMOVAL_MS_MIN = 1_000;
 export const beganAfter = ({ beganAtMs }: StoreCopy, atMs: number): boolean => beganAtMs > atMs + REMOVAL_MS_MIN;
 
 /**
- * Sets `inferred` for the copies that may supersede the rows of another copy.
+ * Sets `inferred`, the substitute for a summary, on each copy that began after another copy ended, and so may lack keys
+ * that were deleted in between. `inferred.reached` is the last write per origin store that the copy's store has had.
+ * `inferred.sinceMs` is when its current disk was first backed up, or 0 if the store has had no other disk.
  * @throws any error of `readSegments`
  */
 export async function inferSummaries(
   backup: Backup,
   copies: readonly StoreCopy[],
-  listed: readonly Segment[],
+  allSegments: readonly Segment[],
 ): Promise<void> {
   const oldestMs = Math.min(...copies.map(({ isComplete, point }) => (isComplete ? point.atMs : 0)));
   for (const copy of copies) {
@@ -46,14 +48,14 @@ export async function inferSummaries(
           if (!isRegisterBytes(record) && isReadable(record)) reached = join(reached, decodeVector(record));
     };
     await addVectorsOf(segments);
-    const before = pointBefore(copy.point, listed);
+    const previousCopy = pointBefore(copy.point, allSegments);
     // The previous copy may have been encrypted with a different key. Without it, more keys are at risk.
-    await addVectorsOf(before?.id === id ? before.segments : []).catch((error: unknown) => {
+    await addVectorsOf(previousCopy?.id === id ? previousCopy.segments : []).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
     });
-    const ofStore = listed.filter((segment) => storeNameOf(segment.store) === store);
-    const first = ofStore.find((segment) => segment.store === id);
-    const hadOtherDisk = ofStore.some((segment) => segment.store !== id);
+    const storeSegments = allSegments.filter((segment) => storeNameOf(segment.store) === store);
+    const first = storeSegments.find((segment) => segment.store === id);
+    const hadOtherDisk = storeSegments.some((segment) => segment.store !== id);
     copy.inferred = { reached, sinceMs: first && hadOtherDisk ? firstMsOf(first) : 0 };
   }
 }
@@ -67,11 +69,12 @@ export async function namespacesKeptSince(
   { point }: StoreCopy,
   atMs: number,
 ): Promise<ReadonlySet<NamespaceId>> {
-  const kept = new Set<NamespaceId>();
+  const survivingNamespaces = new Set<NamespaceId>();
   for await (const { rows = [] } of readSegments(backup, point.segments))
     for (const { key, record } of rows) {
-      if (kept.has(namespaceIdOf(key)) || !isReadable(record)) continue;
-      if (decodeStored(record)?.siblings.some(({ timeMs }) => timeMs <= atMs)) kept.add(namespaceIdOf(key));
+      if (survivingNamespaces.has(namespaceIdOf(key)) || !isReadable(record)) continue;
+      if (decodeStored(record)?.siblings.some(({ timeMs }) => timeMs <= atMs))
+        survivingNamespaces.add(namespaceIdOf(key));
     }
-  return kept;
+  return survivingNamespaces;
 }

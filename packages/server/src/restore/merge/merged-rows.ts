@@ -47,7 +47,7 @@ import { BATCH_ROWS_MAX, type CopiedRow, mergedBytes, RowTable } from './row-tab
 import { StoreCopy } from './store-copy.ts';
 
 /** The rows of many small segments are buffered up to this size, and merged in one batch. */
-const WAITING_BYTES_MAX = 16 * 1024 * 1024;
+const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 
 /** Selects the keys to restore, which this file calls *wanted*. */
@@ -108,14 +108,14 @@ export class MergedRows {
   /** The latest break per namespace. */
   readonly breaks = new Map<NamespaceId, HistoryBreak>();
   readonly risks = new RestoreRisks();
-  /** The effects of a loss on the namespaces that were checked. The result of a restore repeats them. */
+  /** Warnings about the effects of lost disks on the namespaces. They are shown again when the restore has finished. */
   readonly caveats: Caveat[] = [];
   readonly #rings = new Rings();
   readonly #corruptKeys = new Set<RecordKey>();
   readonly #wants: Wants;
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
-  readonly #transacted = new Set<NamespaceId>();
-  readonly #wanted = new Set<NamespaceId>();
+  readonly #namespacesWithTransactions = new Set<NamespaceId>();
+  readonly #wantedNamespaces = new Set<NamespaceId>();
   /** The namespaces whose keys are taken from an earlier cut (a transaction-consistent snapshot). */
   readonly #cuts = new Map<NamespaceId, MergedRows>();
   /** When the last of the stores was backed up. Values that had expired by then are omitted. */
@@ -161,40 +161,45 @@ export class MergedRows {
 
   async #read(backup: Backup, copy: StoreCopy, onRead: (bytes: number, rows: number) => void): Promise<void> {
     const number = this.copies.push(copy) - 1;
-    const waiting: CopiedRow[] = [];
-    let waitingBytes = 0;
+    const bufferedRows: CopiedRow[] = [];
+    let bufferedBytes = 0;
     let layout: Uint8Array | undefined;
     let intactUpTo = 0;
     for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
+      // A segment (backup object) covers the sequences from `after` to `upTo`. It has no `rows` if it is unreadable.
+      // `corruptUpTo` is then at least 1, because 0 means that the copy is intact.
       if (!rows) copy.corruptUpTo = Math.max(copy.corruptUpTo, segment.upTo, 1);
       else if (segment.after <= intactUpTo) {
         intactUpTo = segment.upTo;
         if (segment.isEnd) copy.intactUntilMs = segment.atMs;
       }
       if (summary) copy.onSummary(summary, segment.atMs);
-      const kept = rows?.filter((row) => this.keeps(row)) ?? [];
+      const keptRows = rows?.filter((row) => this.keeps(row)) ?? [];
+      // The table records, per copy and key, what the copy holds. For an intact row, that is the time of its backup.
       const holding = { atMs: segment.atMs };
-      for (const row of kept) {
-        const copied = this.#toCopiedRow(row, holding);
-        if (copied.key === LAYOUT_KEY && copied.record) layout = mergedBytes(layout, copied.record);
-        if (isNamespaceKey(copied.key)) this.#recordNamespaces(copy, copied);
-        waiting.push(copied);
+      for (const row of keptRows) {
+        const copiedRow = this.#toCopiedRow(row, holding);
+        if (copiedRow.key === LAYOUT_KEY && copiedRow.record) layout = mergedBytes(layout, copiedRow.record);
+        if (isNamespaceKey(copiedRow.key)) this.#recordNamespaces(copy, copiedRow);
+        bufferedRows.push(copiedRow);
       }
       // A row keeps its whole segment in memory.
-      waitingBytes += kept[0]?.record.buffer.byteLength ?? 0;
-      if (waiting.length >= BATCH_ROWS_MAX || waitingBytes >= WAITING_BYTES_MAX) {
-        await this.table.merge(number, waiting.splice(0));
-        waitingBytes = 0;
+      bufferedBytes += keptRows[0]?.record.buffer.byteLength ?? 0;
+      if (bufferedRows.length >= BATCH_ROWS_MAX || bufferedBytes >= BUFFERED_BYTES_MAX) {
+        await this.table.merge(number, bufferedRows.splice(0));
+        bufferedBytes = 0;
       }
       onRead(bytes, rows?.length ?? 0);
     }
-    await this.table.merge(number, waiting);
-    copy.layout = this.#parsed(layout);
+    await this.table.merge(number, bufferedRows);
+    copy.layout = this.#parseDefinition(layout);
   }
 
   #recordNamespaces(copy: StoreCopy, { key, record }: CopiedRow): void {
-    const definition = this.#parsed<Definition>(record);
+    const definition = this.#parseDefinition<Definition>(record);
     if (!definition) return;
+    // A namespace gets a new generation each time that its name is reused. `kept` lists the dropped generations whose
+    // data is retained, and any that a restore is still writing (`isFilling`).
     const dropped = definition.kept?.filter(({ isFilling }) => !isFilling) ?? [];
     for (const { generation } of [definition, ...dropped])
       copy.namespaces.add(namespaceIdFor(plainKeyOf(key), generation));
@@ -210,7 +215,7 @@ export class MergedRows {
     return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
   }
 
-  /** Records a risk for a key, if the key is wanted. A risk that `row` may have been deleted matters only if the row has a value. */
+  /** Records why a wanted key may be restored wrongly. If `row` is given and has no value, nothing is recorded. */
   flagRisk(reason: RiskReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
     if (row && !this.hasValue(row)) return;
     if (this.isWanted(key)) this.risks.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
@@ -252,19 +257,19 @@ export class MergedRows {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return true;
     const isWanted = this.#wants(namespaceNameOf(id), plainKeyOf(key));
-    if (isWanted) this.#wanted.add(id);
+    if (isWanted) this.#wantedNamespaces.add(id);
     if (!isTransacted(record)) return isWanted;
-    this.#transacted.add(id);
+    this.#namespacesWithTransactions.add(id);
     return true;
   }
 
   hasTransactions(id: NamespaceId): boolean {
-    return this.#transacted.has(id);
+    return this.#namespacesWithTransactions.has(id);
   }
 
   /** Whether keys of this namespace are wanted, and it has had transactions. */
   needsCut(id: NamespaceId): boolean {
-    return this.#wanted.has(id) && this.#transacted.has(id);
+    return this.#wantedNamespaces.has(id) && this.#namespacesWithTransactions.has(id);
   }
 
   /** From now on, the keys of this namespace are those of `cut`, which is closed together with these rows. */
@@ -293,10 +298,10 @@ export class MergedRows {
     return (await this.#definition(name)) !== undefined;
   }
 
-  /** When the namespace of this name was dropped, if it was. Once its data has been purged, the definition gives only a later time. */
+  /** When the namespace of this name was dropped, if it was. After its data was purged, this is only an upper bound. */
   async droppedAtMs(name: string): Promise<number | undefined> {
     const [bytes] = await this.table.get([definitionKey(name)]);
-    const definition = this.#parsed<Definition>(bytes);
+    const definition = this.#parseDefinition<Definition>(bytes);
     if (!bytes || !definition?.isDropped) return undefined;
     const drop = definition.kept?.find(({ generation }) => generation === definition.generation);
     return drop?.droppedAtMs ?? this.#valuesOf(bytes)[0]?.timeMs;
@@ -304,10 +309,10 @@ export class MergedRows {
 
   async #definition<Stored>(name: string): Promise<Stored | undefined> {
     const [bytes] = await this.table.get([definitionKey(name)]);
-    return this.#parsed(bytes);
+    return this.#parseDefinition(bytes);
   }
 
-  #parsed<Stored>(bytes: Uint8Array | undefined): Stored | undefined {
+  #parseDefinition<Stored>(bytes: Uint8Array | undefined): Stored | undefined {
     const body = bytes && this.#valuesOf(bytes)[0]?.body;
     return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as Stored) : undefined;
   }
@@ -324,11 +329,11 @@ export class MergedRows {
     const running = (await this.layout())?.running;
     return [...found]
       .filter(([, { isDropped }]) => !isDropped)
-      .map(([name, defined]) => {
-        const id = namespaceIdFor(name, defined.generation);
+      .map(([name, storedDefinition]) => {
+        const id = namespaceIdFor(name, storedDefinition.generation);
         // The layout has the placement of a namespace that was moved.
-        const { placement } = running ? placedIn(running, id, defined.placement) : defined;
-        return { name, id, definition: { ...defined, placement } };
+        const { placement } = running ? placedIn(running, id, storedDefinition.placement) : storedDefinition;
+        return { name, id, definition: { ...storedDefinition, placement } };
       });
   }
 
@@ -348,8 +353,8 @@ export class MergedRows {
     for await (const page of this.#pages(namespace)) {
       for (const { key, values, hasLedger } of page) {
         if (values.length === 0) continue;
-        const endMs = Math.max(...values.map(({ expiresAtMs }) => expiresAtMs ?? Number.POSITIVE_INFINITY));
-        if (Number.isFinite(endMs)) size[endMs > nowMs ? 'expiring' : 'expired'] += 1;
+        const lastExpiryMs = Math.max(...values.map(({ expiresAtMs }) => expiresAtMs ?? Number.POSITIVE_INFINITY));
+        if (Number.isFinite(lastExpiryMs)) size[lastExpiryMs > nowMs ? 'expiring' : 'expired'] += 1;
         if (hasLedger) size.withLedger += 1;
         size.keys += 1;
         size.bytes += values.reduce((sum, { body }) => sum + (body?.length ?? 0), key.length);
@@ -362,11 +367,11 @@ export class MergedRows {
   async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
     const cut = this.#cuts.get(id);
     if (cut) return yield* cut.#pages({ id, definition });
-    const hasTransactions = this.#transacted.has(id);
+    const hasTransactions = this.#namespacesWithTransactions.has(id);
     for await (const page of this.table.pages(id)) {
       const keys: BackupKey[] = [];
-      for (const [stored, bytes] of page) {
-        const key = plainKeyOf(stored);
+      for (const [storedKey, bytes] of page) {
+        const key = plainKeyOf(storedKey);
         if (hasTransactions && !this.#wants(namespaceNameOf(id), key)) continue;
         const found = isRegisterBytes(bytes)
           ? this.#strongKey(key, await this.decided(id, decodeRegister(bytes).accepted))
@@ -397,7 +402,8 @@ export class MergedRows {
   }
 
   /**
-   * Applies a register's intent if its transaction committed, that is, if all its keys have recorded the same attempt.
+   * Applies a transaction's pending write (*intent*) to a register, if the transaction committed. It has committed if
+   * each of its keys has a marker from the same attempt.
    */
   async decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.markers?.intent?.attempt;

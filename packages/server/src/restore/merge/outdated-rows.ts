@@ -13,15 +13,19 @@ import type { CopyHolding } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
- * A restore merges the stores' backups (*copies*). That alone would resurrect deleted keys: an older copy still has the
- * value, and a full copy made after the tombstone was removed has nothing. Each copy's *summary* describes its store's
- * tombstone removals. So absence can count as a deletion, as between stores (`replication/gc.ts`). That requires a
- * *witness*: a complete copy of a replica that lacks the key, and that has removed tombstones which may have included this key's.
+ * Keeps a restore from resurrecting deleted keys. Store A's backup (its *copy*) from Monday has key K. K is deleted,
+ * its tombstone is removed, and B's copy from Friday has nothing for K. Merging the two copies would bring K back.
+ * So each copy has a *summary* of its store's tombstone removals. If B's copy is complete, and its summary shows that B
+ * may have removed K's tombstone, B is a *witness* of the delete, and K is dropped, as in `replication/gc.ts`.
+ * A copy from an old release has no summary, but may have an `inferred` substitute.
  * A store that has silently lost rows looks like a witness. It does not count as one if the cluster
  * has reported the loss, or if the backup rules out a delete.
  */
 
-/** What the copies show about one key. `holdings` says what each copy has for the key, if anything. */
+/**
+ * What the copies show about one key. `holdings` says what each copy has for it, if anything: a row that was backed up
+ * at `atMs`, only a Paxos promise, or a corrupt row. `replicas` maps its replicas' copies to its replication factor.
+ */
 interface Evidence {
   readonly id: NamespaceId;
   readonly key: RecordKey;
@@ -33,7 +37,7 @@ interface Evidence {
 }
 
 interface Verdict {
-  /** What remains of the row. */
+  /** What remains of the row. `undefined` if all of it was deleted. */
   readonly left: Uint8Array | undefined;
   readonly isInDoubt: boolean;
   /** The copy whose store must have lost the row. */
@@ -50,7 +54,7 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
     for await (const page of table.pages(id)) {
       const keys = page.map(([key]) => key);
       const found = await Promise.all(copies.map((_copy, number) => table.holdings(number, keys)));
-      const changed = new Map<string, Uint8Array | undefined>();
+      const changedRows = new Map<string, Uint8Array | undefined>();
       for (const [at, [key, row]] of page.entries()) {
         const holdings = new Map(copies.map((copy, number) => [copy, found[number]?.[at]]));
         const replicas = map.of(key);
@@ -59,28 +63,30 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
           key,
           replicas,
           holdings,
-          heldAtMs: heldAtMsOf(replicas, holdings),
+          heldAtMs: lastHeldAtMs(replicas, holdings),
           isLive: () => rows.hasValue(row),
         };
-        const { left, isInDoubt, lostBy } = isRegisterBytes(row)
-          ? judgeRegister(row, evidence)
-          : judgeRecord(row, evidence);
+        const {
+          left: remainingRow,
+          isInDoubt,
+          lostBy,
+        } = isRegisterBytes(row) ? judgeRegister(row, evidence) : judgeRecord(row, evidence);
         if (lostBy) lostBy.lacksValues = true;
-        if (left !== row) changed.set(key, left);
-        if (left && isInDoubt)
+        if (remainingRow !== row) changedRows.set(key, remainingRow);
+        if (remainingRow && isInDoubt)
           rows.flagRisk(
             'older-copy',
             key,
             copies.filter((copy) => holdings.get(copy)),
-            left,
+            remainingRow,
           );
       }
-      await table.replace(changed);
+      await table.replace(changedRows);
     }
   }
 }
 
-function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number {
+function lastHeldAtMs(replicas: Replicas, holdings: Evidence['holdings']): number {
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
@@ -116,28 +122,29 @@ const isTrusted = ({ summary, inferred, mayLackRows }: StoreCopy, { heldAtMs }: 
  * had merged never left its store, and is kept.
  */
 function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
-  const lacking = lackingCopies(evidence);
-  if (lacking.length === 0) return { left: row, isInDoubt: false };
+  const copiesWithoutKey = lackingCopies(evidence);
+  if (copiesWithoutKey.length === 0) return { left: row, isInDoubt: false };
   const seenBy = ({ summary, inferred }: StoreCopy): VersionVector =>
     inferred?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
-  const trusted = lacking.filter((copy) => isTrusted(copy, evidence));
+  const trustedWitnesses = copiesWithoutKey.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
-  const left = withoutRemoved(record, trusted.map(seenBy).reduce(join, EMPTY_VECTOR));
-  // Two witnesses outweigh a replica that has the row, because a rolled-back store can claim deletes that it never saw.
-  const [soleWitness] = trusted.length === 1 && left !== record ? trusted : [];
+  const remainder = withoutRemoved(record, trustedWitnesses.map(seenBy).reduce(join, EMPTY_VECTOR));
+  // If replica A had merged all deletes that witness B knows of, and A still has the value, then B has lost the row.
+  // With two witnesses the key is deleted anyway, because a rolled-back A can claim deletes that it never saw.
+  const [soleWitness] = trustedWitnesses.length === 1 && remainder !== record ? trustedWitnesses : [];
   if (
     soleWitness?.summary?.removed[evidence.id]?.coversDeletes &&
     hasCurrentHolder(seenBy(soleWitness), evidence) &&
     evidence.isLive()
   )
-    return { left: row, isInDoubt: false, lostBy: left ? undefined : soleWitness };
+    return { left: row, isInDoubt: false, lostBy: remainder ? undefined : soleWitness };
   const mayHaveDeleted = (copy: StoreCopy): boolean =>
-    left !== undefined &&
-    sizeOf(withoutRemoved(left, seenBy(copy))) < sizeOf(left) &&
+    remainder !== undefined &&
+    sizeOf(withoutRemoved(remainder, seenBy(copy))) < sizeOf(remainder) &&
     !hasCurrentHolder(seenBy(copy), evidence);
   return {
-    left: left === record ? row : left && encodeRecord(left),
-    isInDoubt: lacking.some((copy) => !copy.summary || (copy.mayLackRows && mayHaveDeleted(copy))),
+    left: remainder === record ? row : remainder && encodeRecord(remainder),
+    isInDoubt: copiesWithoutKey.some((copy) => !copy.summary || (copy.mayLackRows && mayHaveDeleted(copy))),
   };
 }
 
@@ -164,14 +171,18 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const witnesses = lackingCopies(evidence, round).filter(
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
-  const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
+  const trustedWitnesses = witnesses.filter((copy) => isTrusted(copy, evidence));
+  // A copy keeps every tombstone that its store removed after the copy's `first` summary, but not earlier ones.
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
     !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
   // With two replicas, a single witness would delete the key. Ignore that witness if its copy should still have had the
   // tombstone. That test fails across a layout change: a store that gains keys never receives their earlier tombstones.
   const isRefuted = (copy: StoreCopy): boolean =>
     replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
-  if (meetEveryMajority(trusted, replicas) && !(trusted.length === 1 && trusted.every(isRefuted))) {
+  if (
+    meetEveryMajority(trustedWitnesses, replicas) &&
+    !(trustedWitnesses.length === 1 && trustedWitnesses.every(isRefuted))
+  ) {
     // A tombstone is kept, so that the copy of a lost disk does not resurrect the key.
     const value = decodeRegister(row).accepted?.value;
     return { left: value?.body === null && !value.markers?.intent ? row : undefined, isInDoubt: false };
@@ -182,6 +193,7 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
 /** Whether a store may have removed a tombstone that came after the value of this round. Otherwise the store has only missed the value. */
 function mayHaveRemoved(removals: Removals | undefined, key: RecordKey, round: number): boolean {
   if (!removals || round > removals.round) return false;
+  // `latest.keys` has the hash of every removed key whose Paxos round was above `latest.aboveRound`.
   const { latest } = removals;
   return !latest || round <= latest.aboveRound || latest.keys.includes(shortHashOf(xxh3Hashes, key));
 }

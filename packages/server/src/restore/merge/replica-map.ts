@@ -67,14 +67,14 @@ export class ReplicaMap {
   }
 
   of(key: RecordKey): Replicas {
-    if (this.#partitions.length === 1) return this.#at(0 as Partition);
-    return this.#at(partitionOf(xxh3Hashes.text, key, this.#definition.partitionBy));
+    if (this.#partitions.length === 1) return this.#replicasOfPartition(0 as Partition);
+    return this.#replicasOfPartition(partitionOf(xxh3Hashes.text, key, this.#definition.partitionBy));
   }
 
   /** Whether each key is in a complete copy. The latest value of a strong key is only on a majority of its replicas. */
   get hasEveryKey(): boolean {
     return this.#partitions.every((partition) => {
-      const replicas = this.#at(partition);
+      const replicas = this.#replicasOfPartition(partition);
       const byStore = new Map<StoreName, StoreCopy>();
       for (const copy of replicas.keys()) if (copy.isComplete) byStore.set(copy.point.store, copy);
       return this.#definition.mode === 'strong' ? meetEveryMajority([...byStore.values()], replicas) : byStore.size > 0;
@@ -82,7 +82,7 @@ export class ReplicaMap {
   }
 
   hasKeyWith(isChosen: (replicas: Replicas) => boolean): boolean {
-    return this.#partitions.some((partition) => isChosen(this.#at(partition)));
+    return this.#partitions.some((partition) => isChosen(this.#replicasOfPartition(partition)));
   }
 
   /** Whether this copy's store was the only replica of some key. */
@@ -90,9 +90,9 @@ export class ReplicaMap {
     return this.hasKeyWith((replicas) => replicas.get(copy) === 1);
   }
 
-  #at(partition: Partition): Replicas {
-    const known = this.#byPartition[partition];
-    if (known) return known;
+  #replicasOfPartition(partition: Partition): Replicas {
+    const cachedReplicas = this.#byPartition[partition];
+    if (cachedReplicas) return cachedReplicas;
     const replicas = new Map<StoreCopy, number>();
     for (const [copy, sides] of this.#sides)
       for (const [table, placement] of sides)
@@ -110,12 +110,14 @@ export class ReplicaMap {
 function servingSides(
   { regions, running }: LayoutDefinition,
   id: NamespaceId,
-  defined: Placement,
+  initialPlacement: Placement,
   rings: Rings,
 ): readonly Side[] {
-  if (!running) return [[rings.of(regions), defined]];
-  const { placement, movingFrom = placement } = placedIn(running, id, defined);
+  // `running` is the state of the latest layout change, from the layout `before` to the layout `after`.
+  if (!running) return [[rings.of(regions), initialPlacement]];
+  const { placement, movingFrom = placement } = placedIn(running, id, initialPlacement);
   if (running.phase === 'stable') return [[rings.of(regions), placement]];
+  // Which layout's replicas keep the data in this phase (`stored`), and which form its quorums (`deciding`).
   const { stored, deciding } = PHASE_RULES[running.phase];
   const sides: Side[] = [];
   // After a cancellation, `before` is the abandoned layout, whose stores may never have received their keys.

@@ -4,7 +4,8 @@ import type { StoreCopy } from './store-copy.ts';
 
 const EXAMPLES_MAX = 3;
 /**
- * Several losses can affect the same key. A risk remembers this many keys in order to count each once. Further keys may be counted twice.
+ * Several disk losses can affect one key. A risk remembers this many keys in order to count each once. Further keys may
+ * be counted twice.
  */
 const REMEMBERED_MAX = 10_000;
 
@@ -13,7 +14,7 @@ const REMEMBERED_MAX = 10_000;
  */
 export class RestoreRisks {
   readonly #byNamespace = new Map<NamespaceId, RestoreRisk[]>();
-  readonly #counted = new Map<RestoreRisk, Set<string>>();
+  readonly #countedKeys = new Map<RestoreRisk, Set<string>>();
 
   about(id: NamespaceId): readonly RestoreRisk[] {
     return this.#byNamespace.get(id) ?? [];
@@ -33,9 +34,9 @@ export class RestoreRisks {
   }
 
   #count(risk: RestoreRisk, key: string): void {
-    const counted = this.#counted.get(risk) ?? new Set();
-    if (counted.has(key)) return;
-    if (counted.size < REMEMBERED_MAX) this.#counted.set(risk, counted.add(key));
+    const countedKeys = this.#countedKeys.get(risk) ?? new Set();
+    if (countedKeys.has(key)) return;
+    if (countedKeys.size < REMEMBERED_MAX) this.#countedKeys.set(risk, countedKeys.add(key));
     if (++risk.keys <= EXAMPLES_MAX) risk.examples.push(key);
   }
 
@@ -59,8 +60,8 @@ export class RestoreRisks {
 
   /** Adopts the risks that `other` has for this namespace, or only those with the given `reason`. */
   takeOver(other: RestoreRisks, id: NamespaceId, reason?: RiskReason): void {
-    const taken = other.about(id).filter((risk) => !reason || risk.reason === reason);
-    this.#byNamespace.set(id, [...this.about(id), ...taken]);
-    for (const risk of taken) this.#counted.set(risk, other.#counted.get(risk) ?? new Set());
+    const adoptedRisks = other.about(id).filter((risk) => !reason || risk.reason === reason);
+    this.#byNamespace.set(id, [...this.about(id), ...adoptedRisks]);
+    for (const risk of adoptedRisks) this.#countedKeys.set(risk, other.#countedKeys.get(risk) ?? new Set());
   }
 }

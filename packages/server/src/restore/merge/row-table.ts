@@ -56,21 +56,21 @@ export class RowTable {
   }
 
   /** Merges rows of the copy with this number into the table, as a replica would. */
-  async merge(copy: number, all: readonly CopiedRow[]): Promise<void> {
-    for (let from = 0; from < all.length; from += BATCH_ROWS_MAX) {
-      const rows = all.slice(from, from + BATCH_ROWS_MAX);
+  async merge(copy: number, incomingRows: readonly CopiedRow[]): Promise<void> {
+    for (let from = 0; from < incomingRows.length; from += BATCH_ROWS_MAX) {
+      const rows = incomingRows.slice(from, from + BATCH_ROWS_MAX);
       const found = await this.get(rows.map(({ key }) => key));
-      const changed = new Map<string, Uint8Array | undefined>();
-      const encoded = new Map<CopyHolding, Uint8Array>();
+      const changedRows = new Map<string, Uint8Array | undefined>();
+      const encodedHoldings = new Map<CopyHolding, Uint8Array>();
       for (const [at, { key, record, holding }] of rows.entries()) {
-        const before = changed.get(key) ?? found[at];
-        const merged = record ? mergedBytes(before, record) : before;
+        const existingRow = changedRows.get(key) ?? found[at];
+        const merged = record ? mergedBytes(existingRow, record) : existingRow;
         // Replicas mostly hold the same rows, so most rows of an additional store need not be rewritten.
-        if (merged !== before) changed.set(key, merged);
-        if (!encoded.has(holding)) encoded.set(holding, Buffer.from(JSON.stringify(holding)));
-        changed.set(holdingKey(copy, key), encoded.get(holding));
+        if (merged !== existingRow) changedRows.set(key, merged);
+        if (!encodedHoldings.has(holding)) encodedHoldings.set(holding, Buffer.from(JSON.stringify(holding)));
+        changedRows.set(holdingKey(copy, key), encodedHoldings.get(holding));
       }
-      await this.replace(changed);
+      await this.replace(changedRows);
     }
   }
 
@@ -112,17 +112,18 @@ export class RowTable {
   }
 }
 
-export function mergedBytes(before: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
-  if (!before) return incoming;
-  if (isRegisterBytes(incoming)) return isNewer(incoming, before) ? withTombstoneOf(before, incoming) : before;
-  const { changed, isIncoming, record } = mergeRecords(decodeRecord(before), decodeRecord(incoming));
-  if (!changed) return before;
+export function mergedBytes(existingRow: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
+  if (!existingRow) return incoming;
+  if (isRegisterBytes(incoming))
+    return isNewer(incoming, existingRow) ? withTombstoneOf(existingRow, incoming) : existingRow;
+  const { changed, isIncoming, record } = mergeRecords(decodeRecord(existingRow), decodeRecord(incoming));
+  if (!changed) return existingRow;
   return isIncoming ? incoming : encodeRecord(record);
 }
 
 /**
- * Of two copies of a register, the copy with the higher accepted ballot wins. If consensus had chosen
- * a value, that copy holds this value or a later proposal.
+ * Of two replicas' states of a register, the one with the higher accepted ballot wins. If consensus had chosen
+ * a value, the winner holds this value or a later proposal.
  */
 function isNewer(register: Uint8Array, other: Uint8Array): boolean {
   const [one, two] = [register, other].map((bytes) => decodeBallots(bytes).accepted);

@@ -12,7 +12,7 @@ export class StoreCopy {
   readonly mayLackRows: boolean;
   /** Whether the other copies show that this copy lacks live values which its store had merged. */
   lacksValues = false;
-  /** The sequence at which the copy's last missing or corrupt object ends, or 0. Its other objects were read. */
+  /** 0 if the copy is intact. Otherwise the sequence at which its last missing or corrupt object ends. */
   corruptUpTo: number;
   /** The time of the copy's last restore point before any missing or corrupt object, or 0. */
   intactUntilMs = 0;
@@ -22,7 +22,9 @@ export class StoreCopy {
   readonly namespaces = new Set([namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation)]);
   /** The store's record of its claims, tombstone removals and known disk losses. Releases up to 0.6.0 wrote none. */
   summary: StoreSummary | undefined;
-  /** The first summary of the bootstrapped store. The copy has all tombstones that were removed after it. */
+  /**
+   * The first summary that the store wrote once bootstrapped. Tombstones that it removed later are still in the copy.
+   */
   first: (StoreSummary & { readonly atMs: number }) | undefined;
   /** A substitute for a missing summary: the last write per origin that the store has had, and since when it has had its disk. */
   inferred: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
@@ -48,11 +50,13 @@ export class StoreCopy {
     return this.corruptUpTo === 0 && this.isBootstrapped;
   }
 
+  /** Whether a layout change is in progress, or its phase counter (`epoch`) has risen since the copy began. */
   get spansLayoutChange(): boolean {
     const { epoch = 0, phase = 'stable' } = this.layout?.running ?? {};
     return phase !== 'stable' || epoch !== this.point.segments[0]?.epoch;
   }
 
+  /** When the full backup started. Each of its objects (`segments`) has that time in `copy`. */
   get beganAtMs(): number {
     return this.point.segments[0]?.copy ?? this.point.atMs;
   }

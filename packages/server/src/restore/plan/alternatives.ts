@@ -23,7 +23,7 @@ import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts'
 /** The most attempts at earlier times, at later times, and without lost disks. Each attempt reads the backup again. */
 const [TIMES_MAX, LATER_TIMES_MAX, LOSSES_MAX] = [6, 4, 3];
 /** These warnings describe the restored data, so they are shown only if the attempt succeeds. */
-const ABOUT_RESULT = new Set<Warning['kind']>([
+const WARNINGS_ABOUT_RESULT = new Set<Warning['kind']>([
   'cut-behind',
   'no-cut',
   'disks-lost',
@@ -33,12 +33,12 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
   'store-behind',
 ]);
 /** The backup is conclusive about these rejections, but another restore point may have the wanted data. */
-const NOT_THERE = new Set<RestoreRejection['kind']>(['no-complete-copy', 'not-in-backup']);
+const ABSENT_DATA_REJECTIONS = new Set<RestoreRejection['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
 type Rejected = Partial<Pick<RestoreRejected, 'leads' | 'rejection'>>;
-/** Returns the rejection, or `undefined` if this source works. */
+/** Returns the rejection, or `undefined` if this source works. `{}` is a rejection without further candidates. */
 type Try = (source: BackupSource) => Promise<Rejected | undefined>;
 
 /** Like `planRestore`, but a rejection includes its `alternatives`. */
@@ -66,12 +66,12 @@ export async function readOrAdvise<Result extends Read>(
 ): Promise<Result> {
   const deferredWarnings: Warning[] = [];
   const warn = async (warning: Warning): Promise<void> => {
-    if (ABOUT_RESULT.has(warning.kind)) deferredWarnings.push(warning);
+    if (WARNINGS_ABOUT_RESULT.has(warning.kind)) deferredWarnings.push(warning);
     else await observer.warn(warning);
   };
   const result = await attempt(source, { ...observer, warn }).catch(async (error: unknown) => {
     if (!(error instanceof RestoreRejected)) throw error;
-    if (!NOT_THERE.has(error.rejection.kind)) {
+    if (!ABSENT_DATA_REJECTIONS.has(error.rejection.kind)) {
       if (!error.leads) throw error;
       await observer.warn({ kind: 'searching' });
     }
@@ -100,9 +100,11 @@ async function waysToLeftOut(
   attempt: Attempt<Read>,
   observer: Observer,
 ): Promise<readonly RestoreAlternative[]> {
-  const replaced = doubts.find(({ reason }) => reason === 'replaced-disk');
-  const toReplaced = replaced ? await waysToReplaced(source, replaced, leads, attempt, observer) : [];
-  if (replaced && doubts.length === 1) return toReplaced;
+  const replacedDiskRisk = doubts.find(({ reason }) => reason === 'replaced-disk');
+  const waysWithReplacedDisk = replacedDiskRisk
+    ? await waysToReplaced(source, replacedDiskRisk, leads, attempt, observer)
+    : [];
+  if (replacedDiskRisk && doubts.length === 1) return waysWithReplacedDisk;
   const isAfterCut = doubts.some(({ reason }) => reason === 'lost-since-cut');
   const trySource = trialOf(attempt, observer, (warning) =>
     warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
@@ -110,7 +112,7 @@ async function waysToLeftOut(
   const way = await (isAfterCut
     ? withoutLostDisks(source, leads, trySource)
     : earlierTime(source, leads, trySource, true));
-  return way ? [way, ...toReplaced] : toReplaced;
+  return way ? [way, ...waysWithReplacedDisk] : waysWithReplacedDisk;
 }
 
 /**
@@ -126,13 +128,13 @@ async function waysToReplaced(
   observer: Observer,
 ): Promise<readonly RestoreAlternative[]> {
   const works = async (flags: Partial<BackupSource>): Promise<boolean> => {
-    let isRead = false;
-    const watched: Attempt<Read> = async (...args) => {
+    let readsReplacedDisk = false;
+    const checkedAttempt: Attempt<Read> = async (...args) => {
       const { rows } = await attempt(...args);
-      isRead = rows.point.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
+      readsReplacedDisk = rows.point.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
       return { rows };
     };
-    return !(await trialOf(watched, observer)({ ...source, ...flags })) && isRead;
+    return !(await trialOf(checkedAttempt, observer)({ ...source, ...flags })) && readsReplacedDisk;
   };
   const stores = [...new Set([...(source.withoutStores ?? []), ...newDisks])];
   const ways: RestoreAlternative[] = (await works({ withoutStores: stores }))
@@ -198,8 +200,8 @@ async function sampledTime(
 }
 
 /**
- * Searches backwards for a restore point that works. With `seeksLostWrites`, it also accepts a point that no cut
- * precedes, as a partial restore, because no earlier working restore point has that point's transactions.
+ * Searches backwards for a restore point that works. With `seeksLostWrites`, it also accepts a point that was
+ * rejected for lack of a cut. That restore may have partial transactions, but an earlier one would lack them entirely.
  */
 async function earlierTime(
   source: BackupSource,
@@ -207,15 +209,15 @@ async function earlierTime(
   trySource: Try,
   seeksLostWrites = false,
 ): Promise<RestoreAlternative | undefined> {
-  const [waiting, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
-  for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
+  const [candidateTimes, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
+  for (let atMs = candidateTimes.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = candidateTimes.shift()) {
     if (seen.has(atMs)) continue;
     seen.add(atMs);
     const rejected = await trySource({ ...source, atMs });
     if (!rejected) return { kind: 'earlier', atMs };
     if (seeksLostWrites && lacksCut(rejected) && !(await trySource({ ...source, atMs, allowsMissing: true })))
       return { kind: 'earlier-in-part', atMs };
-    waiting.unshift(...(rejected.leads?.earlierMs ?? []));
+    candidateTimes.unshift(...(rejected.leads?.earlierMs ?? []));
   }
   return undefined;
 }
@@ -230,13 +232,13 @@ async function laterTime(
   trySource: Try,
 ): Promise<RestoreAlternative | undefined> {
   if (source.atMs === undefined) return undefined;
-  const waiting = [...(leads?.laterMs ?? [])];
-  for (let [lastMs, left] = [source.atMs, LATER_TIMES_MAX]; left > 0; left--) {
-    const atMs = Math.min(...waiting.filter((one) => one > lastMs));
+  const candidateTimes = [...(leads?.laterMs ?? [])];
+  for (let [lastMs, attemptsLeft] = [source.atMs, LATER_TIMES_MAX]; attemptsLeft > 0; attemptsLeft--) {
+    const atMs = Math.min(...candidateTimes.filter((one) => one > lastMs));
     if (atMs >= source.nowMs) break;
     const rejected = await trySource({ ...source, atMs });
     if (!rejected) return { kind: 'later', atMs };
-    waiting.push(...(rejected.leads?.laterMs ?? []));
+    candidateTimes.push(...(rejected.leads?.laterMs ?? []));
     lastMs = atMs;
   }
   return (await trySource({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
@@ -248,7 +250,7 @@ async function withoutLostDisks(
   trySource: Try,
 ): Promise<RestoreAlternative | undefined> {
   let [leads, stores] = [first, source.withoutStores ?? []];
-  for (let left = LOSSES_MAX; left > 0 && leads?.lostDisks.length; left--) {
+  for (let attemptsLeft = LOSSES_MAX; attemptsLeft > 0 && leads?.lostDisks.length; attemptsLeft--) {
     stores = [...new Set([...stores, ...leads.lostDisks])];
     const rejected = await trySource({ ...source, withoutStores: stores });
     if (!rejected) return { kind: 'without-lost-disks', stores };

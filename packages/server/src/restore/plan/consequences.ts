@@ -6,9 +6,13 @@ import type { BackupNamespace } from '../merge/merged-rows.ts';
  * operator is warned before the first change.
  */
 
+/**
+ * What is restored: no keys, all namespaces, one namespace, a `copy` under a new name, or `keys` into a live namespace.
+ */
 type RestoreMode =
   | { readonly kind: 'none' | 'all' | 'namespace' | 'copy' }
   | { readonly kind: 'keys'; readonly prefix: string; readonly replace: boolean };
+/** `from` is the namespace as the backup has it. */
 type Namespaces = readonly { readonly from: BackupNamespace }[];
 
 /** Without a `condition`, the result has only the warnings that follow from the backup alone. */
@@ -18,6 +22,7 @@ export function consequencesOf(
   condition: ClusterCondition | undefined,
 ): readonly Warning[] {
   const warnings = [...awayWarnings(mode, namespaces, condition?.away ?? [])];
+  // These nodes run an older release, which restores values without their metadata, such as idempotency keys.
   const nodes = condition?.earlierNodes ?? [];
   if (nodes.length > 0 && (namespaces.some(isStrong) || mode.kind === 'keys'))
     warnings.push({ kind: 'earlier-nodes', nodes });
@@ -41,10 +46,11 @@ export async function lockWarnings(
     if (await cluster?.hasKeysWithTtl(name, mode.kind === 'keys' ? mode.prefix : '').catch(() => true))
       withLiveLocks.push(name);
   }
-  const former = namesOf(namespaces.filter((one) => isStrong(one) && one.expiring > 0));
+  // `expiring` counts the backup's keys whose TTL is still running.
+  const withBackedUpLocks = namesOf(namespaces.filter((one) => isStrong(one) && one.expiring > 0));
   const warnings = [
     { kind: 'locks', which: 'held', namespaces: withLiveLocks },
-    { kind: 'locks', which: 'former', namespaces: former },
+    { kind: 'locks', which: 'former', namespaces: withBackedUpLocks },
   ] as const;
   return warnings.filter((warning) => warning.namespaces.length > 0);
 }

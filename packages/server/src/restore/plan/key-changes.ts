@@ -33,9 +33,11 @@ async function count(
 ): Promise<KeyChanges> {
   const counts = { added: 0, overwritten: 0, removed: 0, kept: 0 };
   if (isIntoEmpty) return { ...counts, added: keys - expired };
+  // A restore of kind `keys` writes into the live namespace, and removes nothing. The other kinds replace it whole.
   const { prefix, replace } = wanted.kind === 'keys' ? wanted : { prefix: '', replace: true };
   const isUnexpired = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs;
+  // Each key comes with its state in the backup (`backed`) and in the cluster (`live`). Either may be missing.
   for await (const { backed, live } of paired(rows.keys(from), cluster.list(into, { prefix, signal }))) {
     signal.throwIfAborted();
     const values = backed?.values.filter(isUnexpired) ?? [];

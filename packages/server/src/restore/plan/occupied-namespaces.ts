@@ -32,8 +32,9 @@ export async function occupiedIn(
 ): Promise<ReadonlyMap<string, string>> {
   const ids = new Map<string, string>();
   for (const name of await cluster.namespaceNames())
-    if (await cluster.hasKeys(name).catch(unreadable(name))) ids.set(name, await cluster.namespaceId(name));
+    if (await cluster.hasKeys(name).catch(rethrowAsUnreadable(name))) ids.set(name, await cluster.namespaceId(name));
   if (ids.size === 0 || policy.resumes || policy.replaces) return ids;
+  // The namespaces whose keys certainly came from clients.
   const written = [...ids].flatMap(([name, id]) => (isFirstGeneration(name, id) ? name : []));
   throw new RestoreRejected({ kind: 'cluster-not-empty', namespaces: [...ids.keys()], written });
 }
@@ -41,7 +42,7 @@ export async function occupiedIn(
 /** Whether this is the first namespace that ever had this name. Such a namespace cannot have come from a restore. */
 const isFirstGeneration = (name: string, id: string): boolean => id === namespaceIdFor(name, 1);
 
-const unreadable =
+const rethrowAsUnreadable =
   (namespace: string) =>
   (cause: unknown): never => {
     throw new NamespaceUnreadable(namespace, cause);
@@ -59,10 +60,10 @@ export async function foundRestored(
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
   if (isFirstGeneration(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;
-  const { hasAll, otherKeys, isCopied } = await compared(from, reading);
+  const { hasAll, otherKeys, isCopied } = await compareWithLive(from, reading);
   const isOriginal = liveId === from.id;
-  // The earlier attempt did not replace this namespace, and it has been backed up since. A later restore point would
-  // match its keys whether or not they were restored, so the operator must name the time.
+  // The earlier attempt did not get to this namespace, and backups have continued. "The latest restore point" may now
+  // be the very data that the operator wanted to replace, so the operator must name the time.
   if (isOriginal && isCopied && !isMomentFixed)
     throw new RestoreRejected({ kind: 'moment-needed', namespace: from.name });
   // Keys that the backup lacks may be the very mistake that the restore is meant to undo.
@@ -78,19 +79,23 @@ interface Reading {
   readonly nowMs: number;
 }
 
-/** `hasAll`: each key of the backup is live with the same values. `isCopied`: the backup received some key from the live namespace. */
-async function compared(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
+/**
+ * `hasAll`: each key of the backup is live with the same values. `otherKeys` counts the live keys that the backup
+ * lacks. `isCopied`: some key is in both, and was last written before the restore point, so the backup is of this live
+ * data.
+ */
+async function compareWithLive(from: BackupNamespace, { rows, cluster, nowMs }: Reading) {
   const isNotExpiring = ({ expiresAtMs }: Pick<ReturnedValue, 'expiresAtMs'>): boolean =>
     expiresAtMs === null || expiresAtMs > nowMs + EXPIRING_MS;
-  const found = { hasAll: true, otherKeys: 0, isCopied: false };
+  const comparison = { hasAll: true, otherKeys: 0, isCopied: false };
   for await (const { backed, live } of paired(rows.keys(from), liveKeys(cluster, from.name))) {
     const [values, liveValues] = [backed?.values.filter(isNotExpiring) ?? [], live?.values.filter(isNotExpiring) ?? []];
-    if (values.length > 0 && !areSame(liveValues, values)) found.hasAll = false;
-    if (values.length === 0 && liveValues.length > 0) found.otherKeys += 1;
-    if (backed && live && live.writtenMs <= rows.atMs) found.isCopied = true;
-    if (found.isCopied && !found.hasAll) break;
+    if (values.length > 0 && !areSame(liveValues, values)) comparison.hasAll = false;
+    if (values.length === 0 && liveValues.length > 0) comparison.otherKeys += 1;
+    if (backed && live && live.writtenMs <= rows.atMs) comparison.isCopied = true;
+    if (comparison.isCopied && !comparison.hasAll) break;
   }
-  return found;
+  return comparison;
 }
 
 async function* liveKeys(cluster: RestoreCluster, namespace: string): AsyncGenerator<LiveKey> {

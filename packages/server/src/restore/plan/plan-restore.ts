@@ -16,7 +16,8 @@ import { fittedPlacement, newRegions, type Regions, restoredSettings, settingCha
 import { checkSplit } from './split-transactions.ts';
 
 /**
- * Determines what a restore would write, and changes nothing.
+ * Determines what a restore would write, and changes nothing. `wanted.kind` is `all` namespaces, one `namespace`, a
+ * `copy` of one under a new name, some `keys` into a live namespace, or `none` (only roles and tokens).
  * @throws RestoreRejected, and the errors of `readBackup` and of the cluster
  */
 export async function planRestore(
@@ -46,9 +47,9 @@ export async function planRestore(
     const namespaces: PlannedNamespace[] = [];
     const { chosen, skipped } =
       wanted.kind === 'all'
-        ? await chosenOfAll(wanted, read, occupied, cluster, source.nowMs)
+        ? await chooseNamespacesForFullRestore(wanted, read, occupied, cluster, source.nowMs)
         : { chosen: wanted.kind === 'none' ? [] : [await read.named(wanted.namespace)], skipped: [] };
-    if (cluster && wanted.kind !== 'keys') await ensureSettingsKnown(chosen, cluster);
+    if (cluster && wanted.kind !== 'keys') await ensureSettingsSupported(chosen, cluster);
     for (const from of chosen) {
       await checkSplit(wanted, from, rows, context);
       const into = wanted.kind === 'copy' ? wanted.as : from.name;
@@ -57,7 +58,7 @@ export async function planRestore(
         into,
         hasEveryKey: await read.check(from),
         ...(await rows.sizeOf(from, source.nowMs)),
-        ...(await placed(from, wanted, regions, context)),
+        ...(await planPlacement(from, wanted, regions, context)),
         replacesKeys: occupied.has(from.name),
         isIntoEmpty:
           cluster !== undefined && !(wanted.kind === 'all' ? occupied.has(into) : await cluster.settingsOf(into)),
@@ -98,34 +99,45 @@ async function ensureDestination(wanted: WantedRestore, cluster: RestoreCluster)
     throw new RestoreRejected({ kind: 'no-live-namespace', namespace: wanted.namespace });
 }
 
-async function ensureSettingsKnown(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
-  const atHome = chosen.find(({ definition }) => definition.localReads === 'home');
-  if (atHome && !(await cluster.canReadAtHome()))
-    throw new RestoreRejected({ kind: 'needs-upgrade', namespace: atHome.name });
+async function ensureSettingsSupported(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
+  const homeReadNamespace = chosen.find(({ definition }) => definition.localReads === 'home');
+  if (homeReadNamespace && !(await cluster.canReadAtHome()))
+    throw new RestoreRejected({ kind: 'needs-upgrade', namespace: homeReadNamespace.name });
 }
 
 /**
  * Determines a namespace's placement, and which settings change. The live namespace's placement takes precedence over the
- * backup's, even for a copy, because data may have been moved out of a region for legal reasons.
+ * backup's, even under a new name, because data may have been moved out of a region for legal reasons.
  */
-async function placed(
+async function planPlacement(
   from: BackupNamespace,
   wanted: WantedRestore,
   regions: Regions | undefined,
   { cluster, placement: asked }: PlanContext,
 ): Promise<Pick<PlannedNamespace, 'placement' | 'newRegions' | 'keepsPlacement' | 'changes'>> {
-  const inBackup = from.definition.placement;
-  if (!cluster || !regions) return { placement: asked ?? inBackup, newRegions: [], keepsPlacement: false, changes: [] };
+  const backupPlacement = from.definition.placement;
+  if (!cluster || !regions)
+    return { placement: asked ?? backupPlacement, newRegions: [], keepsPlacement: false, changes: [] };
   const live = await cluster.settingsOf(from.name);
-  const fitted = fittedPlacement(inBackup, regions);
-  const present = live?.placement;
-  // A new cluster also has `default`, with a placement that nobody chose for this data.
-  const isPreset = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
-  const kept = present && isPreset && newRegions(present, fitted, regions).length === 0 ? undefined : present;
+  const fitted = fittedPlacement(backupPlacement, regions);
+  const livePlacement = live?.placement;
+  // A new cluster also has `default`, with a placement that nobody chose for this data. That placement is kept only if
+  // the backup's would put data into further regions.
+  const isBuiltInDefault = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
+  // `asked` is the operator's placement, `kept` the live one if it is kept, and `fitted` the backup's, reduced to the
+  // stores that this cluster has.
+  const kept =
+    livePlacement && isBuiltInDefault && newRegions(livePlacement, fitted, regions).length === 0
+      ? undefined
+      : livePlacement;
   const placement = asked ?? kept ?? fitted;
   return {
     placement,
-    newRegions: newRegions(wanted.kind === 'all' ? inBackup : (present ?? inBackup), placement, regions),
+    newRegions: newRegions(
+      wanted.kind === 'all' ? backupPlacement : (livePlacement ?? backupPlacement),
+      placement,
+      regions,
+    ),
     keepsPlacement: placement === kept && !asked,
     changes: live && wanted.kind !== 'copy' ? settingChanges(live, restoredSettings(from, placement, regions)) : [],
   };
@@ -159,7 +171,7 @@ function ensureFits(placement: Placement, regions: Regions): void {
 }
 
 /** Chooses the namespaces that a full restore writes, and those that it skips. `occupied` are those with live keys. */
-async function chosenOfAll(
+async function chooseNamespacesForFullRestore(
   policy: OccupiedPolicy,
   { rows, isHeld }: ReadBackup,
   occupied: ReadonlyMap<string, string>,
@@ -169,6 +181,7 @@ async function chosenOfAll(
   const all = await rows.namespaces();
   const [chosen, skipped]: [BackupNamespace[], Skipped[]] = [[], []];
   for (const from of all) {
+    // A backup target that is restricted to one region has no data of namespaces outside that region.
     if (!isHeld(from)) {
       skipped.push({ namespace: from.name, reason: 'never-held' });
       continue;

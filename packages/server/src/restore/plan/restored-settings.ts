@@ -19,17 +19,23 @@ export interface SettingChange {
 }
 
 /** The order in which a plan lists the settings that change. */
-const LISTED = [...Object.keys(API_DEFAULTS).filter((name) => name !== 'localReads'), 'localReads'] as ApiName[];
+const SETTINGS_IN_PLAN_ORDER = [
+  ...Object.keys(API_DEFAULTS).filter((name) => name !== 'localReads'),
+  'localReads',
+] as ApiName[];
 
-/** The settings that change if a namespace with the settings `restored` replaces the `present` one. Unspecified settings are inherited. */
-export function settingChanges(present: NamespaceSettings, restored: NamespaceSettings): readonly SettingChange[] {
-  const before = { ...API_DEFAULTS, ...present };
+/**
+ * The settings that change if a namespace with the settings `restored` replaces the live one. Unspecified settings are
+ * inherited.
+ */
+export function settingChanges(liveSettings: NamespaceSettings, restored: NamespaceSettings): readonly SettingChange[] {
+  const before = { ...API_DEFAULTS, ...liveSettings };
   const after = { ...before, ...(restored.mode === 'eventual' && { localReads: 'none' }), ...restored };
   const isSame = (setting: ApiName): boolean =>
     setting === 'placement'
       ? isSamePlacement(before.placement, after.placement)
       : isDeepStrictEqual(before[setting], after[setting]);
-  return LISTED.filter((setting) => !isSame(setting)).map((setting) => ({
+  return SETTINGS_IN_PLAN_ORDER.filter((setting) => !isSame(setting)).map((setting) => ({
     setting,
     from: before[setting],
     to: after[setting],
@@ -39,10 +45,10 @@ export function settingChanges(present: NamespaceSettings, restored: NamespaceSe
 /** Reduces a placement to the replicas for which the cluster has stores. If none remain, the result is one replica per region. */
 export function fittedPlacement(placement: Placement, regions: Regions): Placement {
   if (placement === 'all') return placement;
-  const fitted = Object.entries(placement)
+  const fittedEntries = Object.entries(placement)
     .filter(([region]) => regions.has(region))
     .map(([region, replicas]) => [region, Math.min(replicas, regions.get(region) ?? 0)] as const);
-  return fitted.some(([, replicas]) => replicas > 0) ? Object.fromEntries(fitted) : 'all';
+  return fittedEntries.some(([, replicas]) => replicas > 0) ? Object.fromEntries(fittedEntries) : 'all';
 }
 
 /** The regions that the placement `after` includes, and that `before` excluded. */
@@ -59,11 +65,18 @@ export function restoredSettings(
 ): RestoredSettings {
   const { mode, quotaBytes = null, localReads = [] } = definition;
   const readers = typeof localReads === 'string' ? localReads : localReads.filter((region) => regions.has(region));
-  const fitted = readers.length > 0 ? readers : 'none';
-  const settings = toApi({ ...definition, placement, quotaBytes, localReads: mode === 'strong' ? fitted : undefined });
-  const { conflict: _, ledger: __, ...ofStrong } = settings;
+  const localReadRegions = readers.length > 0 ? readers : 'none';
+  const settings = toApi({
+    ...definition,
+    placement,
+    quotaBytes,
+    localReads: mode === 'strong' ? localReadRegions : undefined,
+  });
+  const { conflict: _, ledger: __, ...strongSettings } = settings;
   return {
-    ...(mode === 'strong' ? ofStrong : settings),
+    ...(mode === 'strong' ? strongSettings : settings),
+    // The restored namespace continues from the old one's generation (a counter of reuses of its name), its lower bound
+    // on key versions, and its ids.
     formerGeneration: definition.lastGeneration ?? definition.generation,
     ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
     ...(mode === 'strong' ? { formerIds: [...(definition.formerIds ?? []), id].slice(-FORMER_IDS_MAX) } : {}),

@@ -12,6 +12,7 @@ export async function checkSplit(
   rows: MergedRows,
   { cluster, observer }: PlanContext,
 ): Promise<void> {
+  // Only two kinds of restore have a prefix: `keys` writes into the live namespace, and `copy` into a new one.
   if (!('prefix' in wanted)) return;
   const hasLiveKeys = () => cluster?.hasKeys(namespace).catch(() => true);
   if (!rows.hasTransactions(id)) {

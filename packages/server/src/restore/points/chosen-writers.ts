@@ -1,7 +1,12 @@
-// Chooses which backup objects (*segments*) to read when two machines (*writers*), such as a store and its clone, have
-// backed up as the same store. Each writer adds entries to the backup's writer log. The entries form a tree, and a
-// *conflict* is a pair of branches that were written concurrently. An operator resolves it by excluding one writer.
-// A *copy* is one full backup of a store with its increments, and a *pack* is an archive of consecutive segments.
+// A cloned disk can make two machines (*writers*) back up as one store. A restore must use the backup objects
+// (*segments*) of only one, so the operator must exclude the other.
+//
+// The backup's writer log shows who wrote what. Before a machine adds to a *copy* (a full backup with its increments),
+// it logs an entry that points to its previous entry. If A logs a1 and is then cloned as B, the log forks:
+//   a1 -> a2 -> a3   (A's branch)
+//      -> b1         (B's branch)
+// The pair (a2, b1) is a *conflict*. In an entry, `after` is the position in the copy from which its writer continued.
+// `rival` is set if the writer logged the entry to report that it has seen another writer's entry.
 
 import { storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
@@ -20,93 +25,106 @@ import type { Observer } from '../contract/dependencies.ts';
 import { RestoreRejected, type RivalWriter } from '../contract/restore-errors.ts';
 import { openedAt } from './restore-point.ts';
 
-/** Whether a value of `withoutStores` names one writer of a store. */
+/** Whether a value of `withoutStores` names one writer of a store, as `<store>@<id of a log entry>`. */
 export const isWriterName = (name: string): boolean => name.includes('@');
 
 /**
- * Returns the segments, except those of the writers in `without`, and of the writers that an operator has excluded in the backup itself.
+ * Returns the segments that leave one writer per store. It omits the writers in `excludedNames`, which come from the
+ * command line, and those whose exclusion an operator has stored in the backup.
  * @throws RestoreRejected if two writers of one store remain that had both started by `timeMs`; BackupTargetError
  */
 export async function ofOneWriter(
   target: BackupTarget,
-  listed: readonly Segment[],
+  allSegments: readonly Segment[],
   timeMs: number,
   observer: Observer,
-  without: readonly string[] = [],
+  excludedNames: readonly string[] = [],
 ): Promise<readonly Segment[]> {
-  const reading = WriterLog.read(target);
-  const log = await (without.some(isWriterName) ? reading : reading.catch(unlessDenied));
+  const pendingLog = WriterLog.read(target);
+  const log = await (excludedNames.some(isWriterName) ? pendingLog : pendingLog.catch(unlessDenied));
   if (!log) {
     await observer.warn({ kind: 'writers-denied' });
-    return listed;
+    return allSegments;
   }
   const conflicts = log.conflicts();
-  const excluded = new Set(
-    without.filter(isWriterName).flatMap((name) => {
-      const first = log.entries.find((entry) => writerName(entry) === name);
-      if (first) return log.branchOf(first);
-      const found = new Set([...listed.map(({ store }) => storeNameOf(store)), ...conflicts.flat().map(writerName)]);
+  const excludedEntries = new Set(
+    excludedNames.filter(isWriterName).flatMap((name) => {
+      const branchStart = log.entries.find((entry) => writerName(entry) === name);
+      if (branchStart) return log.branchOf(branchStart);
+      const found = new Set([
+        ...allSegments.map(({ store }) => storeNameOf(store)),
+        ...conflicts.flat().map(writerName),
+      ]);
       throw new RestoreRejected({ kind: 'no-such-store', store: name, found: [...found] });
     }),
   );
-  if (conflicts.length + excluded.size === 0) return listed;
-  // The command-line flags override a stored exclusion.
-  const resolved = conflicts.flatMap((conflict) => {
+  if (conflicts.length + excludedEntries.size === 0) return allSegments;
+  // The command-line flags override a stored exclusion. A `resolution` is the conflict with its excluded branch first.
+  const storedExclusions = conflicts.flatMap((conflict) => {
     const resolution = log.resolutionOf(conflict);
-    if (!resolution || conflict.some((first) => excluded.has(first))) return [];
+    if (!resolution || conflict.some((branchStart) => excludedEntries.has(branchStart))) return [];
     return {
       writer: writerName(resolution[0]),
       branch: log.branchOf(resolution[0]),
       afterMs: replacedAtMs(resolution),
     };
   });
-  // A pack may have segments from both before and after the start of a branch.
-  let segments = listed;
+  // Old segments are stored in archives. `openedAt` unpacks each archive that spans the given time, because its
+  // segments from before and after that time may belong to different writers.
+  let segments = allSegments;
   for (const { after } of conflicts.flat()) segments = await openedAt(target, segments, after.atMs);
-  for (const { afterMs } of resolved) segments = await openedAt(target, segments, afterMs);
-  const mixed = log.contested().filter(({ isMixed }) => isMixed);
+  for (const { afterMs } of storedExclusions) segments = await openedAt(target, segments, afterMs);
+  // The positions after which two writers have both added segments to the same copy. Those segments are never read.
+  const interleavedPositions = log.contested().filter(({ isMixed }) => isMixed);
   const byWriter = Map.groupBy(segments, writerFinder(log));
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
 
   /** Describes the writer of a branch, unless it is excluded or had not started by `timeMs`. */
-  const describe = (first: WriterEntry): RivalWriter | undefined => {
-    const { store } = first.after;
-    if (excluded.has(first) || without.includes(storeNameOf(store))) return undefined;
-    if (resolved.some(({ branch }) => branch.includes(first))) return undefined;
-    // A branch that starts with a conflict report belongs to the writer that was there first. That writer may have been idle since.
-    const branch = [...log.branchOf(first), ...(first.rival ? log.ancestryOf(first.parent) : [])];
-    // Segments in which two writers are mixed count for both.
-    const inMixed = branch.filter(({ after }) => mixed.some((place) => copyKey(place) === copyKey(after)));
+  const describe = (branchStart: WriterEntry): RivalWriter | undefined => {
+    const { store } = branchStart.after;
+    if (excludedEntries.has(branchStart) || excludedNames.includes(storeNameOf(store))) return undefined;
+    if (storedExclusions.some(({ branch }) => branch.includes(branchStart))) return undefined;
+    // If a branch's first entry reports a rival, the branch is the original machine's. That machine may have been idle
+    // since, so its entries from before the fork count too.
+    const branch = [...log.branchOf(branchStart), ...(branchStart.rival ? log.ancestryOf(branchStart.parent) : [])];
+    // Where two writers have added to the same copy, the segments count for both.
+    const interleavedEntries = branch.filter(({ after }) =>
+      interleavedPositions.some((position) => copyKey(position) === copyKey(after)),
+    );
     const writerSegments = [
       ...segmentsOf(branch),
-      ...segments.filter((one) => inMixed.some(({ after }) => isAfter(one, after))),
+      ...segments.filter((one) => interleavedEntries.some(({ after }) => isAfter(one, after))),
     ];
     const sinceMs = writerSegments.reduce(
       (earliest, one) => Math.min(earliest, firstMsOf(one)),
       Number.POSITIVE_INFINITY,
     );
     const untilMs = writerSegments.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
-    return sinceMs <= timeMs ? { name: writerName(first), sinceMs, untilMs } : undefined;
+    return sinceMs <= timeMs ? { name: writerName(branchStart), sinceMs, untilMs } : undefined;
   };
   const pairs = conflicts
-    .map((conflict) => conflict.flatMap((first) => describe(first) ?? []).sort((a, b) => a.sinceMs - b.sinceMs))
+    .map((conflict) =>
+      conflict.flatMap((branchStart) => describe(branchStart) ?? []).sort((a, b) => a.sinceMs - b.sinceMs),
+    )
     .filter(({ length }) => length > 1);
   if (pairs.length > 0) throw new RestoreRejected({ kind: 'two-writers', pairs });
 
-  const leftOut = new Set(segmentsOf(excluded));
+  const omittedSegments = new Set(segmentsOf(excludedEntries));
   const writers = new Set<string>();
-  for (const { writer, branch, afterMs } of resolved)
+  for (const { writer, branch, afterMs } of storedExclusions)
     for (const segment of segmentsOf(branch).filter(({ atMs }) => atMs > afterMs)) {
-      leftOut.add(segment);
+      omittedSegments.add(segment);
       if (firstMsOf(segment) <= timeMs) writers.add(writer);
     }
   if (writers.size > 0) await observer.warn({ kind: 'writers-excluded', writers: [...writers] });
-  return segments.filter((segment) => !leftOut.has(segment) && !mixed.some((place) => isAfter(segment, place)));
+  return segments.filter(
+    (segment) => !omittedSegments.has(segment) && !interleavedPositions.some((position) => isAfter(segment, position)),
+  );
 }
 
 /**
  * The time until which the excluded writer's segments still count. If the kept writer started on a new disk, the
- * excluded writer was the real store until then. Returns 0 for a clone.
+ * excluded writer was the real store until then. For a clone it returns 0, so that none of its segments counts.
  */
 function replacedAtMs([excluded, kept]: Conflict): number {
   return kept.parent === undefined && kept.after.store !== excluded.after.store ? kept.atMs : 0;
@@ -117,10 +135,10 @@ function replacedAtMs([excluded, kept]: Conflict): number {
  * reports a second writer in its own copy does not count, because its writer then abandoned that copy.
  */
 export function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
-  const contested = new Set(log.contested().map(copyKey));
-  const writing = log.entries
-    .filter(({ rival, after }) => rival === undefined || !contested.has(copyKey(after)))
+  const sharedCopies = new Set(log.contested().map(copyKey));
+  const writingEntries = log.entries
+    .filter(({ rival, after }) => rival === undefined || !sharedCopies.has(copyKey(after)))
     .sort((a, b) => a.after.upTo - b.after.upTo || a.after.atMs - b.after.atMs);
-  const byCopy = Map.groupBy(writing, ({ after }) => copyKey(after));
+  const byCopy = Map.groupBy(writingEntries, ({ after }) => copyKey(after));
   return (segment) => byCopy.get(copyKey(segment))?.findLast(({ after }) => isAfter(segment, after));
 }

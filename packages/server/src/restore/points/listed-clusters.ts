@@ -38,16 +38,18 @@ export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wa
       found: clusters.map(({ number }) => number).toReversed(),
     });
   }
-  const begun = clusters.filter((cluster) => firstMsOf(cluster) <= timeMs);
-  const [latest, ...earlier] = begun;
+  const startedClusters = clusters.filter((cluster) => firstMsOf(cluster) <= timeMs);
+  const [latest, ...earlierClusters] = startedClusters;
   if (!latest)
     return clusters.findLast((cluster) => Number.isFinite(firstMsOf(cluster))) ?? (clusters[0] as ListedCluster);
-  const concurrent = earlier.find(({ listing }) =>
+  const concurrentCluster = earlierClusters.find(({ listing }) =>
     listing.segments.some(({ atMs }) => atMs > firstMsOf(latest) && atMs <= timeMs),
   );
-  if (concurrent) throw new RestoreRejected({ kind: 'two-clusters', numbers: [concurrent.number, latest.number] });
+  if (concurrentCluster)
+    throw new RestoreRejected({ kind: 'two-clusters', numbers: [concurrentCluster.number, latest.number] });
   return latest;
 }
 
+/** The time of the cluster's first restore point, or infinity if it has none. */
 const firstMsOf = ({ listing }: ListedCluster): number =>
   momentsIn(listing.segments).fromMs ?? Number.POSITIVE_INFINITY;

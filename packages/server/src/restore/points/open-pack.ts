@@ -10,7 +10,8 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
  */
 
 /**
- * A pack's segments, in order. Segments that the pack has lost, or never had, are taken from its originals.
+ * A pack's segments, in order. `stored` has the pack's bytes, if it still exists. Segments that the pack has lost, or
+ * never had, are taken from its originals.
  * @throws BackupTargetError
  */
 export async function openPack(
@@ -22,24 +23,24 @@ export async function openPack(
   const members = stored ? segmentsOfPack({ ...pack, stored }) : [];
   if (!originals) return members;
   const isWhole = members.length === pack.pack?.segments;
-  const ends = new Set(members.map(endOf));
-  const lacking = isWhole ? originals.filter((original) => !ends.has(endOf(original))) : originals;
-  const all = [...(await segmentsIn(target, lacking)), ...members];
+  const memberEnds = new Set(members.map(endOf));
+  const originalsToRead = isWhole ? originals.filter((original) => !memberEnds.has(endOf(original))) : originals;
+  const all = [...(await segmentsIn(target, originalsToRead)), ...members];
   return [...new Map(all.map((member) => [member.object.name, { ...member, originals }])).values()].sort((a, b) =>
     a.object.name < b.object.name ? -1 : 1,
   );
 }
 
-/** A pack ends where its last segment does. */
+/** Identifies a segment by its last sequence and its time. A pack has the same result as its last segment. */
 const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
 
 /**
- * The other copies of a segment that was extracted from a pack.
+ * Reads the duplicates of a packed segment from the pack's originals, to replace a corrupt one.
  * @throws BackupTargetError
  */
 export async function sparesOf(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {
-  const holders = segment.originals?.filter((original) => covers(original, segment)) ?? [];
-  return (await segmentsIn(target, holders)).filter(({ object }) => object.name === segment.object.name);
+  const coveringOriginals = segment.originals?.filter((original) => covers(original, segment)) ?? [];
+  return (await segmentsIn(target, coveringOriginals)).filter(({ object }) => object.name === segment.object.name);
 }
 
 async function segmentsIn(target: BackupTarget, objects: readonly Segment[]): Promise<readonly StoredSegment[]> {

@@ -30,15 +30,18 @@ export interface SegmentContents {
  * Reads segments and packs in order, and continues past corrupt ones. If a node packs them meanwhile, they are read from the new pack.
  * @throws BackupTargetError, UnknownSegmentFormat
  */
-export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<SegmentContents> {
-  const [moved, decoder] = [new MovedSegments(backup), new Decoder(backup)];
-  for await (const [segment, stored] of readInOrder(backup.target, listed)) {
-    const present = segment.pack
+export async function* readSegments(
+  backup: Backup,
+  listedSegments: readonly Segment[],
+): AsyncGenerator<SegmentContents> {
+  const [movedSegments, decoder] = [new MovedSegments(backup), new Decoder(backup)];
+  for await (const [segment, stored] of readInOrder(backup.target, listedSegments)) {
+    const segmentsFound = segment.pack
       ? await openPack(backup.target, segment, stored)
       : stored
         ? [{ ...segment, stored }]
         : [];
-    const members = stored || present.length > 0 ? present : await moved.find(segment);
+    const members = stored || segmentsFound.length > 0 ? segmentsFound : await movedSegments.find(segment);
     const count = segment.pack?.segments ?? 1;
     const bytes = segment.object.bytes / count;
     for (const member of members)
@@ -56,6 +59,7 @@ type Content = Pick<SegmentContents, 'rows' | 'summary'>;
  */
 class Decoder {
   readonly #backup: Backup;
+  /** The copy being read: its directory, whether any segment was decrypted (`isOpened`), and its decryption errors. */
   #copy = { folder: '', isOpened: false, locked: [] as BackupTargetError[] };
 
   constructor(backup: Backup) {
@@ -101,7 +105,7 @@ class Decoder {
 /** Finds segments that were packed after they were listed. It caches the last pack, which usually has the next segments too. */
 class MovedSegments {
   readonly #backup: Backup;
-  #last: { readonly pack: Segment; readonly members: readonly StoredSegment[] } | undefined;
+  #lastPack: { readonly pack: Segment; readonly members: readonly StoredSegment[] } | undefined;
 
   constructor(backup: Backup) {
     this.#backup = backup;
@@ -110,12 +114,12 @@ class MovedSegments {
   async find(segment: Segment): Promise<readonly StoredSegment[]> {
     const { target } = this.#backup;
     const isIn = (pack: Segment): boolean => folderOf(pack) === folderOf(segment) && holds(pack, segment);
-    if (!this.#last || !isIn(this.#last.pack)) {
+    if (!this.#lastPack || !isIn(this.#lastPack.pack)) {
       const pack = (await listBackup(target, folderOf(segment))).segments.find(isIn);
       const stored = pack && (await readIfThere(target, pack.object.name));
       if (!pack || !stored) return [];
-      this.#last = { pack, members: await openPack(target, pack, stored) };
+      this.#lastPack = { pack, members: await openPack(target, pack, stored) };
     }
-    return this.#last.members.filter((member) => covers(segment, member));
+    return this.#lastPack.members.filter((member) => covers(segment, member));
   }
 }

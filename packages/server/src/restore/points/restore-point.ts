@@ -7,8 +7,8 @@ import { openPack } from './open-pack.ts';
 /*
  * Finds restore points in a backup's listing. A store's backup consists of *copies*: a full backup, followed by
  * increments. Each object (*segment*) has the rows with sequences above `after`, up to `upTo`. If it `isEnd`, the
- * store's state at its time can be restored. A *pack* is an archive of consecutive segments, and is listed like one
- * segment.
+ * store's state at its time can be restored. Its `copy` is the start time of its full backup. A *pack* is an archive of
+ * consecutive segments, and is listed like one segment.
  */
 
 /** A store's restore point: its state at one time, and the segments that must be read to get that state. */
@@ -27,10 +27,10 @@ export async function openedAt(
   segments: readonly Segment[],
   timeMs: number,
 ): Promise<readonly Segment[]> {
-  const opened = new Map<Segment, readonly Segment[]>();
+  const segmentsByPack = new Map<Segment, readonly Segment[]>();
   for (const pack of segments.filter((one) => firstMsOf(one) <= timeMs && timeMs < one.atMs))
-    opened.set(pack, await openPack(target, pack, await target.read(pack.object.name)));
-  return segments.flatMap((segment) => opened.get(segment) ?? segment);
+    segmentsByPack.set(pack, await openPack(target, pack, await target.read(pack.object.name)));
+  return segments.flatMap((segment) => segmentsByPack.get(segment) ?? segment);
 }
 
 /** The first and last restore point in these segments, and the number of restore points. The times are `null` if there are none. */
@@ -69,8 +69,8 @@ export function pointBefore(
   { store, segments: [first] }: StorePoint,
   segments: readonly Segment[],
 ): StorePoint | undefined {
-  const earlier = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
-  return lastPoints(earlier, Number.POSITIVE_INFINITY, true)[0];
+  const earlierCopies = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
+  return lastPoints(earlierCopies, Number.POSITIVE_INFINITY, true)[0];
 }
 
 /**
@@ -78,20 +78,20 @@ export function pointBefore(
  * because a clock that was ahead may have given an earlier state a later date.
  */
 export function lastPoints(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
-  const counts = ({ isEnd, atMs }: Segment): boolean => isEnd && atMs <= timeMs;
-  const ends = new Map<StoreName, Segment>();
-  for (const segment of segments.filter(counts)) {
+  const isCandidate = ({ isEnd, atMs }: Segment): boolean => isEnd && atMs <= timeMs;
+  const lastEndByStore = new Map<StoreName, Segment>();
+  for (const segment of segments.filter(isCandidate)) {
     const store = storeNameOf(segment.store);
-    if (segment.atMs >= (ends.get(store)?.atMs ?? 0)) ends.set(store, segment);
+    if (segment.atMs >= (lastEndByStore.get(store)?.atMs ?? 0)) lastEndByStore.set(store, segment);
   }
-  return [...ends].map(([store, byTime]): StorePoint => {
-    const copy = segments.filter((one) => one.store === byTime.store && one.copy === byTime.copy);
+  return [...lastEndByStore].map(([store, latestByTime]): StorePoint => {
+    const copy = segments.filter((one) => one.store === latestByTime.store && one.copy === latestByTime.copy);
     const end = isLatest
-      ? copy.filter(counts).reduce((one, other) => (other.upTo > one.upTo ? other : one), byTime)
-      : byTime;
+      ? copy.filter(isCandidate).reduce((one, other) => (other.upTo > one.upTo ? other : one), latestByTime)
+      : latestByTime;
     const next = copy.find(({ upTo }) => upTo > end.upTo);
     const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
-    // An idle store adds segments without rows. Their summaries may report a disk loss that happened after `timeMs`.
+    // An idle store adds segments without rows. Their metadata may report a disk loss that happened after `timeMs`.
     const isLater = (one: Segment): boolean =>
       one.upTo > end.upTo || (!isLatest && one.after === end.upTo && one.atMs > timeMs);
     return { store, id: end.store, atMs: end.atMs, segments: copy.filter((one) => !isLater(one)), isCutShort };
@@ -104,12 +104,12 @@ export function absentFrom(point: readonly StorePoint[], segments: readonly Segm
   return [...names].filter((name) => !point.some(({ store }) => store === name));
 }
 
-/** The sequence at which the last missing segment ends, or 0 if each segment starts where an earlier one ends. */
+/** The sequence at which the last missing segment ends: 0 if none is missing, and infinity if the final ones are. */
 export function lastGapOf({ segments, isCutShort }: StorePoint): number {
-  let [reached, gapEnd] = [0, 0];
+  let [coveredUpTo, gapEnd] = [0, 0];
   for (const { after, upTo } of segments) {
-    if (after > reached) gapEnd = after;
-    reached = Math.max(reached, upTo);
+    if (after > coveredUpTo) gapEnd = after;
+    coveredUpTo = Math.max(coveredUpTo, upTo);
   }
   return isCutShort ? Number.POSITIVE_INFINITY : gapEnd;
 }

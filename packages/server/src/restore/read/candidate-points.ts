@@ -34,11 +34,11 @@ export function timesAfter(afterMs: number, segments: readonly Segment[]): reado
     .sort((a, b) => a.atMs - b.atMs);
   const [first] = ends;
   if (!first) return [];
-  const round = ends.filter(({ atMs }) => atMs < first.atMs + ROUND_MS_MAX);
-  const byStore = Map.groupBy(round, ({ store }) => storeNameOf(store));
-  const copiedMs = Math.max(...[...byStore.values()].map(([next = first]) => next.atMs));
-  const cut = round.find((end) => end.cut !== undefined && end.atMs >= copiedMs);
-  return [copiedMs, (cut?.atMs ?? copiedMs) + HOLD_MS_MAX];
+  const nextBackupRound = ends.filter(({ atMs }) => atMs < first.atMs + ROUND_MS_MAX);
+  const byStore = Map.groupBy(nextBackupRound, ({ store }) => storeNameOf(store));
+  const allBackedUpMs = Math.max(...[...byStore.values()].map(([next = first]) => next.atMs));
+  const cut = nextBackupRound.find((end) => end.cut !== undefined && end.atMs >= allBackedUpMs);
+  return [allBackedUpMs, (cut?.atMs ?? allBackedUpMs) + HOLD_MS_MAX];
 }
 
 /** The end times of the backups before the latest one, newest first. If there are many, it returns an evenly spaced sample. */
@@ -46,9 +46,9 @@ export function sampledTimes(segments: readonly Segment[]): readonly number[] {
   const ends: number[] = [];
   for (const { atMs } of segments.filter(({ isEnd }) => isEnd).sort((a, b) => b.atMs - a.atMs))
     if (atMs + HOLD_MS_MAX < (ends.at(-1) ?? Number.POSITIVE_INFINITY)) ends.push(atMs);
-  const older = ends.slice(1);
-  const length = Math.min(older.length, SAMPLES_MAX);
-  return Array.from({ length }, (_, at) => older[Math.floor((at * older.length) / length)] as number);
+  const olderEnds = ends.slice(1);
+  const length = Math.min(olderEnds.length, SAMPLES_MAX);
+  return Array.from({ length }, (_, at) => olderEnds[Math.floor((at * olderEnds.length) / length)] as number);
 }
 
 /** Proposes alternatives to `rows`, which `alternatives.ts` tries. `uncopied` are the stores whose missing keys caused the rejection. */
@@ -62,6 +62,7 @@ export function candidatesFrom(
   const timesBeforeRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
+  // `corruptUpTo` is 0 for an intact copy. `intactUntilMs` is a copy's last restore point before its corruption, or 0.
   const beforeCorruption = rows.copies.flatMap(
     ({ intactUntilMs, corruptUpTo }) => (corruptUpTo > 0 && intactUntilMs) || [],
   );
@@ -79,16 +80,16 @@ export function candidatesFrom(
     Math.min(...beginnings) - 1,
     Math.max(...beginnings) - 1,
   ];
-  // If only a store's last disk were excluded, its previous disk would be mistaken for the lost one.
-  const lost = risks
+  // Propose to exclude all former disks of these stores. Otherwise an even older disk would be taken for the lost one.
+  const lostStores = risks
     .filter(({ reason }) => DISK_LOSS_RISKS.has(reason))
     .flatMap(({ stores }) => [...stores].map(storeNameOf));
-  const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
+  const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lostStores.includes(storeNameOf(store)));
   // These stores may have finished the same backup a moment later, long before all stores were backed up again.
   const uncopiedSegments = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
-    laterMs: [uncopiedSegments, segments].flatMap((some) => timesAfter(rows.atMs, some)),
+    laterMs: [uncopiedSegments, segments].flatMap((segmentGroup) => timesAfter(rows.atMs, segmentGroup)),
     sampledMs: sampledTimes(segments),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
     newDisks: risks
@@ -97,8 +98,9 @@ export function candidatesFrom(
   };
 }
 
+/** The ids of the disks that the same store has had after this one. */
 function disksAfter(id: StoreId, segments: readonly Segment[]): readonly StoreId[] {
   const lastMs = segments.reduce((last, { store, atMs }) => (store === id ? Math.max(last, atMs) : last), 0);
-  const later = segments.filter(({ store, atMs }) => storeNameOf(store) === storeNameOf(id) && atMs > lastMs);
-  return [...new Set(later.map(({ store }) => store))];
+  const laterSegments = segments.filter(({ store, atMs }) => storeNameOf(store) === storeNameOf(id) && atMs > lastMs);
+  return [...new Set(laterSegments.map(({ store }) => store))];
 }

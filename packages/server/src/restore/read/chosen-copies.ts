@@ -11,9 +11,12 @@ import type { StorePoint } from '../points/restore-point.ts';
 
 /*
  * Decides which stores' backups (*copies*) must not be merged with the others, because the store was retired, was
- * removed, lost its disk or was rolled back. That is known only after reading the copies' summaries (`first` is a
- * copy's earliest one). A summary has the store's claims, its id and sequence at startup (`start`), and the disk losses
- * that it knew of. A loss's `mark` is a clock-based version number that dates the loss.
+ * removed, lost its disk or was rolled back. That is known only after reading each copy's *summary*, which has:
+ * - `claims`: up to which sequence the store had merged each other store's writes.
+ * - `start`: the store's id and sequence when its node started, and that time.
+ * - `losses`: the disk losses that it knew of. A loss's `mark` is its time, converted by `versionByClock`.
+ * `summary` is a copy's latest summary, and `first` its earliest. A *segment* is one backup object. It has the writes
+ * up to the sequence `upTo`, and its `copy` is the time at which its full backup began.
  */
 
 /** The copies of stores that the cluster has retired, unless no other copy would remain. */
@@ -25,17 +28,17 @@ export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinit
 /** The copies of disks that were lost together. `losses/lost-disks.ts` merges them by other rules. */
 export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
-  const lost = copies.filter(({ point, summary }) =>
+  const lostCopies = copies.filter(({ point, summary }) =>
     losses.some(
       ({ stores, mark }) =>
         stores.includes(point.store) &&
         versionByClock(point.atMs) < mark &&
-        !summary?.losses.some((own) => own.mark >= mark),
+        !summary?.losses.some((knownLoss) => knownLoss.mark >= mark),
     ),
   );
   // The store that reports the loss must be kept.
-  const others = copies.filter(({ point }) => !lost.some((one) => one.point.store === point.store));
-  return lossesKnownTo(others).length > 0 ? lost : [];
+  const others = copies.filter(({ point }) => !lostCopies.some((one) => one.point.store === point.store));
+  return lossesKnownTo(others).length > 0 ? lostCopies : [];
 }
 
 /** The stores that have left the layout, once all other stores have been backed up with the keys that they took over. */
@@ -43,10 +46,11 @@ export function departedAmong(
   copies: readonly StoreCopy[],
   layout: LayoutDefinition | undefined,
 ): readonly StoreCopy[] {
+  // The epoch rises with each phase of a layout change, so a copy with the current epoch knew the current layout.
   const { phase, epoch } = layout?.running ?? {};
   const stores = storesOf(layout);
-  const current = copies.filter((copy) => copy.isComplete && copy.layout?.running?.epoch === epoch);
-  const areAllCopied = stores.every((store) => current.some(({ point }) => point.store === store));
+  const upToDateCopies = copies.filter((copy) => copy.isComplete && copy.layout?.running?.epoch === epoch);
+  const areAllCopied = stores.every((store) => upToDateCopies.some(({ point }) => point.store === store));
   return phase === 'stable' && stores.length > 0 && areAllCopied
     ? copies.filter(({ point }) => !stores.includes(point.store))
     : [];
@@ -66,13 +70,20 @@ export function undoneAmong(
   return copies.filter(({ point }) => rolledBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
 }
 
-/** The copies of stores that started with fewer of their own writes than an older copy had seen, and have not recovered those writes. */
+/**
+ * The copies of stores whose disks were rolled back. Example: A restarts at sequence 80, but B's older copy had merged
+ * A's writes up to 100. A counts as rolled back, unless it has since recovered the writes 81 to 100.
+ */
 export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
   return copies.filter(({ first, summary, point, beganAtMs }) => {
     if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
     const { id, sequence, atMs } = first.start;
     // The store's own segments must show it too, because the other copy was timestamped by a different clock.
-    if (!segments.some((own) => own.store === id && own.copy < beganAtMs && own.upTo > sequence && own.atMs < atMs))
+    if (
+      !segments.some(
+        (segment) => segment.store === id && segment.copy < beganAtMs && segment.upTo > sequence && segment.atMs < atMs,
+      )
+    )
       return false;
     // A store that detects its missing writes takes a new id, and gets those writes from its peers.
     const mergedUpTo = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
@@ -81,9 +92,10 @@ export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly
 }
 
 /**
- * The copies that lack writes which their store had made under a former id, and which an older copy has. They
- * are returned only if they are a majority. Unlike `rolledBackAmong`, this still works after further
- * restarts. Replaced disks can look the same, so it is no reason to omit a copy.
+ * The copies of stores that lack their own earlier writes. Example: A has a new id, and has the writes of its former id
+ * up to 80, but B's older copy has them up to 100. Such copies are returned only if they are a majority.
+ * Unlike `rolledBackAmong`, this still works after further restarts. Replaced disks can look the same, so it is no
+ * reason to omit a copy.
  */
 export function regressedAmong(
   copies: readonly StoreCopy[],
@@ -108,7 +120,7 @@ export function regressedAmong(
 /**
  * A store records a *fork* when it finds that its backup has later writes than its disk. Returns the copies of such
  * stores, if another store was last backed up before the fork. This detects disks that were rolled back and kept their
- * ids, whatever they have written since. It does not show to which history the other store's copy belongs.
+ * ids, whatever they have written since. It does not show whether the other store's copy has the undone writes.
  */
 export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
   return copies.filter(({ first, point, beganAtMs }) => {

@@ -13,10 +13,10 @@ import { openPack } from '../points/open-pack.ts';
 import { isWhole, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
 
 /*
- * Stores are backed up at different times, so merging their latest backups (*copies*) can restore half of a
- * transaction.
- * This file finds a *cut* to restore instead: a point at which the stores' backups end together. Backups consist of
- * objects called *segments*, some of which are archived in *packs*. A *loss* is the loss of a majority of disks.
+ * Store A is backed up before a transaction, and store B after it. Merging these backups (*copies*) would restore half
+ * of the transaction. This file finds a *cut* to restore instead: a snapshot that the stores took together.
+ * Backups consist of objects called *segments*, and old ones are archived in *packs*. The last segment of each store's
+ * part of a cut has the cut's id in `cut`. A *loss* means that a majority of some keys' replicas lost their disks.
  */
 
 /** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
@@ -47,22 +47,24 @@ export async function takeFromCuts(
   // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
   if (storesOf(layout).length === 1) return [];
   const warnings: Warning[] = [];
-  const judge = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
+  const handleDiskLoss = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
     const states = otherStates(wanted, layout, { target, segments, read });
+    // After a loss, `judgeBreak` may switch to an earlier state. It returns true if the surviving state is used
+    // instead.
     if (await judgeBreak(from, wanted, states, maySplit)) warnings.push({ kind: 'went-on', namespace: wanted.name });
     rows.earliestAtMs = Math.min(rows.earliestAtMs, from.sourceOf(wanted.id).earliestAtMs);
   };
   const needingCut: BackupNamespace[] = [];
   for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
     // If only the lost disks have had transactions, the cluster may make no more cuts.
-    if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await judge(rows, wanted);
+    if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await handleDiskLoss(rows, wanted);
     else needingCut.push(wanted);
   }
   for (const samePlacement of Map.groupBy(needingCut, ({ definition }) =>
     JSON.stringify(definition.placement),
   ).values()) {
     const cut = await latestCut(target, segments, (point) =>
-      isEnough(samePlacement[0] as BackupNamespace, layout, point),
+      hasEnoughStores(samePlacement[0] as BackupNamespace, layout, point),
     );
     const atCut =
       cut &&
@@ -70,17 +72,17 @@ export async function takeFromCuts(
         cut,
         samePlacement.map(({ name }) => name),
       ));
-    const taken = atCut ? await restorableIn(atCut, samePlacement) : [];
-    if (taken.length === 0) await atCut?.close();
+    const restorableNamespaces = atCut ? await restorableIn(atCut, samePlacement) : [];
+    if (restorableNamespaces.length === 0) await atCut?.close();
     for (const wanted of samePlacement) {
       const { id, name: namespace } = wanted;
-      if (!atCut || !taken.some((one) => one.id === id)) {
+      if (!atCut || !restorableNamespaces.some((one) => one.id === id)) {
         warnings.push({ kind: 'no-cut', namespace });
         rows.risks.add(id, 'no-cut');
         continue;
       }
       rows.takeFrom(atCut, id);
-      await judge(atCut, wanted);
+      await handleDiskLoss(atCut, wanted);
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
       const source = atCut.sourceOf(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
@@ -91,6 +93,7 @@ export async function takeFromCuts(
   return warnings;
 }
 
+/** Gives `judgeBreak` the means to read the namespace at other restore points. */
 function otherStates(
   namespace: BackupNamespace,
   layout: LayoutDefinition | undefined,
@@ -104,9 +107,9 @@ function otherStates(
   };
   return {
     atCut: async (isChosen, untilMs) => {
-      const earlier = segments.filter((one) => firstMsOf(one) <= untilMs);
+      const earlierSegments = segments.filter((one) => firstMsOf(one) <= untilMs);
       return readIfComplete(
-        await latestCut(target, earlier, (cut) => isEnough(namespace, layout, cut) && isChosen(cut)),
+        await latestCut(target, earlierSegments, (cut) => hasEnoughStores(namespace, layout, cut) && isChosen(cut)),
       );
     },
     at: async (atMs, isChosen) => {
@@ -122,10 +125,10 @@ async function restorableIn(
   atCut: MergedRows,
   namespaces: readonly BackupNamespace[],
 ): Promise<readonly BackupNamespace[]> {
-  const whole: BackupNamespace[] = [];
+  const restorable: BackupNamespace[] = [];
   for (const one of await atCut.namespaces())
-    if (namespaces.some(({ id }) => id === one.id) && (await atCut.hasEveryKey(one.id))) whole.push(one);
-  return whole;
+    if (namespaces.some(({ id }) => id === one.id) && (await atCut.hasEveryKey(one.id))) restorable.push(one);
+  return restorable;
 }
 
 /** Records a risk for each key whose state in the copies differs from an old cut. */
@@ -148,9 +151,9 @@ async function flagChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId)
     }
 }
 
-function isEnough({ definition }: BackupNamespace, layout: LayoutDefinition | undefined, point: Point): boolean {
-  const lacking = storesOf(layout).filter((name) => !point.some(({ store }) => store === name));
-  return layout !== undefined && hasEveryKey(definition, layout, new Set(lacking));
+function hasEnoughStores({ definition }: BackupNamespace, layout: LayoutDefinition | undefined, point: Point): boolean {
+  const lackingStores = storesOf(layout).filter((name) => !point.some(({ store }) => store === name));
+  return layout !== undefined && hasEveryKey(definition, layout, new Set(lackingStores));
 }
 
 /**
@@ -159,12 +162,12 @@ function isEnough({ definition }: BackupNamespace, layout: LayoutDefinition | un
  */
 async function latestCut(
   target: BackupTarget,
-  listed: readonly Segment[],
+  listedSegments: readonly Segment[],
   isGood: (cut: Point) => boolean,
 ): Promise<Point | undefined> {
-  let segments = listed;
-  const packsMax = PACKS_PER_STORE_MAX * new Set(listed.map(({ store }) => store)).size;
-  const packs = listed.filter(({ pack }) => pack).sort((a, b) => b.atMs - a.atMs);
+  let segments = listedSegments;
+  const packsMax = PACKS_PER_STORE_MAX * new Set(listedSegments.map(({ store }) => store)).size;
+  const packs = listedSegments.filter(({ pack }) => pack).sort((a, b) => b.atMs - a.atMs);
   for (const pack of packs.slice(0, packsMax)) {
     if (latestAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
     const stored = await readIfThere(target, pack.object.name);
@@ -175,8 +178,8 @@ async function latestCut(
 }
 
 function latestAmong(segments: readonly Segment[], isGood: (cut: Point) => boolean): Point | undefined {
-  const marked = segments.filter(({ cut }) => cut !== undefined).sort((a, b) => b.atMs - a.atMs);
-  for (const ends of Map.groupBy(marked, ({ cut }) => cut).values()) {
+  const cutSegments = segments.filter(({ cut }) => cut !== undefined).sort((a, b) => b.atMs - a.atMs);
+  for (const ends of Map.groupBy(cutSegments, ({ cut }) => cut).values()) {
     const cut = ends.map((end) => pointOf(end, segments)).filter(isWhole);
     if (isGood(cut)) return cut;
   }

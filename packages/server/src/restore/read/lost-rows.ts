@@ -9,6 +9,7 @@ import type { BackupReading } from './merge-copies.ts';
  * of the loss is unknown, and a store's backup (*copy*) from before the loss may be the only one that has the keys.
  */
 
+/** Whether the store has lost rows, according to the cluster (`mayLackRows`) or to the other copies (`lacksValues`). */
 const isSuspect = ({ mayLackRows, lacksValues }: StoreCopy): boolean => mayLackRows || lacksValues;
 const idsOf = (copies: readonly StoreCopy[]): readonly StoreId[] => [...new Set(copies.map(({ point }) => point.id))];
 
@@ -22,14 +23,21 @@ export async function warnOfLostRows(
   rows: MergedRows,
   { id, name }: BackupNamespace,
 ): Promise<void> {
-  const affected = new Set(segments.flatMap(({ store }) => (incomplete.has(store) ? storeNameOf(store) : [])));
-  if (affected.size === 0 && !rows.copies.some(isSuspect)) return;
+  const storesThatLostRows = new Set(
+    segments.flatMap(({ store }) => (incomplete.has(store) ? storeNameOf(store) : [])),
+  );
+  if (storesThatLostRows.size === 0 && !rows.copies.some(isSuspect)) return;
   const map = await rows.replicaMap(id);
   // Bootstrapping the store again gives it a new id, but cannot recover keys that have no other replica.
-  const lacking = rows.copies.filter(
-    (copy) => isSuspect(copy) || (affected.has(copy.point.store) && map.isAnyOnlyIn(copy)),
+  const incompleteCopies = rows.copies.filter(
+    (copy) => isSuspect(copy) || (storesThatLostRows.has(copy.point.store) && map.isAnyOnlyIn(copy)),
   );
-  const others = [...rows.copies, ...rows.standIns].filter((copy) => !lacking.includes(copy));
+  // `standIns` are the last copies of lost disks whose stores have not been backed up since.
+  const others = [...rows.copies, ...rows.standIns].filter((copy) => !incompleteCopies.includes(copy));
   if (await rows.hasEveryKey(id, others)) return;
-  await observer.warn({ kind: 'rows-lost', namespace: name, stores: [...new Set(idsOf(lacking).map(storeNameOf))] });
+  await observer.warn({
+    kind: 'rows-lost',
+    namespace: name,
+    stores: [...new Set(idsOf(incompleteCopies).map(storeNameOf))],
+  });
 }

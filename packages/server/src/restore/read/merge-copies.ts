@@ -78,37 +78,43 @@ export async function addCopies(
 /** A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. That copy may also be from a bootstrap. */
 export async function addEarlierCopies(reading: BackupReading, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
-    const before = isBootstrapped ? undefined : pointBefore(point, reading.segments);
-    if (before) await addCopies(reading, rows, [before]);
+    const previousCopy = isBootstrapped ? undefined : pointBefore(point, reading.segments);
+    if (previousCopy) await addCopies(reading, rows, [previousCopy]);
   }
 }
 
 /** Removes deleted data from the merged rows, and adds the writes that only lost disks had. */
 export async function settle(reading: BackupReading, rows: MergedRows): Promise<readonly Warning[]> {
-  await settleAmongCopies(reading, rows);
+  await dropDeletedAndFlagCorrupt(reading, rows);
   const warnings: Warning[] = [];
-  const later = [...rows.copies];
+  const laterCopies = [...rows.copies];
   const losses = reading.skipsLost
     ? []
-    : [...lossesKnownTo(later), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
+    : [...lossesKnownTo(laterCopies), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
   // The latest loss comes first. The copy of a lost disk may report an earlier loss.
   for (let loss = latestOf(losses); loss; loss = latestOf(losses, loss)) {
-    const [found, point] = [loss, pointsLostIn(loss, reading.segments)];
-    const live = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
-    const names = live.filter((id) => mayHaveLost(found, id)).map(namespaceNameOf);
+    const [currentLoss, point] = [loss, pointsLostIn(loss, reading.segments)];
+    const liveNamespaceIds = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
+    const names = liveNamespaceIds.filter((id) => mayHaveLost(currentLoss, id)).map(namespaceNameOf);
     if (point.length === 0 || names.length === 0) continue;
-    const isAll = found.namespaces.includes(CATALOG_NAMESPACE);
-    const wants: Wants = (namespace, key) => (isAll || names.includes(namespace)) && reading.wants(namespace, key);
+    const isCatalogLost = currentLoss.namespaces.includes(CATALOG_NAMESPACE);
+    const wants: Wants = (namespace, key) =>
+      (isCatalogLost || names.includes(namespace)) && reading.wants(namespace, key);
+    // `lost` has the merged rows of the lost disks' last copies.
     await withMerged({ ...reading, wants }, point, async (lost) => {
       await addEarlierCopies(reading, lost);
-      await settleAmongCopies(reading, lost);
-      for (const copy of later) await dropValuesDeletedSince({ ...reading, wants }, rows, lost, found, copy);
-      const keys = await recoverLost(rows, lost, found, later, reading.allowsMissing);
-      await flagOverwritten(reading, rows, lost, found);
+      await dropDeletedAndFlagCorrupt(reading, lost);
+      for (const copy of laterCopies)
+        await dropValuesDeletedSince({ ...reading, wants }, rows, lost, currentLoss, copy);
+      const keys = await recoverLost(rows, lost, currentLoss, laterCopies, reading.allowsMissing);
+      await flagOverwritten(reading, rows, lost, currentLoss);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
       if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
-      rows.standIns.push(...lost.copies.filter((copy) => !later.some((one) => one.point.store === copy.point.store)));
-      later.push(...lost.copies);
+      // A lost disk's copy stands in for its store if that store has not been backed up since.
+      rows.standIns.push(
+        ...lost.copies.filter((copy) => !laterCopies.some((one) => one.point.store === copy.point.store)),
+      );
+      laterCopies.push(...lost.copies);
       losses.push(...lossesKnownTo(lost.copies), ...(await suspectedLosses(reading.backup, lost, reading.segments)));
       await lost.close();
     });
@@ -117,7 +123,10 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
   return warnings;
 }
 
-/** Reads the earlier copies of the disk of `copy`, if they may show that values of the lost disks were deleted. */
+/**
+ * A key that the lost disks have, and that `copy` lacks, was either lost or deleted. If an earlier backup of the same
+ * disk as `copy` has the key's lost write or a newer one, the key was deleted, and this keeps it deleted.
+ */
 async function dropValuesDeletedSince(
   reading: BackupReading,
   rows: MergedRows,
@@ -145,13 +154,14 @@ async function flagPartlyCopied(rows: MergedRows): Promise<void> {
   const copies = [...rows.copies, ...rows.standIns];
   for (const { id, definition } of await rows.namespaces()) {
     if (definition.versionBase === undefined) continue;
-    const since = copies.filter(({ namespaces }) => namespaces.has(id));
-    const before = copies.filter((copy) => !since.includes(copy));
-    if (before.length > 0 && !(await rows.hasEveryKey(id, since))) rows.risks.add(id, 'copied-before', before);
+    const copiesSinceRestore = copies.filter(({ namespaces }) => namespaces.has(id));
+    const olderCopies = copies.filter((copy) => !copiesSinceRestore.includes(copy));
+    if (olderCopies.length > 0 && !(await rows.hasEveryKey(id, copiesSinceRestore)))
+      rows.risks.add(id, 'copied-before', olderCopies);
   }
 }
 
-async function settleAmongCopies({ backup, segments }: BackupReading, rows: MergedRows): Promise<void> {
+async function dropDeletedAndFlagCorrupt({ backup, segments }: BackupReading, rows: MergedRows): Promise<void> {
   await inferSummaries(backup, rows.copies, segments);
   await dropOutdated(rows);
   await rows.flagCorruptKeys();

@@ -90,19 +90,25 @@ export interface ReadBackup {
  * Reads the keys that `wants` selects, as of the source's restore point.
  * @throws RestoreRejected, BackupTargetError, UnknownSegmentFormat
  */
-export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
-  const clusters = await listClusters(place.backup);
-  const { backup, listing: fullListing, number } = clusterAt(clusters, restoreTimeOf(place), place.clusterNumber);
-  if (clusters.length > 1 && place.clusterNumber === undefined) await observer.warn({ kind: 'one-of-several', number });
-  const source = { ...place, backup, incomplete: incompleteIn(fullListing) };
+export async function readBackup(requestedSource: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
+  const clusters = await listClusters(requestedSource.backup);
+  const {
+    backup,
+    listing: fullListing,
+    number,
+  } = clusterAt(clusters, restoreTimeOf(requestedSource), requestedSource.clusterNumber);
+  if (clusters.length > 1 && requestedSource.clusterNumber === undefined)
+    await observer.warn({ kind: 'one-of-several', number });
+  const source = { ...requestedSource, backup, incomplete: incompleteIn(fullListing) };
+  // If a clone has backed up as the same store, `ofOneWriter` keeps the backup objects (segments) of only one machine.
   const listing = {
     ...fullListing,
     segments: await ofOneWriter(
       backup.target,
       fullListing.segments,
-      restoreTimeOf(place),
+      restoreTimeOf(requestedSource),
       observer,
-      place.withoutStores,
+      requestedSource.withoutStores,
     ),
   };
   let segments = await chosenSegments(source, listing, observer);
@@ -121,9 +127,9 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
       const retired = source.withRetired ? [] : retiredAmong(rows.copies, layout);
-      const undone = undoneAmong(rows.copies, segments, layout);
-      const gone = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
-      if (retired.length + undone.length + gone.length === 0) {
+      const abandonedCopies = undoneAmong(rows.copies, segments, layout);
+      const departedOrLostCopies = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
+      if (retired.length + abandonedCopies.length + departedOrLostCopies.length === 0) {
         const neverCopied = storesOf(layout).filter(
           (name) => !listing.segments.some(({ store }) => storeNameOf(store) === name),
         );
@@ -132,8 +138,8 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
         return withChecks(reading, listing, rows, observer);
       }
       for (const { point } of retired) await observer.warn({ kind: 'store-retired', store: point.store });
-      for (const { point } of undone) await observer.warn({ kind: 'store-undone', store: point.store });
-      for (const { point } of [...undone, ...gone]) leftOut.add(point.store);
+      for (const { point } of abandonedCopies) await observer.warn({ kind: 'store-undone', store: point.store });
+      for (const { point } of [...abandonedCopies, ...departedOrLostCopies]) leftOut.add(point.store);
       if (retired.length > 0) segments = segments.filter(({ store }) => !retirementOf(layout, store));
       await rows.close();
       return undefined;
@@ -146,17 +152,24 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
  * Checks that the requested restore point exists, from the backup's listing and without merging any rows.
  * @throws RestoreRejected if the backup has no such restore point; BackupTargetError
  */
-export async function ensureMoment(place: BackupSource, observer: Observer): Promise<void> {
-  const { backup, listing } = clusterAt(await listClusters(place.backup), restoreTimeOf(place), place.clusterNumber);
-  pointIn(await chosenSegments({ ...place, backup }, listing, observer), place);
+export async function ensureMoment(requestedSource: BackupSource, observer: Observer): Promise<void> {
+  const { backup, listing } = clusterAt(
+    await listClusters(requestedSource.backup),
+    restoreTimeOf(requestedSource),
+    requestedSource.clusterNumber,
+  );
+  pointIn(await chosenSegments({ ...requestedSource, backup }, listing, observer), requestedSource);
 }
 
 /** Adds the layout's stores that were last backed up long ago, if the other stores lack keys without them. */
 async function addOldCopies(reading: BackupReading, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
   const stores = storesOf(await rows.layout());
-  const old = all.filter(({ store }) => stores.includes(store) && !rows.point.some((read) => read.store === store));
-  if (old.length === 0) return;
-  for (const { id } of await rows.namespaces()) if (!(await rows.hasEveryKey(id))) return addCopies(reading, rows, old);
+  const oldCopies = all.filter(
+    ({ store }) => stores.includes(store) && !rows.point.some((read) => read.store === store),
+  );
+  if (oldCopies.length === 0) return;
+  for (const { id } of await rows.namespaces())
+    if (!(await rows.hasEveryKey(id))) return addCopies(reading, rows, oldCopies);
 }
 
 /** Completes the merged rows: removes deleted keys, recovers lost writes, switches to cuts, and records rollbacks. */
@@ -173,6 +186,7 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
   };
   const { backup, segments, allowsMissing, isOneKey } = reading;
   const cutWarnings = await takeFromCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
+  // `went-on`: the cluster continued after losing disks, so some transactions may be restored only in part.
   rows.caveats.push(...cutWarnings.filter((warning) => warning.kind === 'went-on'));
   const rolledBack = [
     ...rolledBackAmong(rows.copies, reading.segments),
@@ -182,8 +196,12 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
   if (rolledBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.sourceOf(id).risks.add(id, 'disks-put-back', rolledBack);
-  const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).risks.leavesOut(id, 'no-cut-before-loss');
-  return [...([...rows.recovered].some(takesLost) ? lossWarnings : []), ...cutWarnings, ...incompleteWarnings(rows)];
+  const usesLostDiskWrites = (id: NamespaceId): boolean => !rows.sourceOf(id).risks.leavesOut(id, 'no-cut-before-loss');
+  return [
+    ...([...rows.recovered].some(usesLostDiskWrites) ? lossWarnings : []),
+    ...cutWarnings,
+    ...incompleteWarnings(rows),
+  ];
 }
 
 const restoreTimeOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
@@ -202,8 +220,10 @@ async function chosenSegments(
   const chosen = segments.filter(
     ({ store }) => !withoutStores.includes(storeNameOf(store)) && !withoutStores.includes(store),
   );
-  const ahead = chosen.findLast(({ atMs }) => atMs > nowMs + AHEAD_MS_MAX);
-  if (ahead) await observer.warn({ kind: 'dated-ahead', store: storeNameOf(ahead.store), atMs: ahead.atMs });
+  const futureSegment = chosen.findLast(({ atMs }) => atMs > nowMs + AHEAD_MS_MAX);
+  if (futureSegment)
+    await observer.warn({ kind: 'dated-ahead', store: storeNameOf(futureSegment.store), atMs: futureSegment.atMs });
+  // Unpack the archives that span the restore time, so that their later segments can be left out.
   return openedAt(backup.target, chosen, restoreTimeOf(source));
 }
 
@@ -212,6 +232,7 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
   const point = pointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
   const firstMs = momentsIn(segments).fromMs ?? undefined;
+  // Other restore points that may work.
   const leads = {
     earlierMs: [],
     laterMs: timesAfter(atMs, segments),
@@ -251,31 +272,37 @@ async function withChecks(
   const { backup, allowsMissing, isOneKey, withoutStores = [] } = source;
   const layout = await rows.layout();
   const stores = storesOf(layout);
+  // `standIns` are the last copies of lost disks whose stores have not been backed up since.
   const complete = [...rows.copies, ...rows.standIns].filter(({ isComplete }) => isComplete);
-  const lacking = stores.filter((store) => !complete.some(({ point }) => point.store === store));
+  const storesWithoutCompleteCopy = stores.filter((store) => !complete.some(({ point }) => point.store === store));
   // An operator who excludes a store has accepted that its keys are missing.
-  const mayLack = allowsMissing || (lacking.length > 0 && lacking.every((store) => withoutStores.includes(store)));
-  const firsts = rows.point.flatMap(({ segments }) => segments.slice(0, 1));
-  const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
+  const acceptsMissingKeys =
+    allowsMissing ||
+    (storesWithoutCompleteCopy.length > 0 && storesWithoutCompleteCopy.every((store) => withoutStores.includes(store)));
+  const firstSegments = rows.point.flatMap(({ segments }) => segments.slice(0, 1));
+  const settings = await Promise.all(firstSegments.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
   const rejectionWithCandidates = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
     new RestoreRejected(
       rejection,
-      candidatesFrom(rows, doubts, listing.segments, rejection.kind === 'not-copied' ? lacking : []),
+      candidatesFrom(rows, doubts, listing.segments, rejection.kind === 'not-copied' ? storesWithoutCompleteCopy : []),
     );
   const check = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
     if (!isHeld(from)) throw new RestoreRejected({ kind: 'never-held', namespace, region: String(region) });
     const hasEveryKey = await rows.hasEveryKey(id);
-    if (!hasEveryKey && !mayLack) {
+    if (!hasEveryKey && !acceptsMissingKeys) {
       const [store] = rows.brokenStores;
       throw rejectionWithCandidates(
-        store ? { kind: 'keys-missing', store, namespace } : { kind: 'not-copied', stores: lacking, namespace },
+        store
+          ? { kind: 'keys-missing', store, namespace }
+          : { kind: 'not-copied', stores: storesWithoutCompleteCopy, namespace },
       );
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
     const all = rows.sourceOf(id).risks.about(id);
+    // `doubts` are the risks that reject a restore. `leftOut` are those that only warn, since their writes are omitted.
     const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && TRANSACTION_RISKS.has(reason)));
     const leftOut = all.filter(({ isLeftOut }) => isLeftOut);
     if (leftOut.length > 0) {
@@ -293,7 +320,9 @@ async function withChecks(
     await observer.warn({ kind: 'in-doubt', namespace, doubts });
     return false;
   };
-  const areTooFew = layout ? lacking.length >= quorumOf(stores.length) : rows.brokenStores.size > 0;
+  const hasTooFewCopies = layout
+    ? storesWithoutCompleteCopy.length >= quorumOf(stores.length)
+    : rows.brokenStores.size > 0;
   const named = async (namespace: string): Promise<BackupNamespace> => {
     const all = await rows.namespaces();
     const wanted = all.find(({ name }) => name === namespace);
@@ -302,12 +331,12 @@ async function withChecks(
     const droppedAtMs = await rows.droppedAtMs(namespace);
     if (droppedAtMs !== undefined)
       throw new RestoreRejected({ ...absent, isDropped: true }, { earlierMs: [droppedAtMs - 1], lostDisks: [] });
-    if (areTooFew && rows.brokenStores.size > 0)
+    if (hasTooFewCopies && rows.brokenStores.size > 0)
       throw rejectionWithCandidates({ kind: 'definition-missing', namespace, stores: [...rows.brokenStores] });
     throw new RestoreRejected(absent);
   };
   const checkAccess = (): void => {
-    if ((areTooFew && !mayLack) || (rows.risks.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
+    if ((hasTooFewCopies && !acceptsMissingKeys) || (rows.risks.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
       throw rejectionWithCandidates({ kind: 'access-in-doubt' });
   };
   return { rows, named, isHeld, check, checkAccess };

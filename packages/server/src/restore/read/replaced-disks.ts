@@ -23,10 +23,10 @@ import { type BackupReading, withMerged } from './merge-copies.ts';
 export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
   // Without claims, a lost write looks like a deleted key.
   if (!rows.copies.every(({ summary }) => summary)) return;
-  const eventual = (await rows.namespaces()).filter(({ definition }) => definition.mode !== 'strong');
+  const eventualNamespaces = (await rows.namespaces()).filter(({ definition }) => definition.mode !== 'strong');
   for (const tail of unreplicatedTails(reading, rows))
     await withMerged(reading, [tail], async (replaced) => {
-      for (const namespace of eventual) await flagUnreplicatedIn(namespace, rows, replaced, tail);
+      for (const namespace of eventualNamespaces) await flagUnreplicatedIn(namespace, rows, replaced, tail);
       await replaced.close();
     }).catch(async (error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
@@ -44,10 +44,10 @@ function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows)
     const [last] = lastPoints(diskSegments, Number.POSITIVE_INFINITY, true);
     if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
     const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
-    const merged = claims.length > 0 ? Math.min(...claims) : 0;
-    // The key-ordered segments of a full copy may contain any sequence up to that of the first restore point.
-    const isInFullCopy = merged < (last.segments.find(({ isEnd }) => isEnd)?.upTo ?? 0);
-    yield { ...last, segments: last.segments.filter(({ upTo }) => isInFullCopy || upTo > merged) };
+    const mergedUpTo = claims.length > 0 ? Math.min(...claims) : 0;
+    // A full backup is written in key order, so any of its segments may have the unmerged writes, and all must be read.
+    const isInFullCopy = mergedUpTo < (last.segments.find(({ isEnd }) => isEnd)?.upTo ?? 0);
+    yield { ...last, segments: last.segments.filter(({ upTo }) => isInFullCopy || upTo > mergedUpTo) };
   }
 }
 
@@ -58,7 +58,7 @@ async function flagUnreplicatedIn(
   disk: StorePoint,
 ): Promise<void> {
   const map = await rows.replicaMap(id);
-  const reported = lossesKnownTo(rows.copies).filter(
+  const reportedLosses = lossesKnownTo(rows.copies).filter(
     (loss) => loss.stores.includes(disk.store) && versionByClock(disk.atMs) < loss.mark && mayHaveLost(loss, id),
   );
   const view = { nowMs: rows.atMs, isLww: definition.conflict === 'lww', decompress };
@@ -69,14 +69,20 @@ async function flagUnreplicatedIn(
     for (const [at, [key, row]] of page.entries()) {
       const replicas = map.of(key);
       // `lost-disks.ts` deals with the losses that the cluster has reported.
-      if (isRegisterBytes(row) || reported.some((loss) => areLostIn(loss, replicas))) continue;
+      if (isRegisterBytes(row) || reportedLosses.some((loss) => areLostIn(loss, replicas))) continue;
       const wasMerged = [...decodeRecord(row).vector].every(([origin, sequence]) =>
         [...replicas.keys()].some((copy) => claimOf(copy, origin) >= sequence),
       );
       if (wasMerged) continue;
       // Values are compared instead of dots, because an earlier restore of the key wrote it under a different dot.
-      const [without, including] = [visibleValues(found[at]), visibleValues(mergedBytes(found[at], row))];
-      if (without.size !== including.size || [...including].some((value) => !without.has(value)))
+      const [restoredValues, valuesWithOldDisk] = [
+        visibleValues(found[at]),
+        visibleValues(mergedBytes(found[at], row)),
+      ];
+      if (
+        restoredValues.size !== valuesWithOldDisk.size ||
+        [...valuesWithOldDisk].some((value) => !restoredValues.has(value))
+      )
         rows.flagRisk('replaced-disk', key, replaced.copies);
     }
   }

@@ -13,6 +13,7 @@ export async function* withOwnOverflow(read: () => AsyncIterable<BackupKey>): As
   const prefixes = new Set<string>();
   for await (const record of read()) {
     if (record.key.startsWith(OVERFLOW_RECORD_PREFIX)) continue;
+    // `past` is what the key remembers of its requests.
     if (hasOverflowed(record.past ?? null, null)) prefixes.add(overflowRecordsOf(xxh3Hashes.text(record.key)));
     yield record;
   }

@@ -80,8 +80,8 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
   }
   // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
   const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
-  const newlyAway = away.filter((place) => !plan.away.includes(place));
-  for (const warning of awayWarnings(wanted, plan.namespaces, newlyAway)) await context.observer.warn(warning);
+  const newlyUnreachable = away.filter((regionOrNode) => !plan.away.includes(regionOrNode));
+  for (const warning of awayWarnings(wanted, plan.namespaces, newlyUnreachable)) await context.observer.warn(warning);
   const added = plan.withAccess ? await retrying(time, () => cluster.addAccess(plan.access)) : { roles: 0, tokens: 0 };
   if (wanted.kind === 'all')
     for (const problem of await cluster.continueBackups())
@@ -129,12 +129,12 @@ async function fill(
 
 /** Returns the namespace that was live before, if there was one and the cluster keeps it. */
 async function swap(name: string, id: string, { cluster, time }: RestoreContext): Promise<RestoredNamespace['former']> {
-  const dropped = async () =>
+  const listDropped = async () =>
     (await retrying(time, () => cluster.droppedNamespaces())).filter((one) => one.name === name);
-  const before = new Set((await dropped()).map((one) => one.id));
+  const previouslyDroppedIds = new Set((await listDropped()).map((one) => one.id));
   await retrying(time, () => cluster.swap(name, id));
   // The swap does not return the namespace that it replaced.
-  return (await dropped()).findLast((one) => !before.has(one.id));
+  return (await listDropped()).findLast((one) => !previouslyDroppedIds.has(one.id));
 }
 
 /** Retries a call after transient failures. Without this, a node restart would waste hours of writing. */

@@ -22,7 +22,7 @@ export async function sendKeys(
   const sum = { written: 0, kept: 0, expired: 0 };
   let postponed = 0;
   const chunks = chunksOf(keys);
-  const stop = await sendChunks(chunks, {
+  const failure = await sendChunks(chunks, {
     async send(records) {
       for (const counts of await sendSplittingIfTooLarge(records, async (part) => [await write(part)])) {
         postponed += counts.postponed ?? 0;
@@ -37,27 +37,29 @@ export async function sendKeys(
     mustFollow: () => false,
   });
   await chunks.return();
-  if (stop) throw stop.error;
+  if (failure) throw failure.error;
   return postponed > 0 ? { ...sum, postponed } : sum;
 }
 
 async function* chunksOf(keys: AsyncIterable<BackupKey>): AsyncGenerator<readonly RestoredRecord[], void, void> {
   let chunk: RestoredRecord[] = [];
   let bytes = 0;
-  const textOf = (part: Uint8Array): string => {
+  const countAndEncode = (part: Uint8Array): string => {
     bytes += part.length;
     return Buffer.from(part).toString('base64');
   };
   for await (const { key, values, past, includes } of keys) {
-    const sent = values.map(({ body, contentType, expiresAtMs }) => ({
-      body: textOf(body ?? new Uint8Array()),
+    const encodedValues = values.map(({ body, contentType, expiresAtMs }) => ({
+      body: countAndEncode(body ?? new Uint8Array()),
       contentType,
       ...(expiresAtMs === null ? {} : { expiresAtMs }),
     }));
+    // `past` is a strong key's memory of earlier requests. `includes` is the version vector of the partial (CRDT)
+    // updates that an eventual key's values already contain.
     chunk.push({
       key,
-      values: sent,
-      ...(past && { past: textOf(encodeRegisterValue(past)) }),
+      values: encodedValues,
+      ...(past && { past: countAndEncode(encodeRegisterValue(past)) }),
       ...(includes && { includes: Object.fromEntries(includes) }),
     });
     if (chunk.length < CHUNK_RECORDS_MAX && bytes < CHUNK_BYTES) continue;
