@@ -9,6 +9,8 @@ import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
  * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A
  * segment's name describes its rows, so listing the names is enough to know what can be restored:
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<end | part | keys | cut.<id>>`
+ * After an `end` segment, the backup has caught up with the store, and after a `part` segment not yet. A `keys` segment
+ * is read in key order, and a `cut` segment is an `end` that belongs to a cut. `SegmentName` describes the other parts.
  * A pack is a tar file of consecutive segments of the kinds `end` and `cut`. It is listed like one long segment:
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
@@ -41,8 +43,9 @@ export interface SegmentName {
    */
   readonly copy: number;
   /**
-   * The layout's epoch when the full backup began. It shows whether the layout has changed since. A layout change can remove records
-   * without leaving tombstones, which incremental segments would miss, so a new full backup is needed once the change is over.
+   * The layout's epoch, a counter that rises with each phase of a layout change, when the full backup began. A layout
+   * change can remove records without leaving tombstones, which incremental segments would miss. So a new full backup
+   * is needed once the layout change is over.
    */
   readonly epoch: number;
   /** The segment has the rows with sequences above `after`, up to `upTo`. */
@@ -53,9 +56,9 @@ export interface SegmentName {
   /** Whether the backup had caught up with the store at the end of this segment, so that the store's state at `atMs` can be restored. */
   readonly isEnd: boolean;
   /**
-   * Set if the segment's rows were read in key order, as at the start of a full backup. Such a segment covers no range of sequences, so its
-   * `upTo` is only a serial number. The backup first covers a range of sequences with the next segment that is read in sequence order: it
-   * then has all rows up to that segment's `upTo`.
+   * Set if the segment's rows were read in key order, as at the start of a full backup. Its `upTo` is then only a
+   * serial number. Later segments are read in sequence order. If the first of those has an `upTo` of 900, the chain
+   * then has all rows up to sequence 900.
    */
   readonly isByKey?: true;
   /**
@@ -129,21 +132,21 @@ export function obsoleteSegments<Segment extends SegmentName>(
   segments: readonly Segment[],
   fromMs: number,
 ): readonly Segment[] {
-  const needed = new Set<string>();
-  const copyOf = ({ store, copy }: SegmentName): string => `${store}/${copy}`;
+  const neededChains = new Set<string>();
+  const chainOf = ({ store, copy }: SegmentName): string => `${store}/${copy}`;
   for (const name of new Set(segments.map(({ store }) => storeNameOf(store)))) {
-    const ofStore = segments.filter(({ store }) => storeNameOf(store) === name);
-    const ends = ofStore.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
-    const first = ends.findLast(({ atMs }) => atMs <= fromMs);
+    const storeSegments = segments.filter(({ store }) => storeNameOf(store) === name);
+    const restorePoints = storeSegments.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
+    const baselinePoint = restorePoints.findLast(({ atMs }) => atMs <= fromMs);
     // The last restore point at or before `fromMs` is needed to restore the state at `fromMs`.
-    if (first) needed.add(copyOf(first));
+    if (baselinePoint) neededChains.add(chainOf(baselinePoint));
     // Keep every backup that has a segment newer than `fromMs`, because a node may still be adding to it. Several backups of one store can
     // grow at once, if nodes share a database but cannot reach each other.
-    for (const segment of ofStore) if (segment.atMs > fromMs) needed.add(copyOf(segment));
+    for (const segment of storeSegments) if (segment.atMs > fromMs) neededChains.add(chainOf(segment));
     // Always keep the store's newest chain.
-    needed.add(copyOf(ofStore.reduce((one, other) => (other.copy > one.copy ? other : one))));
+    neededChains.add(chainOf(storeSegments.reduce((one, other) => (other.copy > one.copy ? other : one))));
   }
-  return segments.filter((segment) => !needed.has(copyOf(segment))).reverse();
+  return segments.filter((segment) => !neededChains.has(chainOf(segment))).reverse();
 }
 
 /**

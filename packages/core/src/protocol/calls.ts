@@ -33,6 +33,9 @@ import {
 /**
  * The remote calls that one node makes to another in a REQUEST message, and their results. Each call is an array whose first
  * field is one of these numbers.
+ *
+ * Each constant in lower case is a *shape*, which validates a value: `whole` is a non-negative integer, `flag` a
+ * boolean, and `text(n)` a string of limited length. `extended` appends optional fields to a tuple.
  */
 
 export const READ = 0;
@@ -134,7 +137,10 @@ export const CHANGE_FIELD = change.field;
 /** Forwards a linearizable read of a register. Result: `consultResult`. */
 const consult = tuple({ kind: only(CONSULT) }, { key: recordKey });
 
-/** Asks a node that shares this node's store for the latest transaction that it knows of. Result: `latestResult`. */
+/**
+ * Asks a node that shares this node's store for the latest database transaction that it knows of. Result:
+ * `latestResult`.
+ */
 const latest = tuple({ kind: only(LATEST) });
 
 /** Asks which of these keys the store has deleted and garbage-collected. Result: `absentResult`. */
@@ -195,7 +201,7 @@ const leaseList = tuple(
   { reader: storeId },
   { run: text(64) },
   { view: text(64) },
-  // The scope `null` covers all keys.
+  // A group's leases cover only the values written by the stores in `scope`, or all values if it is `null`.
   {
     groups: list(
       tuple({ scope: nullable(list(storeName, 4096)) }, { namespaces: list(text<NamespaceId>(200), 100_000) }),
@@ -204,8 +210,8 @@ const leaseList = tuple(
   },
 );
 /**
- * Equivalent to one LEASE call per group of a lease list. The list itself is sent only until the
- * replica has responded to it. Result: `renewLeasesResult`.
+ * Equivalent to one LEASE call per group of a lease list. Once the replica has responded to a list, later calls send
+ * only its `listId`, and `list` is `null`. Result: `renewLeasesResult`.
  */
 const renewLeases = tuple(
   { kind: only(RENEW_LEASES) },
@@ -271,6 +277,7 @@ const transactionStep = tuple(
   { conditionKind: text(16) },
   { conditionVersions: list(whole, 64) },
 );
+/** The key under which a transaction stores its result for retries, and a hash of the request. */
 const sentIdempotencyRecord = tuple({ key: text(1024) }, { id: text(32) });
 export type SentIdempotencyRecord = ValueOf<typeof sentIdempotencyRecord>;
 /** Forwards a transaction. Result: `transactResult`. */
@@ -436,8 +443,10 @@ export const leaseResult = list(nullable(text(64)), 100_000);
  */
 export const renewLeasesResult = nullable(tuple({ answerId: nullable(text(32)) }, { numbers: leaseResult }));
 export const endLeaseResult = storeId;
+/** The result of a CHANGE call, a write of a strong key. */
 export const changeResult = tuple(
   { storeId },
+  // The outcome of the write, such as `changed` or `condition-failed`.
   { verdict: text(32) },
   { version: whole },
   { timeMs: whole },
@@ -451,6 +460,7 @@ export const changeResult = tuple(
   // If nothing was written, the session token that is stored with the existing value.
   { seen: vector },
 );
+/** The result of a CONSULT call: the encoded value of the register, and how many rounds and replicas the read took. */
 export const consultResult = tuple(
   { storeId },
   { value: bytes },
@@ -489,7 +499,9 @@ export const backupResult = list(storeBackup, 100);
 /** What a store has garbage-collected in one namespace: the floor covers all removed registers, and the vector all removed records. */
 export const removalSummary = tuple({ floor }, { vector });
 export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
-/** Since `REMOVAL_SCOPES_SINCE`, the scope of the vector may follow. */
+/**
+ * Since protocol `REMOVAL_SCOPES_SINCE`, a *scope* may follow: the partitions in which each store wrote those records.
+ */
 const scopedSummary = extended(removalSummary, encodedScope) as Shape<
   readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
 >;
@@ -511,6 +523,7 @@ const countedValue = nullable(text(1_000_000));
 /** The subtotals of a counter as a client saw them: one per store, as of one of that store's writes. */
 export const sentTotals = list(tuple({ storeId }, { sequence }, { total: text(64) }), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
+/** The subtotals of the counters in an object's fields. `path` is a digest of the field's path. */
 const sentFieldTotals = list(tuple({ path: whole }, { totals: sentTotals }), 4096);
 /**
  * The parts of a client's context that concern partial updates: the counters that it saw in fields, and which of an
@@ -523,6 +536,7 @@ export type SentFieldContext = ValueOf<typeof sentFieldContext>;
  * writer's new context. The result of a put or delete also carries the totals of fields.
  */
 export const ofCounter = tuple({ value: countedValue }, { totals: nullable(sentTotals) });
+/** `ofCounter`, optionally followed by the subtotals of counters in fields. */
 export const counted = extended(ofCounter, sentFieldTotals) as Shape<
   readonly [...ValueOf<typeof ofCounter>, ValueOf<typeof sentFieldTotals>?]
 >;
@@ -556,15 +570,19 @@ export const editedChangeResult = extended(changeResult, countedValue) as Shape<
 >;
 export type EditedChangeResult = ValueOf<typeof editedChangeResult>;
 
+/** `list` is why the row is reported: 0 if it was written, 1 if it has expired, and 2 if the initial scan found it. */
 const watchedRow = tuple({ list: whole }, { key: recordKey }, { sequence }, { timeMs: whole }, { record: bytes });
 /** A page of changed rows for a watcher. `to` is the position from which to read the next page. */
 export const watchResult = tuple(
+  // Set if the store cannot report every change since the requested position, so the watcher must start over.
   { reset: nullable(text<ResetReason>(16)) },
   { rows: list(watchedRow, 100_000) },
   { to: watchOffset },
   { isComplete: flag },
   { clockMs: whole },
+  // For each other store, a sequence up to which this store had that store's data before it read the page.
   { watermark: vector },
+  // The store's layout epoch, a counter that rises with each phase of a layout change.
   { epoch: whole },
   { waitedMs: whole },
   { stalenessMs: nullable(whole) },
@@ -589,8 +607,8 @@ export const inspectResult = tuple({ value: bytes }, { promisedRound: whole }, {
 export const resolveResult = flag;
 /**
  * The result of a CUT call. The meaning of `remark` depends on the step:
- * - After `prepare`, it is the id of a cut since which the store has not changed. It is `busy` if the store is
- *   unprepared only because its part of the last cut is still waiting for the backup target.
+ * - After `prepare`, it is the id of an earlier cut, if the store has not changed since that cut. It is `busy` if the
+ *   store is unprepared only because its part of the last cut has not reached the backup target yet.
  * - After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces.
  * With the `stored` step, the caller reports that the backup target has the caller's part of the cut. `isDone` then
  * reports whether the target also has the receiver's part.

@@ -7,6 +7,7 @@ import { vectorSince } from './vector-entries.ts';
  * The message in which a store periodically sends its claims (replication watermarks) to a peer. It is a delta, because there can
  * be hundreds of claims and most are unchanged. Once the peer has confirmed an update, it gets only the claims that have changed
  * since. Each claim is identified by its index in the last full list, because a store id takes far more bytes than a sequence.
+ * After the full list [A: 10, B: 20], the changes [1, 25] mean that the claim on B is now 25.
  */
 export interface ClaimUpdate {
   /**
@@ -28,10 +29,10 @@ export class SentClaims {
    * The number of the update in which the list of store ids last changed. A receiver that has confirmed only an earlier update needs the
    * full list again, because deltas refer to store ids by their index.
    */
-  #listedIn = 0;
+  #fullListNumber = 0;
   #claims: VectorEntries = [];
   /** For each claim, the number of the update in which it changed last. */
-  #changedIn: number[] = [];
+  #lastChangeNumbers: number[] = [];
 
   /** Records the store's current claims. Call it before `updateSince`. */
   recordClaims(claims: VersionVector): void {
@@ -39,30 +40,31 @@ export class SentClaims {
     const isSameList = claims.size === this.#claims.length && this.#claims.every(([id]) => claims.has(id));
     if (this.#number === 0 || !isSameList) {
       this.#number = number;
-      this.#listedIn = number;
+      this.#fullListNumber = number;
       this.#claims = [...claims];
-      this.#changedIn = this.#claims.map(() => number);
+      this.#lastChangeNumbers = this.#claims.map(() => number);
       return;
     }
-    this.#claims = this.#claims.map((before, at) => {
-      const [id, sequence] = before;
-      const now = claims.get(id) as Sequence;
-      if (now === sequence) return before;
-      this.#changedIn[at] = number;
+    this.#claims = this.#claims.map((previousEntry, at) => {
+      const [id, sequence] = previousEntry;
+      const currentSequence = claims.get(id) as Sequence;
+      if (currentSequence === sequence) return previousEntry;
+      this.#lastChangeNumbers[at] = number;
       this.#number = number;
-      return [id, now];
+      return [id, currentSequence];
     });
   }
 
-  /** The update for a receiver that has confirmed the update numbered `confirmed`, or 0 if it has confirmed none. */
-  updateSince(confirmed: number): ClaimUpdate {
+  /** The update for a receiver that has confirmed the update numbered `confirmedNumber` (0 for none). */
+  updateSince(confirmedNumber: number): ClaimUpdate {
     const number = this.#number;
     // A number that has not been issued yet confirms an update from an earlier process. No delta would match that receiver's state.
-    if (confirmed < this.#listedIn || confirmed > number) return { number, since: 0, all: this.#claims, changes: [] };
+    if (confirmedNumber < this.#fullListNumber || confirmedNumber > number)
+      return { number, since: 0, all: this.#claims, changes: [] };
     const changes = this.#claims.flatMap(([, sequence], at) =>
-      (this.#changedIn[at] as number) > confirmed ? [at, sequence] : [],
+      (this.#lastChangeNumbers[at] as number) > confirmedNumber ? [at, sequence] : [],
     );
-    return { number, since: confirmed, all: [], changes };
+    return { number, since: confirmedNumber, all: [], changes };
   }
 }
 

@@ -6,8 +6,8 @@ import type { DetailedEdit, SentEdit } from '../record/edits/edit-fields.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Encodes the short form of an edit. This form has no field for a default TTL, so an increment without
- * its own TTL carries the default as its TTL.
+ * Encodes the short form of an edit: [kind, step, min, max, TTL, JSON]. A *touch* is an edit that only sets the TTL.
+ * This form has no field for a default TTL, so an increment without its own TTL carries the default as its TTL.
  */
 function editEntries(edit: Edit): SentEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
@@ -20,21 +20,22 @@ function editEntries(edit: Edit): SentEdit {
 
 /**
  * Encodes an edit with all its options. The tuple has the short form, the edit's own TTL, the default TTL, a touch's
- * expiry time, the object type, and a flag (`needsWhole` for an increment, `create` for a merge). Each TTL is wrapped
- * in a list, which is empty if the TTL is unset, because `null` means no expiry.
+ * expiry time, the object type, and a flag. For an increment, the flag (`needsWhole`) requires an integer. For a
+ * merge, it allows creating the key. Each TTL is wrapped in a list, which is empty if the TTL is unset, because `null`
+ * means no expiry.
  */
 export function detailedEditEntries(edit: Edit): DetailedEdit {
   const listOf = (ttlMs: number | null | undefined) => (ttlMs === undefined ? [] : [ttlMs]);
-  const sent = editEntries(edit);
-  if (edit.kind === 'touch') return [sent, [edit.ttlMs], [], edit.expiresAtMs ?? null, null, false];
+  const shortForm = editEntries(edit);
+  if (edit.kind === 'touch') return [shortForm, [edit.ttlMs], [], edit.expiresAtMs ?? null, null, false];
   const [ownTtl, defaultTtl] = [listOf(edit.ttlMs), listOf(edit.defaultTtlMs)];
-  if (edit.kind === 'increment') return [sent, ownTtl, defaultTtl, null, null, edit.needsWhole === true];
-  return [sent, ownTtl, defaultTtl, null, edit.type ?? null, edit.kind === 'merge' && edit.create === true];
+  if (edit.kind === 'increment') return [shortForm, ownTtl, defaultTtl, null, null, edit.needsWhole === true];
+  return [shortForm, ownTtl, defaultTtl, null, edit.type ?? null, edit.kind === 'merge' && edit.create === true];
 }
 
-export function detailedEditOf([sent, [ttlMs], [defaultTtlMs], expiresAtMs, type, isFlagged]: DetailedEdit): Edit {
-  // For a merge, the `min` position carries `removeWith`.
-  const [kind, by, min, max, , json] = sent;
+export function detailedEditOf([shortForm, [ttlMs], [defaultTtlMs], expiresAtMs, type, isFlagged]: DetailedEdit): Edit {
+  // For a merge, the `min` position carries `removeWith`: the string that removes a field in the patch.
+  const [kind, by, min, max, , json] = shortForm;
   if (kind === 'touch') return { kind, ttlMs: ttlMs ?? null, expiresAtMs: expiresAtMs ?? undefined };
   if (kind === 'merge')
     return {

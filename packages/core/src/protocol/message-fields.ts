@@ -1,7 +1,7 @@
 import type { RecordKey, Sequence, StoreId, StoreName } from '../base/ids.ts';
 import { anything, bytes, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
 
-/** Field shapes shared by several peer messages and calls. */
+/** Shapes (validators) of fields that several peer messages and calls share. `whole` is a non-negative integer. */
 
 /** The index of the kind in every message and call. */
 export const KIND = 0;
@@ -21,7 +21,9 @@ export const rows = list(row, 100_000);
 /** An upper bound on the ballot rounds and the versions of the deleted registers that a store has removed (consensus/paxos/floor.ts). */
 export const floor = tuple({ round: whole }, { version: whole });
 export const requestId = text(128);
+/** Identifies a transaction of a database that several nodes share as their store. */
 export const transactionName = text(128);
+/** An optional field at the end of a message. Receivers ignore unknown tags. */
 export const extraField = tuple({ tag: whole }, { value: anything });
 export const extraFields = list(extraField, 32);
 

@@ -36,7 +36,8 @@ import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. Records are sent as the bytes of
  * `record-codec.ts`. The calls that a REQUEST can carry are in `calls.ts`, and the optional fields that can end any message are in
- * `extra-fields.ts`.
+ * `extra-fields.ts`. Each constant in lower case is a *shape*, which validates a value: `whole` is a non-negative
+ * integer, `flag` a boolean, and `text(n)` a string of limited length.
  */
 
 export const HELLO = 0;
@@ -62,8 +63,8 @@ export const ORIGIN = 19;
 
 /**
  * The hello message: opens the exchange on a connection, and describes the sender's store.
- * The claims (replication watermarks) let the receiver detect that it runs on an old copy of its disk: the sender then claims
- * more of the receiver's writes than the receiver has. In that case the receiver takes a new store id.
+ * The claims (replication watermarks) reveal a rolled-back disk. If the sender has merged the receiver's writes up to
+ * 900, but the receiver's own sequence is only 700, the receiver runs on an old snapshot. It then takes a new store id.
  */
 const hello = tuple(
   { kind: only(HELLO) },
@@ -129,8 +130,8 @@ export const PING_FIELD = ping.field;
 /** The response to a ping. It echoes the wall-clock time that the ping carried. */
 const pong = tuple({ kind: only(PONG) }, { wallMs: whole });
 
-/** A remote call of one of the first `kinds` kinds. */
-const requestOf = (kinds: number) =>
+/** The shape of a remote call, in a protocol version that knows only the first `callKindCount` kinds of call. */
+const requestOf = (callKindCount: number) =>
   tuple(
     { kind: only(REQUEST) },
     // The call id, which the response repeats.
@@ -139,11 +140,11 @@ const requestOf = (kinds: number) =>
     { requestId },
     // The time remaining until the caller's deadline.
     { timeoutMs: whole },
-    { call: oneOfOrLater(allCalls.slice(0, kinds)) as Shape<Call> },
+    { call: oneOfOrLater(allCalls.slice(0, callKindCount)) as Shape<Call> },
   );
 const request = requestOf(allCalls.length);
 export const REQUEST_FIELD = request.field;
-/** The error in the response to a failed call (errors.ts). */
+/** The error in the response to a failed call (errors.ts). `figuresJson` has its structured details. */
 const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson: text(4000) });
 export type Failure = ValueOf<typeof failure>;
 /** The result in the response to a call. Any value passes here: results differ by call, so the caller validates them. */
@@ -190,8 +191,10 @@ const decided = tuple(
 );
 export const DECIDED_FIELD = decided.field;
 
+/** Consecutive published messages of one channel. */
 const publishedRun = tuple(
   { namespace: text<NamespaceId>(200) },
+  // Whether the channel is a shard channel, as in Redis's `SPUBLISH`.
   { isShard: flag },
   // The channel name, encoded as one character per byte.
   { channel: text(1024) },
@@ -275,9 +278,12 @@ const messages = [
 
 /** The shape of all messages that a version of the protocol knows. */
 export function messageOf(version: number): Shape<readonly [number, ...unknown[]]> {
-  const known =
+  // Older versions lack ORIGIN, the last kind of message, and all calls from RENEW_LEASES on.
+  const knownShapes =
     version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN).with(REQUEST, requestOf(RENEW_LEASES)) : messages;
-  return oneOfOrLater(known.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
+  return oneOfOrLater(
+    knownShapes.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
+  );
 }
 
 export const message = messageOf(PROTOCOL_VERSION);
@@ -313,6 +319,6 @@ export function checkMessage(value: unknown): Message {
 }
 
 export function hasExtras(sent: Message): boolean {
-  const known: { readonly length: number } | undefined = messages[sent[KIND]];
-  return known !== undefined && sent.length > known.length;
+  const shape: { readonly length: number } | undefined = messages[sent[KIND]];
+  return shape !== undefined && sent.length > shape.length;
 }

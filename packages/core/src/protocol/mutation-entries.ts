@@ -42,8 +42,14 @@ export function mutationOf(
   kind: 'put' | 'create',
 ): { readonly mutation: Mutation; readonly update: UpdateSteps | undefined } {
   checkCompressed({ body, contentType });
-  const [expiresAtMs, sent, hadValue, isEdit] = extraOf(request, EXTRA.details, sentDetails) ?? [null, [], null, false];
-  const edits = sent.map(detailedEditOf);
+  const [expiresAtMs, encodedEdits, hadValue, isEdit] = extraOf(request, EXTRA.details, sentDetails) ?? [
+    null,
+    [],
+    null,
+    false,
+  ];
+  const edits = encodedEdits.map(detailedEditOf);
+  // With `isEdit`, the first edit is the write itself. `hadValue` is `null` unless the write ends a read-modify-write.
   const edit = isEdit ? edits.shift() : undefined;
   const update = hadValue === null ? undefined : { hadValue, edits };
   if (edit) return { mutation: { kind: 'edit', edit }, update };

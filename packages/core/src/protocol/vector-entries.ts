@@ -24,14 +24,17 @@ export function vectorOf(entries: VectorEntries): VersionVector {
 }
 
 /**
- * Like `vectorOf`, but returns the existing vector `before` if the entries equal it. Pings carry such vectors, so in a cluster with
- * hundreds of stores this avoids allocating a large map for each ping.
+ * Like `vectorOf`, but returns `previousVector` itself if the entries equal it. Pings carry such vectors, so in a
+ * cluster with hundreds of stores this avoids allocating a large map for each ping.
  */
-export function vectorSince(before: VersionVector, entries: VectorEntries): VersionVector {
-  const isSame = entries.length === before.size && entries.every(([store, sequence]) => before.get(store) === sequence);
-  return isSame ? before : vectorOf(entries);
+export function vectorSince(previousVector: VersionVector, entries: VectorEntries): VersionVector {
+  const isSame =
+    entries.length === previousVector.size &&
+    entries.every(([store, sequence]) => previousVector.get(store) === sequence);
+  return isSame ? previousVector : vectorOf(entries);
 }
 
+/** `own` is one further write that the client has seen, which the vector does not cover. */
 export function contextEntries({ vector, own }: Context): ContextEntries {
   return [vectorEntries(vector), own ? [own.store, own.sequence] : null];
 }
@@ -47,26 +50,28 @@ export function totalsEntries(totals: Totals): SentTotals {
 
 /** Decodes the subtotals of a counter from their wire form. Entries whose total is not a number are ignored. */
 export function totalsOf(entries: SentTotals): Totals {
-  const counted = entries.flatMap(([store, sequence, text]) => {
+  const validEntries = entries.flatMap(([store, sequence, text]) => {
     const total = amountOf(text);
     return total === undefined ? [] : [[store, { sequence, total }] as const];
   });
-  return new Map(counted);
+  return new Map(validEntries);
 }
 
 /**
- * A context's `shownAs` identifies which of an object's conflicting values the client replaces. It is a digest, or the
- * constant `BY_DOT`, which may come with a further digest in `version`. One wire field carries both: a `version` is
- * sent with this offset, which puts it above all digests, and implies `BY_DOT`.
+ * A client that was shown several conflicting values of an object may replace just one. Its context's `shownAs` says
+ * which: it is that value's digest, or the constant `BY_DOT` if a dot identifies the value. With `BY_DOT`, a digest in
+ * `version` may select one variant of the value's conflicting fields.
+ * One number on the wire carries both. Below this offset, it is `shownAs`. Otherwise it is the offset plus `version`,
+ * and `shownAs` is `BY_DOT`.
  */
-const VERSIONS_FROM = 2 ** 43;
+const VERSION_OFFSET = 2 ** 43;
 
 /** Encodes the parts of a context that concern partial updates of fields. Returns `undefined` if there are none. */
 export function fieldContextEntries({ fieldTotals, shownAs, version }: Context): SentFieldContext | undefined {
   if (!fieldTotals && shownAs === undefined) return undefined;
   return [
     fieldTotals ? [...fieldTotals].map(([path, totals]) => [path, totalsEntries(totals)]) : null,
-    version === undefined ? (shownAs ?? null) : VERSIONS_FROM + version,
+    version === undefined ? (shownAs ?? null) : VERSION_OFFSET + version,
   ];
 }
 
@@ -75,7 +80,7 @@ export function fieldContextOf([fields, shownAs]: SentFieldContext): Pick<
   'fieldTotals' | 'shownAs' | 'version'
 > {
   const fieldTotals = fields ? new Map(fields.map(([path, totals]) => [path, totalsOf(totals)])) : undefined;
-  if (shownAs && shownAs >= VERSIONS_FROM) return { fieldTotals, shownAs: BY_DOT, version: shownAs - VERSIONS_FROM };
+  if (shownAs && shownAs >= VERSION_OFFSET) return { fieldTotals, shownAs: BY_DOT, version: shownAs - VERSION_OFFSET };
   return { fieldTotals, shownAs: shownAs ?? undefined };
 }
 

@@ -47,10 +47,15 @@ const ACCEPTED = 1;
 const ACCEPTED_AND_COMMITTED = 2;
 /** Two proposals follow: the accepted one, and an earlier one that is known to be chosen. */
 const ACCEPTED_ABOVE_COMMITTED = 3;
-/** *Hearsay* is an accepted proposal that a replacement disk copied from other replicas. It is not a vote. */
+/**
+ * Like `ACCEPTED` and `ACCEPTED_ABOVE_COMMITTED`, but this store never voted for the proposal: it replaced a lost disk,
+ * and copied the proposal from other replicas. Such a proposal is called *hearsay*.
+ */
 const HEARSAY = 4;
 const HEARSAY_ABOVE_COMMITTED = 5;
-/** Followed by the ballot of a chosen value that this replica may have missed (`RegisterState.missed`). */
+/**
+ * Followed by `missed`: the ballot of a chosen value that another replica has reported, and that this replica may lack.
+ */
 const NOTHING_ACCEPTED_BUT_MISSED = 6;
 
 const writer = new ByteWriter();
@@ -66,7 +71,7 @@ export function isSettledRegister(bytes: Uint8Array): boolean {
 }
 
 /**
- * Whether the last accepted value marks the key as absent (`isAbsent`). Reads only the start of the
+ * Whether the last accepted value is `null`, or a tombstone without markers. Reads only the start of the
  * row, because listings call this for every row that they scan.
  * @throws MalformedBytes
  */
@@ -103,6 +108,7 @@ const addResultSize: RequestFold = (sum, _hasIdempotencyKey, _timeMs, resultByte
 export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
   const reader = readerOfAccepted(bytes);
   if (!reader || !isTransactedNext(reader)) return undefined;
+  // If an intent writes the key, skip to the value that it would commit.
   passToIntended(reader);
   // An idempotency record has no body, but stores the result of its transaction.
   return hasBodyNext(reader)
@@ -321,10 +327,10 @@ function readMissed(reader: ByteReader, promised: Ballot): Ballot {
 
 function readProposal<Value>(
   reader: ByteReader,
-  before: Ballot,
+  previousBallot: Ballot,
   read: (reader: ByteReader) => Value,
 ): ProposalOf<Value> {
-  const ballot = readBallot(reader, before.proposer);
+  const ballot = readBallot(reader, previousBallot.proposer);
   if (ballot.round === 0) throw new MalformedBytes('a proposal has no ballot');
   return { ballot, value: read(reader) };
 }
@@ -345,6 +351,7 @@ export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
   const atAccepted = readerOfAccepted(bytes);
   const fromMs = deadFromMsOf(bytes, atAccepted);
   if (fromMs !== 0 || !atAccepted) return fromMs;
+  // There is no value (`fromMs` is 0). The row still stores the results of recent writes and their idempotency keys.
   return Math.max(keptUntilMs(clientWritesNext(atAccepted)), foldRequests(atAccepted, extendedForRetries));
 }
 

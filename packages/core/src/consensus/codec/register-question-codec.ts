@@ -22,6 +22,8 @@ const HAS_NEXT = 8;
 const HAS_CHOSEN = 16;
 /**
  * Marks an *offer*: a combined prepare and accept. Its *base* is the proposal from which the new value was computed.
+ * Two assumptions of the proposer follow, which the replica checks: the highest version of any deleted and removed
+ * register (`floorVersion`), and a time that has already passed (`pastMs`).
  * The base's ballot is not written again, because it is the message's `chosen` ballot.
  */
 const HAS_BASE = 32;
@@ -47,16 +49,16 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
   let proposer = '';
   for (const question of questions) {
     const isAccept = question.kind === 'accept';
-    const isSame = question.members === members;
+    const hasSameMembers = question.members === members;
     writer.uint8(
       KINDS[question.kind] |
-        (isSame ? SAME_MEMBERS : 0) |
+        (hasSameMembers ? SAME_MEMBERS : 0) |
         (isAccept && question.next ? HAS_NEXT : 0) |
         (isAccept && question.chosen ? HAS_CHOSEN : 0) |
         (isAccept && question.base ? HAS_BASE : 0) |
         (isAccept && question.baseHome !== undefined ? HAS_BASE_HOME : 0),
     );
-    if (!isSame) {
+    if (!hasSameMembers) {
       members = question.members;
       writeMembers(members);
     }
@@ -100,7 +102,7 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
   const reader = new ByteReader(bytes);
   const questions: Question[] = [];
   let members = NO_MEMBERS;
-  let last: Ballot = ZERO_BALLOT;
+  let previousBallot: Ballot = ZERO_BALLOT;
   for (let left = count; left > 0; left--) {
     const flags = reader.uint8();
     const kind = flags & KIND_MASK;
@@ -111,16 +113,16 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
       questions.push({ kind: 'query', members });
       continue;
     }
-    const ballot = readNonZeroBallot(reader, last);
-    last = ballot;
+    const ballot = readNonZeroBallot(reader, previousBallot);
+    previousBallot = ballot;
     if (kind === PREPARE) {
       questions.push({ kind: 'prepare', ballot, members });
       continue;
     }
-    const next = flags & HAS_NEXT ? readNonZeroBallot(reader, last) : null;
-    last = next ?? last;
-    const chosen = flags & HAS_CHOSEN ? readNonZeroBallot(reader, last) : null;
-    last = chosen ?? last;
+    const next = flags & HAS_NEXT ? readNonZeroBallot(reader, previousBallot) : null;
+    previousBallot = next ?? previousBallot;
+    const chosen = flags & HAS_CHOSEN ? readNonZeroBallot(reader, previousBallot) : null;
+    previousBallot = chosen ?? previousBallot;
     const base =
       flags & HAS_BASE ? { ballot: chosen, floorVersion: reader.varint(), pastMs: reader.varint() } : undefined;
     const baseHome = flags & HAS_BASE_HOME ? (reader.shortText() as StoreName) || null : undefined;
@@ -130,8 +132,8 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
   return questions;
 }
 
-function readNonZeroBallot(reader: ByteReader, before: Ballot): Ballot {
-  const ballot = readBallot(reader, before.proposer);
+function readNonZeroBallot(reader: ByteReader, previousBallot: Ballot): Ballot {
+  const ballot = readBallot(reader, previousBallot.proposer);
   if (ballot.round === 0) throw new MalformedBytes('a question has no ballot');
   return ballot;
 }

@@ -10,7 +10,7 @@ import { readEncodedValue, writeValue } from './register-value-codec.ts';
  * that a reply has in common with its question or with the previous reply is left out.
  */
 
-/** The reply to a prepare or a query: the replica's state of the register. */
+/** The reply to a prepare (`promised`) or to a query (`held`). Both report the replica's state of the register. */
 const HOLDING = 0;
 const ACCEPTED = 1;
 /**
@@ -45,31 +45,31 @@ export function encodeReplies(
 ): Uint8Array {
   let proposer = '';
   let wallMs = -1;
-  const ballot = (of: Ballot): void => {
-    writeBallot(writer, of, proposer);
-    if (of.round > 0) proposer = of.proposer;
+  const appendBallot = (ballot: Ballot): void => {
+    writeBallot(writer, ballot, proposer);
+    if (ballot.round > 0) proposer = ballot.proposer;
   };
-  const holding = ({ accepted, isHearsay, committed, wallMs: clockMs }: Holding, promised: Ballot): void => {
+  const appendState = ({ accepted, isHearsay, committed, wallMs: clockMs }: Holding, promised: Ballot): void => {
     const clock = Math.max(0, Math.floor(clockMs));
-    const isSame = committed !== null && sameBallot(accepted?.ballot, committed);
+    const isAcceptedChosen = committed !== null && sameBallot(accepted?.ballot, committed);
     writer.uint8(
       HOLDING |
         (accepted ? HAS_ACCEPTED : 0) |
         (isHearsay ? IS_HEARSAY : 0) |
-        (committed === null ? 0 : isSame ? SAME_COMMITTED : HAS_COMMITTED) |
+        (committed === null ? 0 : isAcceptedChosen ? SAME_COMMITTED : HAS_COMMITTED) |
         (clock === wallMs ? SAME_CLOCK : 0),
     );
     if (clock !== wallMs) writer.varint(clock);
     wallMs = clock;
-    ballot(promised);
-    if (accepted) ballot(accepted.ballot);
-    if (committed && !isSame) ballot(committed);
+    appendBallot(promised);
+    if (accepted) appendBallot(accepted.ballot);
+    if (committed && !isAcceptedChosen) appendBallot(committed);
     if (accepted) writeValue(writer, accepted.value);
   };
   questions.forEach((question, at) => {
     const reply = replies[at];
-    if (reply?.kind === 'held') holding(reply, reply.promised);
-    else if (reply?.kind === 'promised') holding(reply, reply.ballot);
+    if (reply?.kind === 'held') appendState(reply, reply.promised);
+    else if (reply?.kind === 'promised') appendState(reply, reply.ballot);
     else if (reply === undefined) writer.uint8(NO_REPLY);
     else if (reply.kind === 'stale-member') {
       writer.uint8(STALE_MEMBER);
@@ -78,7 +78,7 @@ export function encodeReplies(
     } else {
       const isAsAsked = reply.kind === 'accepted' && sameBallot(requestedPromise(question), reply.promised);
       writer.uint8(reply.kind === 'refused' ? REJECTED : isAsAsked ? ACCEPTED_AS_ASKED : ACCEPTED);
-      if (!isAsAsked) ballot(reply.promised);
+      if (!isAsAsked) appendBallot(reply.promised);
     }
   });
   return writer.take();
@@ -106,7 +106,8 @@ function requestedPromise(question: Question): Ballot | null {
 class ReplyReader {
   readonly #reader: ByteReader;
   /** The last non-zero ballot read. The next ballot omits its proposer id if that is the same. */
-  #last: Ballot = ZERO_BALLOT;
+  #lastBallot: Ballot = ZERO_BALLOT;
+  /** The replica's clock in the last `HOLDING` reply, or -1 before the first. */
   #wallMs = -1;
 
   constructor(bytes: Uint8Array) {
@@ -137,8 +138,8 @@ class ReplyReader {
   }
 
   #holding(flags: number, { kind }: Question): PaxosReply {
-    const isSame = (flags & SAME_COMMITTED) !== 0;
-    if (isSame && (!(flags & HAS_ACCEPTED) || flags & HAS_COMMITTED))
+    const isAcceptedChosen = (flags & SAME_COMMITTED) !== 0;
+    if (isAcceptedChosen && (!(flags & HAS_ACCEPTED) || flags & HAS_COMMITTED))
       throw new MalformedBytes('a reply has a committed ballot without an accepted one, or twice');
     if (!(flags & SAME_CLOCK)) this.#wallMs = this.#reader.varint();
     if (this.#wallMs < 0) throw new MalformedBytes('a reply has no clock');
@@ -146,15 +147,15 @@ class ReplyReader {
     const isHearsay = (flags & IS_HEARSAY) !== 0;
     const promised = this.#ballot();
     const ballot = flags & HAS_ACCEPTED ? this.#ballot() : undefined;
-    const committed = isSame && ballot ? ballot : flags & HAS_COMMITTED ? this.#ballot() : null;
+    const committed = isAcceptedChosen && ballot ? ballot : flags & HAS_COMMITTED ? this.#ballot() : null;
     const accepted = ballot && { ballot, value: readEncodedValue(this.#reader) };
     if (kind === 'query') return { kind: 'held', accepted, isHearsay, promised, committed, wallMs };
     return { kind: 'promised', ballot: promised, accepted, isHearsay, committed, wallMs };
   }
 
   #ballot(): Ballot {
-    const ballot = readBallot(this.#reader, this.#last.proposer);
-    if (ballot.round > 0) this.#last = ballot;
+    const ballot = readBallot(this.#reader, this.#lastBallot.proposer);
+    if (ballot.round > 0) this.#lastBallot = ballot;
     return ballot;
   }
 }

@@ -16,6 +16,7 @@ import { beginsWithIntent, readMarkers, skipMarkers, skipToIntended, writeMarker
  * requests lack the id of the proposing store. Such values can still be read.
  */
 
+/** The first byte of `null`, the value of a register that was never written. Other values set the bit `VALUE`. */
 const VALUE_NONE = 0;
 const VALUE = 1;
 const FLAG_TOMBSTONE = 2;
@@ -50,7 +51,7 @@ const REQUEST_EXISTED = 2;
  * A value lists recent write requests, to recognize retries. This flag marks the request that wrote the value itself. That request's
  * version, time, expiry and writer equal those of the value, so they are not encoded again.
  */
-const REQUEST_OF_VALUE = 4;
+const REQUEST_WROTE_VALUE = 4;
 const REQUEST_EXPIRES = 8;
 const REQUEST_WRITER = 16;
 /** Set if the request was an increment, whose result follows its id. */
@@ -58,11 +59,11 @@ const REQUEST_COUNTED = 32;
 /** Set in the idempotency record of a transaction, whose results follow the id. */
 const REQUEST_HAS_RESULT = 64;
 /** The flags for a request's own expiry and writer. The request that wrote the current value must not have them: it uses the value's. */
-const REQUEST_NOT_OF_VALUE = REQUEST_EXPIRES | REQUEST_WRITER;
+const EARLIER_REQUEST_FLAGS = REQUEST_EXPIRES | REQUEST_WRITER;
 const REQUEST_FLAGS =
   REQUEST_HAS_KEY |
   REQUEST_EXISTED |
-  REQUEST_OF_VALUE |
+  REQUEST_WROTE_VALUE |
   REQUEST_EXPIRES |
   REQUEST_WRITER |
   REQUEST_COUNTED |
@@ -71,9 +72,9 @@ const REQUEST_FLAGS =
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
 /** The maximum length of a value's request list, counting requests with and without an idempotency key. */
-const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
+const REQUEST_LIST_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 /** Scratch space for `skipRequests`: a hash table of the ids skipped so far, with two slots per request. */
-const skippedIds = new Int32Array(2 * LISTED_MAX);
+const skippedIds = new Int32Array(2 * REQUEST_LIST_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
 type ReadableValue = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
@@ -185,26 +186,26 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
   }
   if (flags & FLAG_REQUESTS) writeRequests(writer, value);
   if (body !== null) writer.blob(body);
-  if (flags & FLAG_MARKERS) writeMarkers(writer, markers as Markers, writeNext);
+  if (flags & FLAG_MARKERS) writeMarkers(writer, markers as Markers, writeIntentValue);
 }
 
 /** Writes the value inside an intent, which replaces the key's value if the transaction commits. */
-function writeNext(writer: ByteWriter, next: RegisterValue): void {
+function writeIntentValue(writer: ByteWriter, next: RegisterValue): void {
   if (next.markers) writer.reject('the value in an intent has markers');
   writeValue(writer, next);
 }
 
-function readNext(reader: ByteReader): RegisterValue {
-  checkKindOfNext(reader);
+function readIntentValue(reader: ByteReader): RegisterValue {
+  checkKindOfIntentValue(reader);
   return readValue(reader) as RegisterValue;
 }
 
-function skipNext(reader: ByteReader): void {
-  checkKindOfNext(reader);
+function skipIntentValue(reader: ByteReader): void {
+  checkKindOfIntentValue(reader);
   skipOrReadValue(reader);
 }
 
-function checkKindOfNext(reader: ByteReader): void {
+function checkKindOfIntentValue(reader: ByteReader): void {
   const flags = reader.peek();
   if (flags === VALUE_NONE || flags >= FLAG_MARKERS)
     throw new MalformedBytes('the value in an intent has an unknown kind');
@@ -214,7 +215,9 @@ function isKnownKind(flags: number): boolean {
   return (flags & VALUE) !== 0 && (flags & (FLAG_MARKERS | FLAG_TRANSACTED)) !== FLAG_MARKERS;
 }
 
-/** Every value has a version and a writer, except for the placeholder tombstone that represents a missing value (`blank`). */
+/**
+ * Every value has a version and a writer, except for the placeholder tombstone that a transaction stores for a new key.
+ */
 function hasValidIdentity(flags: number, version: number, hasWriter: boolean): boolean {
   if (hasWriter) return version > 0;
   return (flags & ~FLAG_MARKERS) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
@@ -222,44 +225,44 @@ function hasValidIdentity(flags: number, version: number, hasWriter: boolean): b
 
 function writeRequests(writer: ByteWriter, value: RegisterValue): void {
   const { requests } = value;
-  const wrong = problemOfRequests(value);
-  if (wrong) writer.reject(wrong);
+  const problem = problemOfRequests(value);
+  if (problem) writer.reject(problem);
   writer.varint(requests.length);
-  let writerBefore = value.writer;
+  let previousWriter = value.writer;
   for (const request of requests) {
     const { id, hasIdempotencyKey, version, timeMs, expiresAtMs, existed, writer: requestsWriter, counter } = request;
-    const isOfValue = version === value.version;
+    const wroteValue = version === value.version;
     writer.uint8(
       (hasIdempotencyKey ? REQUEST_HAS_KEY : 0) |
         (existed ? REQUEST_EXISTED : 0) |
-        (isOfValue ? REQUEST_OF_VALUE : 0) |
-        (isOfValue || expiresAtMs === null ? 0 : REQUEST_EXPIRES) |
-        (isOfValue || requestsWriter === null ? 0 : REQUEST_WRITER) |
+        (wroteValue ? REQUEST_WROTE_VALUE : 0) |
+        (wroteValue || expiresAtMs === null ? 0 : REQUEST_EXPIRES) |
+        (wroteValue || requestsWriter === null ? 0 : REQUEST_WRITER) |
         (counter === undefined ? 0 : REQUEST_COUNTED) |
         (request.answer ? REQUEST_HAS_RESULT : 0),
     );
     writer.shortText(id);
     if (counter !== undefined) writer.shortText(counter);
     if (request.answer) writer.blob(request.answer);
-    if (isOfValue) continue;
+    if (wroteValue) continue;
     writer.varint(version);
     writeTime(writer, timeMs);
     if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
     if (requestsWriter === null) continue;
     // Most requests were proposed by the same store as the previous request. That store is then written as an empty string.
-    writer.shortText(requestsWriter === writerBefore ? '' : requestsWriter);
-    writerBefore = requestsWriter;
+    writer.shortText(requestsWriter === previousWriter ? '' : requestsWriter);
+    previousWriter = requestsWriter;
   }
 }
 
 /** Returns the reason why a value's list of recently applied requests is invalid, or `undefined` if it is valid. */
 function problemOfRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
-  if (requests.length > LISTED_MAX) return 'a value has too many requests';
-  let last = 0;
+  if (requests.length > REQUEST_LIST_MAX) return 'a value has too many requests';
+  let previousVersion = 0;
   for (const request of requests) {
     const { id } = request;
     if (id === '' || id.length > REQUEST_ID_LENGTH_MAX) return 'the id of a request is empty or too long';
-    if (request.version <= last || request.version > version) return 'the requests are not sorted';
+    if (request.version <= previousVersion || request.version > version) return 'the requests are not sorted';
     if (request.version === version && (request.timeMs !== timeMs || request.expiresAtMs !== expiresAtMs))
       return 'the request of a value has another time or expiry';
     if (request.writer === '' || (request.writer !== null && !request.hasIdempotencyKey))
@@ -268,7 +271,7 @@ function problemOfRequests({ requests, version, writer, timeMs, expiresAtMs }: R
       return 'a request has an invalid counter';
     if (request.version === version && request.hasIdempotencyKey && request.writer !== writer)
       return 'the request of a value has another writer';
-    last = request.version;
+    previousVersion = request.version;
   }
   return hasDuplicateIds(requests) ? 'two requests have the same id' : undefined;
 }
@@ -277,7 +280,8 @@ function hasDuplicateIds(requests: readonly AppliedRequest[]): boolean {
   if (requests.length > FEW_REQUESTS) return new Set(requests.map(({ id }) => id)).size < requests.length;
   for (let at = 1; at < requests.length; at++) {
     const { id } = requests[at] as AppliedRequest;
-    for (let before = 0; before < at; before++) if ((requests[before] as AppliedRequest).id === id) return true;
+    for (let earlierAt = 0; earlierAt < at; earlierAt++)
+      if ((requests[earlierAt] as AppliedRequest).id === id) return true;
   }
   return false;
 }
@@ -303,31 +307,31 @@ export function readValue(reader: ByteReader): RegisterValue | null {
     clientWrites,
   };
   checkCompressed(value);
-  const wrong = flags & FLAG_REQUESTS ? problemOfRequests(value) : undefined;
-  if (wrong) throw new MalformedBytes(wrong);
+  const problem = flags & FLAG_REQUESTS ? problemOfRequests(value) : undefined;
+  if (problem) throw new MalformedBytes(problem);
   if (!(flags & FLAG_TRANSACTED)) return value;
-  return withMarkers(value, flags & FLAG_MARKERS ? readMarkers(reader, readNext) : NO_MARKERS);
+  return withMarkers(value, flags & FLAG_MARKERS ? readMarkers(reader, readIntentValue) : NO_MARKERS);
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
 export function readReadableValue(reader: ByteReader): ReadableValue {
   const flags = reader.uint8();
   const { version, writer, timeMs, contentType, expiresAtMs, session } = readHead(reader, flags);
-  if (flags & FLAG_REQUESTS) passRequests(reader);
+  if (flags & FLAG_REQUESTS) skipRequestsUnchecked(reader);
   return { version, writer, timeMs, body: readBody(reader, flags), contentType, expiresAtMs, session };
 }
 
 /** Advances the reader from the start of a value to its markers, without validating the bytes. */
-function passToMarkers(reader: ByteReader): void {
+function advanceToMarkers(reader: ByteReader): void {
   const flags = reader.uint8();
-  passToSession(reader, flags);
+  advanceToSession(reader, flags);
   if (flags & FLAG_SESSION) readVector(reader);
-  if (flags & FLAG_REQUESTS) passRequests(reader);
+  if (flags & FLAG_REQUESTS) skipRequestsUnchecked(reader);
   if (!(flags & FLAG_TOMBSTONE)) reader.skipBlob();
 }
 
 /** Skips to the session token, and returns the value's timestamp. */
-function passToSession(reader: ByteReader, flags: number): number {
+function advanceToSession(reader: ByteReader, flags: number): number {
   reader.varint(); // version
   reader.skipTextUnchecked(); // writer
   const timeMs = reader.varint();
@@ -377,7 +381,7 @@ export function hasMarkersNext(reader: ByteReader): boolean {
 /** Whether the next value has an intent. Does not decode its markers. @throws MalformedBytes */
 export function hasIntentNext(reader: ByteReader): boolean {
   if (!hasMarkersNext(reader)) return false;
-  passToMarkers(reader);
+  advanceToMarkers(reader);
   return beginsWithIntent(reader);
 }
 
@@ -388,7 +392,7 @@ export function hasIntentNext(reader: ByteReader): boolean {
 export function passToIntended(reader: ByteReader): void {
   if (!hasMarkersNext(reader)) return;
   const from = reader.at;
-  passToMarkers(reader);
+  advanceToMarkers(reader);
   if (!skipToIntended(reader)) reader.rewind(from);
 }
 
@@ -432,7 +436,7 @@ export function isNonExpiringNext(reader: ByteReader): boolean {
 export function addSessionOfValue(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
   const flags = reader.uint8();
   if (!(flags & FLAG_SESSION)) return;
-  passToSession(reader, flags);
+  advanceToSession(reader, flags);
   addVector(seen, reader);
 }
 
@@ -462,36 +466,38 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
     return readValue(reader) as RegisterValue;
   }
   if (!(flags & FLAG_TOMBSTONE)) reader.skipBlob();
-  if (flags & FLAG_MARKERS) skipMarkers(reader, skipNext);
+  if (flags & FLAG_MARKERS) skipMarkers(reader, skipIntentValue);
   return undefined;
 }
 
 /**
  * Validates and skips a value's list of recent requests without decoding it. Strings are compared by hash, and `writerHash` is
- * the hash of the value's writer. Returns `false` if the list may be invalid. The caller must then rewind and use `readRequests`.
+ * the hash of the value's writer. An empty string has the hash 0. Returns `false` if the list may be invalid. The
+ * caller must then rewind and use `readRequests`.
  * @throws MalformedBytes
  */
 function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {
   if (consumeClientWritesTag(reader)) reader.skipBlob();
   const count = reader.varint();
-  if (count === 0 || count > LISTED_MAX || writerHash === 0) return false;
+  if (count === 0 || count > REQUEST_LIST_MAX || writerHash === 0) return false;
   for (let slot = 0; slot < 2 * count; slot++) skippedIds[slot] = 0;
-  for (let left = count, last = 0, writerBefore = writerHash; left > 0; left--) {
+  for (let left = count, previousVersion = 0, previousWriter = writerHash; left > 0; left--) {
     const flags = reader.uint8();
-    const isOfValue = (flags & REQUEST_OF_VALUE) !== 0;
-    if (flags > REQUEST_FLAGS || (isOfValue && flags & REQUEST_NOT_OF_VALUE)) return false;
+    const wroteValue = (flags & REQUEST_WROTE_VALUE) !== 0;
+    if (flags > REQUEST_FLAGS || (wroteValue && flags & EARLIER_REQUEST_FLAGS)) return false;
     if (flags & (REQUEST_WRITER | REQUEST_COUNTED) && !(flags & REQUEST_HAS_KEY)) return false;
     if (!skipId(reader, 2 * count) || (flags & REQUEST_COUNTED && reader.skipText() === 0)) return false;
     if (flags & REQUEST_HAS_RESULT) reader.skipBlob();
-    const version = isOfValue ? valuesVersion : reader.varint();
-    if (version <= last || version > valuesVersion || (version === valuesVersion && !isOfValue)) return false;
-    last = version;
-    if (isOfValue) continue;
+    const version = wroteValue ? valuesVersion : reader.varint();
+    if (version <= previousVersion || version > valuesVersion || (version === valuesVersion && !wroteValue))
+      return false;
+    previousVersion = version;
+    if (wroteValue) continue;
     readTime(reader);
     if (flags & REQUEST_EXPIRES) readTime(reader);
     const writer = flags & REQUEST_WRITER ? reader.hashText() : 0;
-    if (writer === writerBefore) return false;
-    writerBefore = writer || writerBefore;
+    if (writer === previousWriter) return false;
+    previousWriter = writer || previousWriter;
   }
   return true;
 }
@@ -519,9 +525,9 @@ export type RequestFold = (
 export function foldRequests(reader: ByteReader, fold: RequestFold): number {
   const flags = reader.uint8();
   if (!(flags & FLAG_REQUESTS)) return 0;
-  const timeMs = passToSession(reader, flags);
+  const timeMs = advanceToSession(reader, flags);
   if (flags & FLAG_SESSION) readVector(reader);
-  return passRequests(reader, fold, timeMs);
+  return skipRequestsUnchecked(reader, fold, timeMs);
 }
 
 /** The `clientWrites` of the next value. Does not move the reader. @throws MalformedBytes */
@@ -529,7 +535,7 @@ export function clientWritesNext(reader: ByteReader): Uint8Array | undefined {
   if (!(reader.peek() & FLAG_REQUESTS)) return undefined;
   const from = reader.at;
   const flags = reader.uint8();
-  passToSession(reader, flags);
+  advanceToSession(reader, flags);
   if (flags & FLAG_SESSION) readVector(reader);
   const clientWrites = consumeClientWritesTag(reader) ? reader.blob() : undefined;
   reader.rewind(from);
@@ -543,7 +549,7 @@ function consumeClientWritesTag(reader: ByteReader): boolean {
 }
 
 /** Skips a list of requests without checking it. Returns the total of `fold`, if that is given. */
-function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0): number {
+function skipRequestsUnchecked(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0): number {
   if (consumeClientWritesTag(reader)) reader.skipBlob();
   let total = 0;
   for (let left = reader.count(); left > 0; left--) {
@@ -552,7 +558,7 @@ function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0):
     if (flags & REQUEST_COUNTED) reader.skipTextUnchecked();
     const resultBytes = flags & REQUEST_HAS_RESULT ? reader.skipBlob() : undefined;
     let timeMs = valuesTimeMs;
-    if (!(flags & REQUEST_OF_VALUE)) {
+    if (!(flags & REQUEST_WROTE_VALUE)) {
       reader.varint(); // version
       timeMs = reader.varint();
       if (flags & REQUEST_EXPIRES) reader.varint();
@@ -568,20 +574,20 @@ function readRequests(
   value: Pick<RegisterValue, 'version' | 'writer' | 'timeMs' | 'expiresAtMs'>,
 ): readonly AppliedRequest[] {
   const count = reader.count();
-  if (count > LISTED_MAX) throw new MalformedBytes('a value has too many requests');
+  if (count > REQUEST_LIST_MAX) throw new MalformedBytes('a value has too many requests');
   const requests = new Array<AppliedRequest>(count);
-  let writerBefore = value.writer;
+  let previousWriter = value.writer;
   for (let at = 0; at < count; at++) {
     const flags = reader.uint8();
-    const isOfValue = (flags & REQUEST_OF_VALUE) !== 0;
-    if (flags > REQUEST_FLAGS || (isOfValue && flags & REQUEST_NOT_OF_VALUE))
+    const wroteValue = (flags & REQUEST_WROTE_VALUE) !== 0;
+    if (flags > REQUEST_FLAGS || (wroteValue && flags & EARLIER_REQUEST_FLAGS))
       throw new MalformedBytes('a request has an unknown kind');
     const id = reader.shortText();
     const hasIdempotencyKey = (flags & REQUEST_HAS_KEY) !== 0;
     const existed = (flags & REQUEST_EXISTED) !== 0;
     const counter = flags & REQUEST_COUNTED ? reader.shortText() : undefined;
     const encodedResults = flags & REQUEST_HAS_RESULT ? reader.blob() : undefined;
-    if (isOfValue) {
+    if (wroteValue) {
       const { version, timeMs, expiresAtMs } = value;
       requests[at] = {
         id,
@@ -600,8 +606,8 @@ function readRequests(
     if (version === value.version) throw new MalformedBytes('a request repeats the version of its value');
     const timeMs = readTime(reader);
     const expiresAtMs = flags & REQUEST_EXPIRES ? readTime(reader) : null;
-    const writer = flags & REQUEST_WRITER ? readWriter(reader, writerBefore) : null;
-    writerBefore = writer ?? writerBefore;
+    const writer = flags & REQUEST_WRITER ? readWriter(reader, previousWriter) : null;
+    previousWriter = writer ?? previousWriter;
     requests[at] = {
       id,
       hasIdempotencyKey,
@@ -617,9 +623,9 @@ function readRequests(
   return requests;
 }
 
-/** Reads the id of the store that proposed a request. An empty string means the same store as `before`. */
-function readWriter(reader: ByteReader, before: StoreId): StoreId {
+/** Reads the id of the store that proposed a request. An empty string means the same store as `previousWriter`. */
+function readWriter(reader: ByteReader, previousWriter: StoreId): StoreId {
   const text = reader.shortText();
-  if (text === before) throw new MalformedBytes('a request repeats the writer before');
-  return text === '' ? before : (text as StoreId);
+  if (text === previousWriter) throw new MalformedBytes('a request repeats the writer before');
+  return text === '' ? previousWriter : (text as StoreId);
 }

@@ -3,6 +3,7 @@
 //
 // A state of `undefined` means that this store has no row for the register. The key may have been deleted and its row removed. So the
 // acceptor then acts as if it had promised `floor`, an upper bound on the ballots of all removed rows (floor.ts).
+// `stateAbove` returns that assumed state, or the stored state if there is a row.
 //
 // An accepted proposal is *hearsay* if the store only copied it from other replicas after losing its disk. It is
 // reported to proposers, but does not count as this store's vote.
@@ -36,13 +37,13 @@ export type KnownId = (name: StoreName) => StoreId | undefined;
 
 /** Phase 1 of Paxos: promises the ballot unless a higher one is promised, and reports the proposal that was accepted last. */
 export function prepare(
-  before: RegisterState | undefined,
+  storedState: RegisterState | undefined,
   { ballot, members }: Prepare,
   knownId: KnownId,
   wallMs: number,
   floor = NO_FLOOR,
 ): AcceptorStep<PrepareReply> {
-  const state = stateAbove(floor, before);
+  const state = stateAbove(floor, storedState);
   const stale = staleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   // A ballot equal to the promised one is not rejected, because replication may have copied the promise
@@ -57,40 +58,46 @@ export function prepare(
 
 /** Phase 2 of Paxos: accepts a proposal unless a higher ballot is promised. A duplicate of an accepted message gets the same reply. */
 export function accept(
-  before: RegisterState | undefined,
+  storedState: RegisterState | undefined,
   { ballot, value, next, members, chosen }: Accept,
   knownId: KnownId,
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
-  const state = stateAbove(floor, before);
+  const state = stateAbove(floor, storedState);
   const stale = staleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const isRepeat = sameBallot(state.accepted?.ballot, ballot) && !state.isHearsay;
   if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, rejection(ballot, state));
-  const known = chosen ? flaggedAsChosen(state, chosen) : state;
+  const stateWithChosen = chosen ? flaggedAsChosen(state, chosen) : state;
   const promised = higherBallot(state.promised, next ?? ballot);
   const reply: AcceptReply = { kind: 'accepted', ballot, promised };
-  if (isRepeat && promised === state.promised) return { state: known, reply, changed: known !== state };
-  const accepted = isRepeat ? known.accepted : { ballot, value };
-  return { state: { promised, accepted, committed: known.committed, isHearsay: false }, reply, changed: true };
+  if (isRepeat && promised === state.promised)
+    return { state: stateWithChosen, reply, changed: stateWithChosen !== state };
+  const accepted = isRepeat ? stateWithChosen.accepted : { ballot, value };
+  return {
+    state: { promised, accepted, committed: stateWithChosen.committed, isHearsay: false },
+    reply,
+    changed: true,
+  };
 }
 
 /**
  * Handles an *offer*, which runs both Paxos phases in one step. The proposer has computed the offered value from an
- * earlier proposal, the *base*. The replica accepts if it would have promised the ballot, and that promise would have
- * given the proposer no new information. A rejection changes no state.
+ * earlier proposal, the *base*. The replica accepts if it has promised no higher ballot, and has accepted nothing
+ * newer than the base. For example, a replica that has accepted round 8 rejects an offer whose base is round 7, because
+ * a separate prepare would have made the proposer build on round 8. A rejection changes no state.
  */
 export function acceptOffer(
-  before: RegisterState | undefined,
+  storedState: RegisterState | undefined,
   offer: Accept,
   knownId: KnownId,
   wallMs: number,
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
-  const state = stateAbove(floor, before);
+  const state = stateAbove(floor, storedState);
   const [{ ballot }, base, acceptedBallot] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have propagated the proposal to this replica before the offer arrived.
-  if (sameBallot(acceptedBallot, ballot)) return accept(before, offer, knownId, floor);
+  if (sameBallot(acceptedBallot, ballot)) return accept(storedState, offer, knownId, floor);
   // If this replica has no value, the key may have been deleted and its row removed since the base was
   // read. Only the floor can rule that out.
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
@@ -99,18 +106,18 @@ export function acceptOffer(
   const hasLater = acceptedBallot !== undefined && (!base.ballot || compareBallots(acceptedBallot, base.ballot) > 0);
   // The proposer assumed that `pastMs` has passed, for example to expire a value. This replica's clock must agree.
   if (hasLater || wallMs < base.pastMs) return unchanged(state, rejection(ballot, state));
-  return accept(before, offer, knownId, floor);
+  return accept(storedState, offer, knownId, floor);
 }
 
 /** Replies to a read with the register's state. Promises nothing and changes nothing. */
 export function query(
-  before: RegisterState | undefined,
+  storedState: RegisterState | undefined,
   { members }: Query,
   knownId: KnownId,
   wallMs: number,
   floor = NO_FLOOR,
 ): AcceptorStep<QueryReply> {
-  const state = stateAbove(floor, before);
+  const state = stateAbove(floor, storedState);
   const stale = staleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const { accepted, promised, isHearsay } = state;
@@ -119,10 +126,10 @@ export function query(
 }
 
 /** Marks the accepted proposal as chosen, if its ballot matches the ballot in the message. */
-export function commit(before: RegisterState | undefined, { ballot }: PaxosCommit): AcceptorStep<undefined> {
-  const state = before ?? EMPTY_REGISTER;
-  const after = flaggedAsChosen(state, ballot);
-  return { state: after, reply: undefined, changed: after !== state };
+export function commit(storedState: RegisterState | undefined, { ballot }: PaxosCommit): AcceptorStep<undefined> {
+  const state = storedState ?? EMPTY_REGISTER;
+  const nextState = flaggedAsChosen(state, ballot);
+  return { state: nextState, reply: undefined, changed: nextState !== state };
 }
 
 /**
@@ -130,12 +137,14 @@ export function commit(before: RegisterState | undefined, { ballot }: PaxosCommi
  * proposal is taken only if no higher ballot is promised here, exactly as if the accept message had arrived late. A proposal that the
  * other replica knows to be chosen (`committed`) is taken regardless of promises, because it is already decided.
  */
-export function replay(before: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
-  const state = before ?? EMPTY_REGISTER;
+export function replay(storedState: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
+  const state = storedState ?? EMPTY_REGISTER;
   const { accepted } = other;
   const isRepeat = sameBallot(accepted?.ballot, state.accepted?.ballot) && !state.isHearsay;
-  const isTaken = accepted !== undefined && !isRepeat && compareBallots(accepted.ballot, state.promised) >= 0;
-  return isTaken ? combined(state, other, accepted, false) : combined(state, other, state.accepted, state.isHearsay);
+  const takesProposal = accepted !== undefined && !isRepeat && compareBallots(accepted.ballot, state.promised) >= 0;
+  return takesProposal
+    ? mergeStates(state, other, accepted, false)
+    : mergeStates(state, other, state.accepted, state.isHearsay);
 }
 
 /**
@@ -144,42 +153,42 @@ export function replay(before: RegisterState | undefined, other: RegisterState):
  * The new store replies to no proposer until it has merged from enough replicas to overlap every majority: n + 1 -
  * majority, of n replicas. Each of those replicas persists the new store's id before it sends anything.
  */
-export function recover(before: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
-  const state = before ?? EMPTY_REGISTER;
-  const taken = later(state.accepted, other.accepted);
-  return combined(state, other, taken, taken !== state.accepted || state.isHearsay);
+export function recover(storedState: RegisterState | undefined, other: RegisterState): AcceptorStep<undefined> {
+  const state = storedState ?? EMPTY_REGISTER;
+  const candidate = laterProposal(state.accepted, other.accepted);
+  return mergeStates(state, other, candidate, candidate !== state.accepted || state.isHearsay);
 }
 
 /**
- * Builds the result of a merge: the higher promise and the later chosen proposal of both states. `taken` becomes the
- * accepted proposal, unless that chosen proposal is at least as new.
+ * Builds the result of a merge: the higher promise and the later chosen proposal of both states. `candidate` becomes
+ * the accepted proposal, unless that chosen proposal is at least as new.
  */
-function combined(
+function mergeStates(
   state: RegisterState,
   other: RegisterState,
-  taken: Proposal | undefined,
-  isTakenHearsay: boolean,
+  candidate: Proposal | undefined,
+  isCandidateHearsay: boolean,
 ): AcceptorStep<undefined> {
-  const committed = later(state.committed, other.committed);
-  const accepted = later(committed, taken);
+  const committed = laterProposal(state.committed, other.committed);
+  const accepted = laterProposal(committed, candidate);
   const promised = higherBallot(state.promised, other.promised);
-  const isSame = accepted === undefined || sameBallot(committed?.ballot, accepted.ballot);
-  const after: RegisterState = {
+  const isAcceptedChosen = accepted === undefined || sameBallot(committed?.ballot, accepted.ballot);
+  const nextState: RegisterState = {
     promised,
     accepted,
-    committed: isSame ? accepted : committed,
-    isHearsay: !isSame && isTakenHearsay,
+    committed: isAcceptedChosen ? accepted : committed,
+    isHearsay: !isAcceptedChosen && isCandidateHearsay,
     missed: accepted ? undefined : state.missed,
   };
   const changed =
-    after.committed !== state.committed ||
+    nextState.committed !== state.committed ||
     accepted !== state.accepted ||
-    after.isHearsay !== state.isHearsay ||
+    nextState.isHearsay !== state.isHearsay ||
     compareBallots(promised, state.promised) > 0;
-  return changed ? { state: after, reply: undefined, changed } : unchanged(state, undefined);
+  return changed ? { state: nextState, reply: undefined, changed } : unchanged(state, undefined);
 }
 
-function later(left: Proposal | undefined, right: Proposal | undefined): Proposal | undefined {
+function laterProposal(left: Proposal | undefined, right: Proposal | undefined): Proposal | undefined {
   if (!left || !right) return left ?? right;
   return compareBallots(left.ballot, right.ballot) >= 0 ? left : right;
 }
@@ -193,8 +202,8 @@ function flaggedAsChosen(state: RegisterState, ballot: Ballot): RegisterState {
 /** The first replica that the message lists under a different store id than this store knows, with the known id. */
 function staleMember(members: Members, knownId: KnownId): Member | undefined {
   for (const { name, id } of members) {
-    const known = knownId(name);
-    if (known !== undefined && known !== id) return { name, id: known };
+    const currentId = knownId(name);
+    if (currentId !== undefined && currentId !== id) return { name, id: currentId };
   }
   return undefined;
 }

@@ -73,19 +73,20 @@ export function keptRequests(
 ): readonly AppliedRequest[] {
   if (!current) return [];
   const { version, requests } = current;
-  const incarnationText = `${splitProposerId(proposer).incarnation}/`;
+  const proposerPrefix = `${splitProposerId(proposer).incarnation}/`;
   return requests.filter((request) =>
     request.hasIdempotencyKey
       ? !isOutdated(request, agreedMs)
       : version + 1 - request.version < OWN_REQUEST_VERSIONS &&
-        (request.id === ownId || !request.id.startsWith(incarnationText)),
+        (request.id === ownId || !request.id.startsWith(proposerPrefix)),
   );
 }
 
 /**
  * Makes an id for a proposal, so that the proposer's own retry does not apply its changes twice. The register stores this id for changes
  * that have no idempotency key. The proposer's next operation on the register may drop the id, because it starts only after this
- * operation and all its retries have ended.
+ * operation and all its retries have ended. The id begins with the proposer's `incarnation`, a random string that is
+ * new with each start of the process.
  */
 export function ownRequestId(proposer: ProposerId, round: number): string {
   return `${splitProposerId(proposer).incarnation}/${round}`;
@@ -106,9 +107,10 @@ export function outdatedRequests(value: RegisterValue, wallMs: number): number {
 /**
  * The version that the register's next change builds on. This is normally the current version.
  *
- * A register without a value may have been deleted and removed, together with its list of applied requests. Its versions then skip
- * `OWN_REQUEST_VERSIONS` past those of all removed registers (`floor`). A proposer's retry from before the removal therefore looks too
- * old to be still listed, and is not applied twice (`mayBeForgotten`).
+ * A register without a value may have been deleted and removed, together with its list of applied requests.
+ * `floor.version` is the highest version of any removed register, or 0 if none was removed. If it is 100, the next
+ * change builds on 100 + `OWN_REQUEST_VERSIONS`. A proposer's retry from before the removal therefore looks too old to
+ * be still listed, and is not applied twice (`mayBeForgotten`).
  */
 export function versionBefore(current: RegisterValue | null, floor: Floor): number {
   if (current) return current.version;

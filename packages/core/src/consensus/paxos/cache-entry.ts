@@ -44,15 +44,17 @@ export function isUsable(
     return false;
   const stored = proposal?.value ?? null;
   if (stored === null) return true;
+  // An intent is a transaction's provisional write. Its `next` value replaces the stored value on commit.
   const value = stored.markers?.intent?.next ?? stored;
   if (stored.expiresAtMs !== null) return false;
   return value.expiresAtMs === null && outdatedRequests(value, wallMs) <= OUTDATED_REQUESTS_MAX;
 }
 
 /**
- * Whether the register of a cache entry is guaranteed to still have its row on the replicas. This holds if the
- * cached value is live and the proposer's own store still holds the cached promise. That store then has no
- * tombstone, and a row is removed only once every replica has the tombstone.
+ * Another node may have deleted a key since its entry was cached, and the replicas may have removed its row. Returns
+ * whether this can be ruled out: the cached value is live, and the proposer's own store still holds the cached promise
+ * (`promisedRound`). That store then has no tombstone, and a row is removed only once every replica has the tombstone.
+ *
  * Otherwise, the caller may use the entry only if its round is above the rounds of all removed registers (floor.ts), because a
  * replica that has removed the row would reject the ballot. The proposer would then have to report an unknown outcome: it could
  * not distinguish a rejected change from a change that was applied, deleted and removed in the meantime.

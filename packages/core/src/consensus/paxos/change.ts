@@ -110,18 +110,20 @@ export interface ChangesOutcome {
 export function applyChanges(
   current: RegisterValue | null,
   requests: readonly ChangeRequest[],
-  setting: ChangeContext,
+  context: ChangeContext,
 ): ChangesOutcome {
   const verdicts: Verdict[] = [];
   let value = current;
   let writes: ClientWrites | undefined;
   for (const request of requests) {
-    const now = value === current ? setting : { ...setting, isExpired: false };
+    const requestContext = value === current ? context : { ...context, isExpired: false };
     const { clientWrite } = request;
     if (clientWrite)
-      writes ??= new ClientWrites(current?.clientWrites, Math.max(setting.wallMs, setting.agreedMs ?? 0));
+      writes ??= new ClientWrites(current?.clientWrites, Math.max(context.wallMs, context.agreedMs ?? 0));
     const outcome =
-      writes && clientWrite ? applyOnce(value, request, now, writes, clientWrite) : applyChange(value, request, now);
+      writes && clientWrite
+        ? applyOnce(value, request, requestContext, writes, clientWrite)
+        : applyChange(value, request, requestContext);
     verdicts.push(outcome.verdict);
     value = outcome.value;
   }
@@ -133,26 +135,28 @@ export function applyChanges(
 function applyOnce(
   current: RegisterValue | null,
   request: ChangeRequest,
-  setting: ChangeContext,
+  context: ChangeContext,
   writes: ClientWrites,
   write: ClientWrite,
 ): ChangeOutcome {
   // The stored result of a duplicate, or a string that says why the write must not be applied.
-  const known = writes.resultOf(write);
-  if (typeof known === 'string') return { verdict: foundVerdict(known, current, false), value: current };
-  if (known) return { verdict: { ...known, seen: current?.session ?? EMPTY_VECTOR }, value: current };
-  const outcome = applyChange(current, request, setting);
+  const earlierResult = writes.resultOf(write);
+  if (typeof earlierResult === 'string')
+    return { verdict: foundVerdict(earlierResult, current, false), value: current };
+  if (earlierResult) return { verdict: { ...earlierResult, seen: current?.session ?? EMPTY_VECTOR }, value: current };
+  const outcome = applyChange(current, request, context);
   // Rule 2 of docs/internals/retries.md: the rejection of a retry is stored too, or a delayed duplicate
   // could still be applied afterwards.
   if (outcome.verdict.kind !== 'changed' && !write.isRetry) return outcome;
-  const stored = unlessBlank(outcome.value) ? outcome : onTombstone(outcome, request, setting);
+  // `unlessBlank` returns `null` for a key that was never written, even if a transaction has left a placeholder in it.
+  const stored = unlessBlank(outcome.value) ? outcome : onTombstone(outcome, request, context);
   writes.add(write, stored.verdict);
   return stored;
 }
 
 /** Creates a tombstone for a key that was never written, so that a rejection can be stored in it. */
-function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, setting: ChangeContext): ChangeOutcome {
-  const deleted = changed(value, request, NO_VALUE, setting, [], false);
+function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, context: ChangeContext): ChangeOutcome {
+  const deleted = buildNextVersion(value, request, NO_VALUE, context, [], false);
   return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
 
@@ -162,31 +166,39 @@ function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, 
 export function applyChange(
   current: RegisterValue | null,
   request: ChangeRequest,
-  setting: ChangeContext,
+  context: ChangeContext,
 ): ChangeOutcome {
   const { idempotencyId, otherIds = [] } = request;
   const ids = idempotencyId === null ? [] : [idempotencyId, ...otherIds];
+  // `before` is the request that the register applied earlier under the same idempotency key, if any.
   const before = appliedUnderKey(current, ids);
   if (before && !ids.some((id) => mayBeSame(before.id, id)))
     return { verdict: foundVerdict('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
-  const live = isAbsent(current) || setting.isExpired ? null : current;
+  const live = isAbsent(current) || context.isExpired ? null : current;
   // Some of the register's idempotency keys are stored in separate records, which only a transaction can check.
-  if (idempotencyId !== null && hasOverflowed(current, setting.agreedMs))
-    return withoutChange('too-many-requests', current, live, setting);
-  const rejected = rejection(current, live, request);
-  if (rejected) return withoutChange(rejected, current, live, setting);
-  const next = nextValue(live, request, setting);
-  if (typeof next === 'string') return withoutChange(next, current, live, setting);
-  const kept = keptRequests(current, setting.proposer, setting.ownId, setting.agreedMs);
-  if (idempotencyId !== null && isFull(kept)) return withoutChange('too-many-requests', current, live, setting);
+  if (idempotencyId !== null && hasOverflowed(current, context.agreedMs))
+    return withoutChange('too-many-requests', current, live, context);
+  const rejectionKind = rejection(current, live, request);
+  if (rejectionKind) return withoutChange(rejectionKind, current, live, context);
+  const next = nextValue(live, request, context);
+  if (typeof next === 'string') return withoutChange(next, current, live, context);
+  const keptEntries = keptRequests(current, context.proposer, context.ownId, context.agreedMs);
+  if (idempotencyId !== null && isFull(keptEntries)) return withoutChange('too-many-requests', current, live, context);
   const { past, versionBase = 0 } = request;
-  if (!past) return changed(current, request, next, setting, kept, live !== null);
+  if (!past) return buildNextVersion(current, request, next, context, keptEntries, live !== null);
   // A restore also adds the backup's applied requests. The new version must exceed theirs, and the backup's version.
-  const all = withRestored(kept, past, setting.wallMs);
-  const reached = Math.max(versionBase, versionBefore(current, setting.floor));
-  const base = Math.max(restoredBase(reached, past, setting.wallMs), all.at(-1)?.version ?? 0);
-  return changed(current, { ...request, versionBase: base }, next, setting, all, live !== null);
+  const requestsWithRestored = withRestored(keptEntries, past, context.wallMs);
+  const reachedVersion = Math.max(versionBase, versionBefore(current, context.floor));
+  const base = Math.max(restoredBase(reachedVersion, past, context.wallMs), requestsWithRestored.at(-1)?.version ?? 0);
+  return buildNextVersion(
+    current,
+    { ...request, versionBase: base },
+    next,
+    context,
+    requestsWithRestored,
+    live !== null,
+  );
 }
 
 /** The verdict for a retry of a request that was already applied: the same result as the first time. */
@@ -201,8 +213,8 @@ function rejection(
   live: RegisterValue | null,
   { mutation, condition, past }: ChangeRequest,
 ): VerdictKind | undefined {
-  const isNeedless = mutation.kind === 'delete' && !live && !past?.requests.length;
-  return conditionRejection(current, live, condition) ?? (isNeedless ? 'unchanged' : undefined);
+  const deletesNothing = mutation.kind === 'delete' && !live && !past?.requests.length;
+  return conditionRejection(current, live, condition) ?? (deletesNothing ? 'unchanged' : undefined);
 }
 
 /**
@@ -271,9 +283,9 @@ function withoutChange(
   kind: VerdictKind,
   current: RegisterValue | null,
   live: RegisterValue | null,
-  setting: ChangeContext,
+  context: ChangeContext,
 ): ChangeOutcome {
-  const value = current && setting.isExpired ? expireValue(current, setting.proposer, setting.wallMs) : current;
+  const value = current && context.isExpired ? expireValue(current, context.proposer, context.wallMs) : current;
   const verdict = foundVerdict(kind, value, live !== null);
   return { verdict: kind === 'out-of-bounds' ? { ...verdict, counter: numberIn(live?.body) } : verdict, value };
 }
@@ -289,20 +301,23 @@ function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: b
   return { kind, version, timeMs, expiresAtMs, existed, writer, seen: value?.session ?? EMPTY_VECTOR };
 }
 
-/** Builds the next version of the value, and appends this request to `kept`, the applied requests that stay listed. */
-function changed(
+/**
+ * Builds the next version of the value, and appends this request to `keptEntries`, the applied requests that stay
+ * listed.
+ */
+function buildNextVersion(
   current: RegisterValue | null,
   { idempotencyId, session, versionBase = 0 }: ChangeRequest,
   { body, contentType, expiresAtMs, counter }: NextValue,
   { proposer, ownId, wallMs, floor }: ChangeContext,
-  kept: readonly AppliedRequest[],
+  keptEntries: readonly AppliedRequest[],
   existed: boolean,
 ): ChangeOutcome {
   const writer = proposerStoreOf(proposer);
   const version = Math.max(versionBefore(current, floor), versionBase) + 1;
   const timeMs = timeAfter(current, wallMs);
-  const remembered = counter && counter.length <= COUNTER_LENGTH_MAX ? counter : undefined;
-  const made: AppliedRequest =
+  const storedCounter = counter && counter.length <= COUNTER_LENGTH_MAX ? counter : undefined;
+  const appliedRequest: AppliedRequest =
     idempotencyId === null
       ? { id: ownId, hasIdempotencyKey: false, version, timeMs, expiresAtMs, existed, writer: null }
       : {
@@ -313,10 +328,10 @@ function changed(
           expiresAtMs,
           existed,
           writer,
-          counter: remembered,
+          counter: storedCounter,
         };
   // All changes of one proposal that have no idempotency key are remembered under the same id, so each replaces the previous entry.
-  const before = kept.filter(({ id }) => id !== made.id);
+  const otherRequests = keptEntries.filter(({ id }) => id !== appliedRequest.id);
   return {
     verdict: { kind: 'changed', version, timeMs, expiresAtMs, existed, writer, seen: EMPTY_VECTOR, counter },
     value: {
@@ -327,7 +342,7 @@ function changed(
       contentType,
       expiresAtMs,
       session,
-      requests: [...before, made],
+      requests: [...otherRequests, appliedRequest],
       clientWrites: keptUntilMs(current?.clientWrites) < wallMs ? undefined : current?.clientWrites,
       markers: current?.markers,
     },

@@ -1,6 +1,8 @@
-// A register stores the result of the last write in each lane (write slot) of its recent clients, so
-// that any node can recognize a duplicate of that write. A write's ticket records the cluster time of
-// its first attempt. docs/internals/retries.md has the numbered rules.
+// A client may retry a write at another node, and the write must still be applied only once. So a client numbers its
+// writes within *lanes* (write slots), each of which has one write in flight at a time. A register stores the result of
+// the last write in each recent lane. If that is write 7, a retry of 7 gets the stored result, and a delayed 6 is
+// rejected. A write's *ticket* records the cluster time of its first attempt (`sentAtMs`).
+// docs/internals/retries.md has the numbered rules.
 
 import {
   decodeClientWrites,
@@ -50,8 +52,9 @@ export class ClientWrites {
     if (!write.hasTicket) return undefined;
     // Rule 4: the write is so old that the result of a duplicate may have expired.
     if (write.sentAtMs < this.#nowMs - WRITE_AGE_MS_MAX) return 'forgotten';
-    // Rule 5: the result of a duplicate may have been dropped for lack of room. The only duplicates of a first attempt
-    // are retries, so for a first attempt only the dropped results of retries matter.
+    // Rule 5: the result of a duplicate may have been dropped for lack of room. `droppedUpToMs` is the latest send time
+    // of any dropped result, and `droppedRetriesUpToMs` that of any dropped result of a retry. The only duplicates of a
+    // first attempt are retries, so for a first attempt only the second time matters.
     return write.sentAtMs <= (write.isRetry ? droppedUpToMs : droppedRetriesUpToMs) ? 'forgotten' : undefined;
   }
 
@@ -59,14 +62,15 @@ export class ClientWrites {
     const { writes } = this.#stored;
     const at = writes.findIndex((write) => write.lane === lane);
     // The new entry also blocks the lane's earlier writes, so it must be retained at least as long as their entries would have been.
-    const last = at < 0 ? undefined : writes.splice(at, 1)[0];
+    const replacedEntry = at < 0 ? undefined : writes.splice(at, 1)[0];
     writes.push({
       lane,
       sequence,
       nonce,
-      sentAtMs: Math.max(sentAtMs, last?.sentAtMs ?? 0),
-      retriedAtMs: Math.max(isRetry ? sentAtMs : 0, last?.retriedAtMs ?? 0),
-      hasTicket: hasTicket || last?.hasTicket === true,
+      sentAtMs: Math.max(sentAtMs, replacedEntry?.sentAtMs ?? 0),
+      retriedAtMs: Math.max(isRetry ? sentAtMs : 0, replacedEntry?.retriedAtMs ?? 0),
+      hasTicket: hasTicket || replacedEntry?.hasTicket === true,
+      // Only duplicates read the stored result, so a success is stored as `repeated`.
       result: result.kind === 'changed' ? { ...result, kind: 'repeated' } : result,
     });
     this.hasChanged = true;
@@ -91,10 +95,10 @@ export class ClientWrites {
   #drop(countMax: number, mayDrop: (write: StoredWrite) => boolean): void {
     if (countMax <= 0) return;
     const stored = this.#stored;
-    let left = countMax;
+    let dropsLeft = countMax;
     stored.writes = stored.writes.filter((write) => {
-      if (left === 0 || !mayDrop(write)) return true;
-      left -= 1;
+      if (dropsLeft === 0 || !mayDrop(write)) return true;
+      dropsLeft -= 1;
       if (write.hasTicket) stored.droppedUpToMs = Math.max(stored.droppedUpToMs, write.sentAtMs);
       stored.droppedRetriesUpToMs = Math.max(stored.droppedRetriesUpToMs, write.retriedAtMs);
       return false;

@@ -45,8 +45,8 @@ export function highestFloor(floors: readonly Floor[]): Floor {
  * An existing row is returned unchanged, because it passed the floor when it was created. The removal of other keys may have raised the
  * floor since, and must not make a running proposal for this key fail.
  */
-export function stateAbove(floor: Floor, before: RegisterState | undefined): RegisterState {
-  if (before || floor.round === 0) return before ?? EMPTY_REGISTER;
+export function stateAbove(floor: Floor, localState: RegisterState | undefined): RegisterState {
+  if (localState || floor.round === 0) return localState ?? EMPTY_REGISTER;
   return { ...EMPTY_REGISTER, promised: floorBallot(floor) };
 }
 
@@ -66,20 +66,25 @@ export function promisingFloor(state: RegisterState | undefined, floor: Floor): 
  * removed here. The row may equally hold a current value that this store missed. So the caller only records the row's
  * ballot (`withMissed`), and a later quorum read determines which case applies.
  */
-export function isBelowFloor(floor: Floor, before: RegisterState | undefined, incoming: RegisterState): boolean {
-  if (floor.round === 0 || before?.accepted || !incoming.accepted) return false;
+export function isBelowFloor(floor: Floor, localState: RegisterState | undefined, incoming: RegisterState): boolean {
+  if (floor.round === 0 || localState?.accepted || !incoming.accepted) return false;
   return compareBallots(incoming.accepted.ballot, floorBallot(floor)) <= 0;
 }
 
 /**
- * Whether the chosen value in another replica's row may have been deleted and removed at this store,
- * even though one of the two rows has a later proposal. That proposal is not yet known to be chosen,
- * so until then relaxed reads and watchers would see the old value.
+ * Whether the chosen value in another replica's row may have been deleted and removed at this store. For example, the
+ * floor is round 10, and a delayed row has a chosen value of round 5 and a pending proposal of round 12. The proposal
+ * is above the floor, so the row is merged. But until round 12 is known to be chosen, eventual reads and watchers would
+ * see the value of round 5. The same applies if the pending proposal is in the local row.
  */
-export function mayBeRemoved(floor: Floor, before: RegisterState | undefined, { committed }: RegisterState): boolean {
-  if (floor.round === 0 || before?.committed || !committed) return false;
+export function mayBeRemoved(
+  floor: Floor,
+  localState: RegisterState | undefined,
+  { committed }: RegisterState,
+): boolean {
+  if (floor.round === 0 || localState?.committed || !committed) return false;
   // If this store still has this value or an earlier one, it has not agreed to a removal since.
-  if (before?.accepted && compareBallots(before.accepted.ballot, committed.ballot) <= 0) return false;
+  if (localState?.accepted && compareBallots(localState.accepted.ballot, committed.ballot) <= 0) return false;
   return compareBallots(committed.ballot, floorBallot(floor)) <= 0;
 }
 
@@ -89,7 +94,8 @@ export function mayBeRemoved(floor: Floor, before: RegisterState | undefined, { 
  * tombstone, or if that ballot or a later one is already recorded.
  */
 export function withMissed(state: RegisterState, { committed }: RegisterState): RegisterState | undefined {
-  // A missed tombstone need not be recorded, because a key without a value is absent anyway.
+  // A missed tombstone need not be recorded, because a key without a value is absent anyway. The exception is a
+  // tombstone with markers: a transaction's provisional write, or the proof of its commit.
   if (!committed || (isAbsent(committed.value) && !hasMarkers(committed.value))) return undefined;
   if (state.missed && compareBallots(state.missed, committed.ballot) >= 0) return undefined;
   return { ...state, missed: committed.ballot };

@@ -22,10 +22,10 @@ export interface Reader {
 }
 
 /**
- * The home of a stored value. If the value has an intent (a transaction's provisional write), the intent's value
- * determines the home whether or not it commits, because nodes learn the outcome at different times (rule 4). A
- * tombstone has no home, because a majority may remove its row and create the key again while one replica still has the
- * tombstone (rule 3).
+ * The home of a stored value. If us-1 wrote the value and eu-1 has added an intent (a transaction's provisional write),
+ * the home is eu-1 even if the transaction aborts, because nodes learn the outcome at different times (rule 4).
+ * A tombstone has no home, because a majority may remove its row and create the key again while one replica still has
+ * the tombstone (rule 3).
  */
 export function homeOf(stored: RegisterValue | null | undefined): Home {
   const value = stored?.markers?.intent?.next ?? stored;

@@ -1,7 +1,8 @@
 // A replica that holds *read leases* from a majority may serve linearizable reads from its own row, because the
-// granting replicas make proposers wait for it. Each key must first be *confirmed* by a quorum read or a write. This
-// file selects the replicas whose leases a confirmation may rely on (its *witnesses*), and decides when the local row
-// may serve a read. The rule number refers to "Reading at home" in docs/internals/registers.md.
+// granting replicas make proposers wait for it. But its row may lack a write from before the leases began. So each key
+// must first be *confirmed*: a quorum read or a write establishes the key's current ballot. Only the leases of replicas
+// that held nothing newer at that moment count. These replicas are the *witnesses*.
+// The rule number refers to "Reading at home" in docs/internals/registers.md.
 
 import { type Ballot, compareBallots } from './ballot.ts';
 import type { AcceptReply, Member, QueryReply } from './messages.ts';
@@ -16,6 +17,7 @@ import { replyAt, type Tally } from './tally.ts';
 export function witnessesOf(queries: Tally<QueryReply>, readBallot: Ballot | undefined): readonly Member[] {
   return queries.members.filter((_member, at) => {
     const reply = replyAt(queries, at);
+    // `held` is the successful reply to a query.
     if (reply?.kind !== 'held') return false;
     return !reply.accepted || (readBallot !== undefined && compareBallots(reply.accepted.ballot, readBallot) <= 0);
   });
@@ -29,7 +31,8 @@ export function witnessesOfWrite(accepts: Tally<AcceptReply>): readonly Member[]
 /**
  * Whether a row may serve a read, given leases that cover its value and have been held continuously since the key was
  * confirmed at `ballot`. The value must be known to be chosen, and must be at least as new as `ballot`. A value that has
- * expired by `wallMs` is not served, because only a majority can decide that it has expired.
+ * expired by `wallMs` is not served, because only a majority can decide that it has expired. `ballot` is `undefined` if
+ * the key had no value when it was confirmed.
  */
 export function canServeRead(
   { accepted, committed }: RegisterState,

@@ -27,20 +27,21 @@ export function mergeRegister(
   // First mark the local value as chosen, if the node so far knows this only in memory. Otherwise an incoming proposal
   // that is never chosen could overwrite the value, and the row would lose the latest chosen value.
   const local = stored && addChosen(key, decodeRegister(stored));
-  const other = decodeRegister(incoming);
-  const before = stateAbove(floor, local);
+  const incomingState = decodeRegister(incoming);
+  const startState = stateAbove(floor, local);
   // `floor` is an upper bound on the ballots of the deleted registers that this store has removed. An incoming value at
   // or below it may be a deleted value, or a current one that this store has missed.
-  if (!skipsFloorCheck && isBelowFloor(floor, local, other)) {
-    const stateWithMissed = withMissed(before, other);
+  if (!skipsFloorCheck && isBelowFloor(floor, local, incomingState)) {
+    const stateWithMissed = withMissed(startState, incomingState);
     return stateWithMissed && encodeRegister(stateWithMissed);
   }
   const merge = isBootstrap ? recover : replay;
   // One of the rows has a later proposal, so they are merged. But if the other row's chosen value may have been deleted
   // and removed here, that value is not recorded as chosen.
-  const isSuspect = !skipsFloorCheck && mayBeRemoved(floor, local, other);
-  const merged = merge(before, isSuspect ? { ...other, committed: undefined } : other);
-  const stateWithMissed = isSuspect && !merged.state.accepted ? withMissed(merged.state, other) : undefined;
+  const mayReviveDeleted = !skipsFloorCheck && mayBeRemoved(floor, local, incomingState);
+  const merged = merge(startState, mayReviveDeleted ? { ...incomingState, committed: undefined } : incomingState);
+  const stateWithMissed =
+    mayReviveDeleted && !merged.state.accepted ? withMissed(merged.state, incomingState) : undefined;
   if (!merged.changed && !stateWithMissed) return undefined;
   const state = stateWithMissed ?? merged.state;
   assertFollows(local, state);

@@ -1,5 +1,8 @@
 // The messages between the proposer and the acceptors of a register. A *question* is a message that expects a reply: prepare and
 // accept are the two phases of Paxos, and a query reads without promising anything.
+//
+// A replica eventually removes the rows of deleted registers, and keeps only its *floor*: an upper bound on their
+// ballots and versions. For a key without a row, the replica acts as if it had promised the floor.
 
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import type { Ballot } from './ballot.ts';
@@ -31,6 +34,7 @@ export interface Prepare {
 export interface Accept {
   readonly kind: 'accept';
   readonly ballot: Ballot;
+  /** `null` is the value of a register that was never written. */
   readonly value: RegisterValue | null;
   /**
    * A ballot for the replica to promise as it accepts, so that the proposer's next change can skip the prepare phase. It must be higher
@@ -46,21 +50,30 @@ export interface Accept {
    */
   readonly base?: OfferBase | undefined;
   /**
-   * The *home* of the value being replaced (the store that wrote it), if that value is known to be chosen. The reply
-   * then lists only the holders of read leases that cover this home. If unset, the reply lists all lease holders.
+   * A read lease lets a replica serve strong reads locally, so writes must wait for its holder. A lease may cover only
+   * the values written by certain stores. This field names the store that wrote the value being replaced (its *home*),
+   * if that value is known to be chosen, and is `null` for a tombstone or no value. The reply then lists only the
+   * holders whose leases cover that value. If unset, the reply lists all lease holders.
    */
   readonly baseHome?: Home | undefined;
 }
 
 /**
- * The state from which an offer's value was computed. A replica rejects the offer if its own promise would have led to a different value.
+ * What the proposer assumed when it computed an offer's value. A replica rejects the offer if an assumption may be
+ * wrong. For example, the proposer has incremented the value of round 7, but the replica has already accepted round 8.
  */
 export interface OfferBase {
   /** The ballot of the proposal that the value builds on, or `null` if the key appeared to have no proposal. */
   readonly ballot: Ballot | null;
-  /** If there is no such proposal: the highest version of a removed register that the proposer has accounted for. */
+  /**
+   * If `ballot` is `null`: the highest floor version that the proposer knows. A replica without a value rejects the
+   * offer if its own floor version is higher, because the new value might reuse the version of a deleted value.
+   */
   readonly floorVersion: number;
-  /** The proposer has assumed that this time has passed, when expiring a value or dropping idempotency keys. */
+  /**
+   * A wall-clock time that the proposer treated as past, to expire a value or drop old idempotency keys. A replica
+   * rejects the offer if its own clock has not reached this time.
+   */
   readonly pastMs: number;
 }
 
@@ -95,8 +108,7 @@ export interface Holding extends ListsReaders {
   readonly isHearsay: boolean;
   /**
    * The last ballot that the replica knows to be chosen. If the replica has accepted nothing for the key, it may have removed the key's
-   * row after a delete. The field then holds an upper bound on the rounds and versions of the registers that it has removed, if any
-   * (`floorBallot`).
+   * row after a delete. The field then holds the replica's floor, encoded as a ballot. `null` if there is neither.
    */
   readonly committed: Ballot | null;
   /** The replica's wall-clock time. */
@@ -117,8 +129,7 @@ export interface Accepted extends ListsReaders {
 
 /**
  * The reply to a prepare or accept whose `ballot` is below the replica's `promised` ballot, or to an offer whose base
- * does not match. For a key without a row, the replica acts as if it had promised its *floor*, an upper bound on the
- * ballots of the deleted registers that it has removed. If that caused the rejection, `promised` is the floor.
+ * does not match. If the replica's floor caused the rejection, `promised` is the floor, encoded as a ballot.
  */
 export interface Rejected {
   readonly kind: 'refused';

@@ -1,7 +1,8 @@
 // Writes in one round trip. The *near* replicas are in the proposer's region, and are one vote short of a majority.
 // They promise first. The proposer computes its value from their state, and *offers* it to the other replicas, each
 // of which can promise and accept in one step. This is still Paxos: a majority has promised the ballot when the first
-// replica accepts. docs/internals/registers.md has the lettered rules.
+// replica accepts. With one replica in each of three regions, the local replica promises, and an acceptance by either
+// remote replica completes the majority. docs/internals/registers.md has the lettered rules.
 //
 // A replica also rejects an offer that is below its *floor*: an upper bound on the rounds and versions of the deleted
 // registers that it has removed.
@@ -24,6 +25,7 @@ export interface NearReplicas {
 /** The conditions for using a ballot that only the near replicas have promised. */
 export interface Offer {
   readonly near: Members;
+  /** What the proposer assumed when it computed the value. Each recipient checks this against its own state. */
   readonly base: OfferBase;
 }
 
@@ -39,13 +41,13 @@ export function areQuiescent(promises: readonly Promised[]): boolean {
 
 /** Builds the offer for a value computed from these promises. `nowMs` is the time according to the promising replicas' clocks. */
 export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
-  const found = promises[0]?.accepted;
+  const baseProposal = promises[0]?.accepted;
   // The time that the proposer treats as past. It includes any expiry time that the near replicas' clocks have reached.
   // A replica whose clock is earlier rejects the offer.
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
-  for (const endMs of [found?.value?.expiresAtMs, found?.value?.markers?.intent?.next?.expiresAtMs])
-    if (typeof endMs === 'number' && endMs <= nowMs) pastMs = Math.max(pastMs, endMs);
-  return { near, base: { ballot: found?.ballot ?? null, floorVersion: floor.version, pastMs } };
+  for (const expiryMs of [baseProposal?.value?.expiresAtMs, baseProposal?.value?.markers?.intent?.next?.expiresAtMs])
+    if (typeof expiryMs === 'number' && expiryMs <= nowMs) pastMs = Math.max(pastMs, expiryMs);
+  return { near, base: { ballot: baseProposal?.ballot ?? null, floorVersion: floor.version, pastMs } };
 }
 
 /** Whether any replica that was sent the offer has yet to reply. */
@@ -63,6 +65,7 @@ export function isRejectedByFloor(accepts: Tally<AcceptReply>): boolean {
   return promisesOfRejections(accepts).some((promised) => floorIn(promised).round > 0);
 }
 
+/** For each replica that rejected the offer, the ballot that it has promised. A floor is reported as such a ballot. */
 function promisesOfRejections(accepts: Tally<AcceptReply>): readonly Ballot[] {
   return repliesOf(accepts).flatMap((reply) => (reply.kind === 'refused' ? reply.promised : []));
 }

@@ -29,8 +29,8 @@ export function isFull(requests: readonly AppliedRequest[]): boolean {
 }
 
 /**
- * Each listed request needs a distinct version. The change that adds the mark therefore skips one
- * version, and builds on the version returned here.
+ * The version that a change must exceed if it also adds the mark. Each listed request needs a distinct version, so one
+ * is skipped for the mark: in a register at version 10, the mark gets 11 and the change gets 12.
  */
 export function versionBaseBesideMark(current: RegisterValue, versionBase: number): number {
   return Math.max(versionBase, markIn(current) ? 0 : current.version + 1);
@@ -38,10 +38,12 @@ export function versionBaseBesideMark(current: RegisterValue, versionBase: numbe
 
 /** Adds the mark to a newly built value, or renews the mark. Also drops expired idempotency keys. */
 export function withMark(value: RegisterValue, wallMs: number): RegisterValue {
-  const [former, { writer }] = [markIn(value), value];
-  const timeMs = Math.max(0, Math.floor(wallMs), former?.timeMs ?? 0);
-  const version = former?.version ?? value.version - 1;
+  const [previousMark, { writer }] = [markIn(value), value];
+  const timeMs = Math.max(0, Math.floor(wallMs), previousMark?.timeMs ?? 0);
+  const version = previousMark?.version ?? value.version - 1;
   const mark = { id: MARK_ID, hasIdempotencyKey: true, version, timeMs, expiresAtMs: null, existed: false, writer };
-  const kept = value.requests.filter((one) => one !== former && !(one.hasIdempotencyKey && isOutdated(one, wallMs)));
+  const kept = value.requests.filter(
+    (one) => one !== previousMark && !(one.hasIdempotencyKey && isOutdated(one, wallMs)),
+  );
   return { ...value, requests: [...kept, mark].sort((one, other) => one.version - other.version) };
 }

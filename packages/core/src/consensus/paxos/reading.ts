@@ -1,5 +1,6 @@
 // The linearizable read of a register. It takes one round if a majority agrees. Otherwise a second round, called settling, writes
-// the highest proposal back to a majority.
+// the highest proposal back to a majority. A replica's successful reply to a query reports the state that it holds, and
+// is called `held` (see `isHolding` and `heldOf`).
 
 import type { StoreName } from '../../base/ids.ts';
 import { hasMarkers } from '../transactions/markers.ts';
@@ -34,10 +35,11 @@ export function startQuery(operation: Operation): Transition {
 export function afterQuery(operation: Operation, phase: Phase & { kind: 'query' }): Transition {
   const { queries } = phase;
   const chosen = chosenBy(queries);
-  if (chosen) return found(operation, queries, chosen.proposal);
+  if (chosen) return endRead(operation, queries, chosen.proposal);
   if (!isQuorum(queries, isHolding)) {
     return isImpossible(queries, isHolding) ? retrying(operation, repliesOf(queries)) : waiting(operation);
   }
+  // A majority has replied, but disagrees. While replies are outstanding, the caller may wait for them or settle now.
   return openCount(queries) > 0 ? waiting(operation, true) : startSettle(operation, queries);
 }
 
@@ -74,11 +76,11 @@ export function startSettle(operation: Operation, queries: Tally<QueryReply>): T
 export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle' }): Transition {
   const { queries, proposal, accepts } = phase;
   // An acceptance counts only once the stores that hold a read lease from that acceptor have the value too.
-  const counts = (reply: AcceptReply): boolean =>
+  const countsAsVote = (reply: AcceptReply): boolean =>
     isAcceptance(reply) && haveReadersAccepted(reply, proposal.ballot, accepts, queries);
-  if (isQuorum(accepts, counts)) return found(operation, queries, proposal);
+  if (isQuorum(accepts, countsAsVote)) return endRead(operation, queries, proposal);
   const chosen = chosenBy(queries);
-  if (chosen) return found(operation, queries, chosen.proposal);
+  if (chosen) return endRead(operation, queries, chosen.proposal);
   // A replica without a row rejects all ballots up to its floor, a bound on the ballots of the deleted registers that
   // it has removed. It would reject this proposal again, so the retry must prepare a new ballot.
   return whileUndecided(isRejectedByFloor(accepts) ? { ...operation, mustPrepare: true } : operation, accepts);
@@ -88,15 +90,17 @@ export function afterSettle(operation: Operation, phase: Phase & { kind: 'settle
  * Ends a read with the chosen proposal. If the value has expired, the read proposes a tombstone
  * instead, because a key may be reported as absent only once its tombstone is chosen.
  */
-function found(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Transition {
-  const held = heldOf(queries);
+function endRead(operation: Operation, queries: Tally<QueryReply>, proposal: Proposal | undefined): Transition {
+  const replicaStates = heldOf(queries);
   const value = proposal?.value ?? null;
-  if (value !== null && hasExpired(held, value)) {
-    const seenRound = Math.max(operation.seenRound, ...held.map(({ promised }) => promised.round));
-    const seen = { ...operation, seenRound, mustPrepare: true };
-    return seenRound < seen.attempt.round ? startPrepare(seen) : retrying(seen, []);
+  if (value !== null && hasExpired(replicaStates, value)) {
+    const seenRound = Math.max(operation.seenRound, ...replicaStates.map(({ promised }) => promised.round));
+    const proposingOperation = { ...operation, seenRound, mustPrepare: true };
+    return seenRound < proposingOperation.attempt.round
+      ? startPrepare(proposingOperation)
+      : retrying(proposingOperation, []);
   }
-  const chosen = proposal && needsCommitNotice(held, proposal) ? proposal.ballot : null;
+  const chosen = proposal && needsCommitNotice(replicaStates, proposal) ? proposal.ballot : null;
   return ended(
     operation,
     { kind: 'read', value, rounds: operation.rounds, ballot: proposal?.ballot },
@@ -104,6 +108,7 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
       chosen,
       found: { queries, ballot: proposal?.ballot },
       behind: chosen ? storesBehind(queries, chosen) : NO_REPLICAS,
+      // Whether a quorum has accepted the value that was read, or a later one.
       isSpread: !proposal || isQuorum(queries, (reply) => hasReached(reply, proposal.ballot)),
     },
   );
@@ -113,8 +118,8 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
  * Whether a value has expired by the replicas' clocks. A value with an intent (a transaction's provisional write) does
  * not expire, because the intent blocks all changes, including the tombstone.
  */
-function hasExpired(held: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
-  return body !== null && isExpiredBy(held, expiresAtMs) && !markers?.intent;
+function hasExpired(replicaStates: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
+  return body !== null && isExpiredBy(replicaStates, expiresAtMs) && !markers?.intent;
 }
 
 /**
@@ -122,9 +127,9 @@ function hasExpired(held: readonly Held[], { body, expiresAtMs, markers }: Regis
  * value are ignored. If notified, such a replica would conclude that it had missed a value, would read the key, and
  * would then notify the others in turn.
  */
-function needsCommitNotice(held: readonly Held[], { ballot, value }: Proposal): boolean {
-  const isNothing = isAbsent(value) && !hasMarkers(value);
-  return held.some(
-    ({ accepted, committed }) => !sameBallot(committed, ballot) && (accepted !== undefined || !isNothing),
+function needsCommitNotice(replicaStates: readonly Held[], { ballot, value }: Proposal): boolean {
+  const isPlainTombstone = isAbsent(value) && !hasMarkers(value);
+  return replicaStates.some(
+    ({ accepted, committed }) => !sameBallot(committed, ballot) && (accepted !== undefined || !isPlainTombstone),
   );
 }

@@ -43,12 +43,12 @@ export function chosenBy(queries: Tally<QueryReply>): Chosen | undefined {
 export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>): boolean {
   // A reply is not a vote if the replica only copied the proposal after losing its disk (`isHearsay`), or while a store
   // that holds a read lease from that replica lacks the proposal.
-  const hasSame = (reply: PaxosReply): boolean =>
+  const hasVotedForBallot = (reply: PaxosReply): boolean =>
     isHolding(reply) &&
     !reply.isHearsay &&
     sameBallot(reply.accepted?.ballot, ballot) &&
     haveReadersAccepted(reply, ballot, replies);
-  if (isQuorum(replies, hasSame)) return true;
+  if (isQuorum(replies, hasVotedForBallot)) return true;
   const hasNoneAbove = (reply: PaxosReply): boolean => isHolding(reply) && hasAcceptedNoneAbove(ballot, reply);
   const isCommitted = repliesOf(replies).some((reply) => isHolding(reply) && sameBallot(reply.committed, ballot));
   return isCommitted && isQuorum(replies, hasNoneAbove);
@@ -99,10 +99,10 @@ export function floorAmong(holdings: readonly Holding[]): Floor {
 }
 
 /**
- * The floor with the lowest version among the promises of a majority. If these replicas hold no value, no value of the
- * key with a version above this floor was ever chosen. That holds for two reasons. All replicas raise their floors
- * before any of them removes a key. And a replica that has removed the key rejects the ballots that other replicas had
- * promised before the removal (`floorAfterRemoval`).
+ * The floor with the lowest version among the promises of a majority. If two of three replicas report no value, with
+ * floor versions 40 and 90, the key never had a chosen version above 40. There are two reasons:
+ * - All replicas raise their floors before any of them removes a key.
+ * - A replica that has removed the key rejects the ballots that other replicas had promised before the removal.
  */
 export function lowestFloorAmong(holdings: readonly Holding[]): Floor {
   return holdings
@@ -120,8 +120,8 @@ export function heldOf(round: Tally<QueryReply>): readonly Held[] {
  */
 export function isExpiredBy(holdings: readonly Holding[], expiresAtMs: number | null): boolean {
   if (expiresAtMs === null) return false;
-  const expired = holdings.filter(({ wallMs }) => wallMs >= expiresAtMs).length;
-  return expired * 2 > holdings.length;
+  const expiredCount = holdings.filter(({ wallMs }) => wallMs >= expiresAtMs).length;
+  return expiredCount * 2 > holdings.length;
 }
 
 /** The median of the clocks in the replies. With an even number of replies, it is the earlier of the two in the middle. */

@@ -38,9 +38,10 @@ export function promisedRoundOf(state: RegisterState | undefined, floor: Floor):
 }
 
 /**
- * The floor that a store must reach when it removes a row. The floor also covers the rounds that the other replicas had promised
- * when they agreed. One of them may have sent its promise together with the old value, before it got the tombstone. If this store
- * promised that ballot too, and reported no row, the proposer would build on the deleted value.
+ * The floor that a store must reach when it removes a row. It covers the row's own round and version, and also
+ * `promisedElsewhere`, the highest round that the other replicas had promised when they agreed.
+ * For example, replica B promises round 9 and reports the old value, before it gets the tombstone. If this store
+ * removed its row and then promised round 9 too, the proposer would see only the deleted value, and build on it.
  */
 export function floorAfterRemoval(state: RegisterState, promisedElsewhere: number): Floor {
   return highestFloor([floorFor(state), { round: promisedElsewhere, version: 0 }]);

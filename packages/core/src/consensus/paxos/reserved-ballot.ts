@@ -17,10 +17,11 @@ export function reservationFrom({ ballot, proposal, members, floor }: BallotCach
 }
 
 /**
- * Changes a reservation so that `store` gets the proposal only after another replica has accepted it. If `store` serves
- * local reads under a lease, its row then stays known to be chosen, and so readable, during that round trip. This
- * reuses the message order of an `offer` (offer.ts), in which the `near` replicas accept last. The cached ballot is
- * already promised, so only the order of the accepts changes.
+ * A store that serves strong reads locally, under a lease, cannot do so while its row has a pending proposal. To keep
+ * that time short, this makes `store` get the proposal only after another replica has accepted it.
+ * It does so by setting `offer`, which tells the proposer to send to the replicas in `near` last. The cached ballot is
+ * already promised, so only the order of the accepts changes. With `floorVersion` and `pastMs` at 0, the offer assumes
+ * nothing about removed keys or about the replicas' clocks.
  */
 export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;

@@ -29,38 +29,42 @@ export function pastOf(value: RegisterValue | null, atMs: number): RegisterPast 
 }
 
 /**
- * The requests in `past` that are not in `kept`. Returns none for an idempotency record, a register that stores the
- * result (`answer`) of one transaction, because it must not get a second request.
+ * The requests in `past` that are not in `currentRequests`. Returns none for an idempotency record, a register that
+ * stores the result (`answer`) of one transaction, because it must not get a second request.
  */
-function missingRequests(kept: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
-  if (kept.some(({ answer }) => answer)) return [];
+function missingRequests(currentRequests: readonly AppliedRequest[], past: RegisterPast): readonly AppliedRequest[] {
+  if (currentRequests.some(({ answer }) => answer)) return [];
   const keyOf = ({ id }: AppliedRequest): string => id.slice(0, IDEMPOTENCY_KEY_LENGTH);
-  const known = new Set(kept.map(keyOf));
-  return past.requests.filter((request) => request.hasIdempotencyKey && !known.has(keyOf(request)));
+  const currentKeys = new Set(currentRequests.map(keyOf));
+  return past.requests.filter((request) => request.hasIdempotencyKey && !currentKeys.has(keyOf(request)));
 }
 
 /**
- * Adds restored requests to a register's `kept` requests, preferring the newest if not all fit. Regardless of the backup's age,
- * each is retained for `REQUEST_KEEP_MS` from now, because applications retry their requests after the restore.
+ * Adds restored requests to a register's current requests, preferring the newest if not all fit. Regardless of the
+ * backup's age, each is retained for `REQUEST_KEEP_MS` from now, because applications retry their requests after the
+ * restore.
  */
 export function withRestored(
-  kept: readonly AppliedRequest[],
+  currentRequests: readonly AppliedRequest[],
   past: RegisterPast,
   wallMs: number,
 ): readonly AppliedRequest[] {
-  const missing = missingRequests(kept, past);
-  const room = RESTORED_REQUESTS_MAX - kept.filter((one) => one.hasIdempotencyKey && !isMark(one)).length;
-  const listed = missing.filter((one) => !isMark(one));
+  const missing = missingRequests(currentRequests, past);
+  // A register whose list was full stores further idempotency keys in separate records, and lists an overflow *mark* in
+  // their place. The mark does not count toward the limit, and is never omitted.
+  const room = RESTORED_REQUESTS_MAX - currentRequests.filter((one) => one.hasIdempotencyKey && !isMark(one)).length;
+  const missingWithoutMark = missing.filter((one) => !isMark(one));
   const earliestMs = Math.floor(wallMs) - REQUEST_KEEP_MS;
   const timesInPast = new Map(past.requests.map(({ id, timeMs }) => [id, timeMs]));
   const renew = (request: AppliedRequest): AppliedRequest => {
     const timeMs = timesInPast.get(request.id);
     return timeMs === undefined ? request : { ...request, timeMs: Math.max(request.timeMs, timeMs, earliestMs) };
   };
-  const renewed = kept.map(renew);
-  // A register whose list was full stores further idempotency keys in separate records, and lists an overflow *mark* in
-  // their place. The mark does not count toward the limit, and is never omitted.
-  const added = [...listed.slice(Math.max(0, listed.length - room)), ...missing.filter(isMark)].map(renew);
+  const renewed = currentRequests.map(renew);
+  const added = [
+    ...missingWithoutMark.slice(Math.max(0, missingWithoutMark.length - room)),
+    ...missing.filter(isMark),
+  ].map(renew);
   let version = 0;
   // Each request needs a distinct version. Versions can collide if the namespace was re-created and has counted from 1 again.
   return [...renewed, ...added]
@@ -72,10 +76,10 @@ export function withRestored(
 }
 
 /**
- * The version that a restored value must exceed, given the register's current version `reached`. A register
- * whose version is below that of its past belongs to a re-created namespace. The former namespace may have
- * issued more versions than its backup shows, so the bound is derived from the clock.
+ * The version that a restored value must exceed. If the backup has version 50 and the register is at version 3, the
+ * namespace was re-created. The former namespace may have issued versions above 50 after the backup, and these must not
+ * be reused, so the bound is then derived from the clock.
  */
-export function restoredBase(reached: number, past: RegisterPast, wallMs: number): number {
-  return reached >= past.version ? reached : Math.max(past.version, versionByClock(wallMs));
+export function restoredBase(currentVersion: number, past: RegisterPast, wallMs: number): number {
+  return currentVersion >= past.version ? currentVersion : Math.max(past.version, versionByClock(wallMs));
 }

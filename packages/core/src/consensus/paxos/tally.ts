@@ -73,6 +73,7 @@ export function openCount<Reply>({ answers: responses }: Tally<Reply>): number {
 /** Whether the replicas whose replies pass the test form a quorum. */
 export function isQuorum<Reply>(tally: Tally<Reply>, passes: (reply: Reply) => boolean): boolean {
   const { quorum, answers: responses } = tally;
+  // `layouts` is set during a layout change. It then matters which stores have replied, and not only how many.
   if (quorum.layouts) return areEnough(tally, (response) => isReply(response) && passes(response));
   return countOf(responses, passes) >= quorum.required;
 }

@@ -7,26 +7,26 @@ import { ballotOf } from './markers.ts';
 /**
  * Validates an attempt (one try to commit a transaction) before its first intent (a provisional write to one key) is
  * sent, because afterwards any node may commit the attempt. `ballots` are the ballots under which the intents will be
- * proposed, in the order of the attempt's keys. `before` has the values that were read, and `written` the new values.
+ * proposed, in the order of the attempt's keys.
  * The rule numbers refer to docs/internals/transactions.md.
  */
 export function assertProposable(
   attempt: TransactionAttempt,
   ballots: readonly Ballot[],
-  before: Values,
-  written: Values,
+  valuesRead: Values,
+  valuesWritten: Values,
 ): void {
   invariant(
-    ballots.length === attempt.keys.length && before.size === attempt.keys.length,
+    ballots.length === attempt.keys.length && valuesRead.size === attempt.keys.length,
     'rule 2 of transactions: an attempt lists every key that it has read, and has a ballot for each',
   );
   invariant(
     ballots.every((ballot, at) => compareBallots(ballot, ballotOf(attempt, at)) === 0),
     'rule 1 of transactions: an intent is proposed under the ballot that its attempt lists',
   );
-  for (const [key, value] of before) {
+  for (const [key, value] of valuesRead) {
     invariant(!value.markers?.intent, 'rule 3 of transactions: no attempt builds on a value that has an intent');
-    const next = written.get(key);
+    const next = valuesWritten.get(key);
     if (!next) continue;
     invariant(
       next.markers?.commitMarkers.length === value.markers?.commitMarkers.length,

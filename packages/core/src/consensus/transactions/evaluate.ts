@@ -51,10 +51,14 @@ export interface Evaluated {
 }
 
 /** Applies the transactions in order. Each is atomic, and sees the writes of the transactions before it. */
-export function evaluate(transactions: readonly Transaction[], before: Values, setting: EvaluationContext): Evaluated {
+export function evaluate(
+  transactions: readonly Transaction[],
+  valuesRead: Values,
+  context: EvaluationContext,
+): Evaluated {
   const written = new Map<string, RegisterValue>();
   const valueOfKey = (key: string): RegisterValue => {
-    const value = written.get(key) ?? before.get(key);
+    const value = written.get(key) ?? valuesRead.get(key);
     invariant(value !== undefined, 'rule 2 of transactions: a transaction uses only the keys that were read for it');
     return value;
   };
@@ -62,9 +66,10 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
     const idempotencyRecord = isReadOnly(transaction) ? undefined : transaction.idempotencyRecord;
     const earlier = idempotencyRecord && earlierOutcome(valueOfKey(idempotencyRecord.key), idempotencyRecord);
     if (earlier) return withUnchangedValues(earlier, transaction, valueOfKey);
+    // `isOnlyRepeat`: the transaction may only get the stored result of an earlier try, and there is none.
     if (transaction.isOnlyRepeat) return { kind: 'no-repeat' } as const;
     const pendingWrites = new Map<string, RegisterValue>();
-    const outcome = applySteps(transaction, (key) => pendingWrites.get(key) ?? valueOfKey(key), pendingWrites, setting);
+    const outcome = applySteps(transaction, (key) => pendingWrites.get(key) ?? valueOfKey(key), pendingWrites, context);
     if (outcome.kind !== 'applied') return outcome;
     if (idempotencyRecord)
       pendingWrites.set(
@@ -73,7 +78,7 @@ export function evaluate(transactions: readonly Transaction[], before: Values, s
           valueOfKey(idempotencyRecord.key),
           idempotencyRecord,
           resultsToStore(transaction, outcome.results, pendingWrites),
-          setting,
+          context,
         ),
       );
     for (const [key, value] of pendingWrites) written.set(key, value);
@@ -86,11 +91,11 @@ function applySteps(
   transaction: Transaction,
   valueOfKey: (key: string) => RegisterValue,
   written: Map<string, RegisterValue>,
-  setting: EvaluationContext,
+  context: EvaluationContext,
 ): TransactionOutcome {
   const { steps, session, overflowingIds } = transaction;
-  const { proposer, ownId, wallMs, compression } = setting;
-  const changeSetting = { proposer, ownId, wallMs, compression, isExpired: false, agreedMs: null, floor: NO_FLOOR };
+  const { proposer, ownId, wallMs, compression } = context;
+  const changeContext = { proposer, ownId, wallMs, compression, isExpired: false, agreedMs: null, floor: NO_FLOOR };
   const results: StepResult[] = [];
   let valueBytes = namedKeys(transaction).reduce((sum, key) => sum + plainBytesOf(valueOfKey(key)), 0);
   let resultBytes = 0;
@@ -106,14 +111,14 @@ function applySteps(
       if (action === 'get') resultBytes += plainBytesOf(current);
       results.push(resultOf(current, existed, undefined, action === 'get'));
     } else {
-      const versionBase = overflowingIds ? versionBaseBesideMark(current, setting.versionBase) : setting.versionBase;
+      const versionBase = overflowingIds ? versionBaseBesideMark(current, context.versionBase) : context.versionBase;
       const request = { mutation: action, condition, session, idempotencyId: null, versionBase };
-      const { verdict, value } = applyChange(current, request, changeSetting);
+      const { verdict, value } = applyChange(current, request, changeContext);
       const result = resultOf(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
         const next = value as RegisterValue;
         // The mark records in the register that some of its idempotency keys are stored in separate records.
-        written.set(key, overflowingIds ? withMark(next, setting.wallMs) : next);
+        written.set(key, overflowingIds ? withMark(next, context.wallMs) : next);
         valueBytes += plainBytesOf(next);
       } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };
       results.push(result);
@@ -137,6 +142,7 @@ function withoutBody(value: RegisterValue): RegisterValue {
 
 /** The outcome for a transaction whose idempotency record already holds results: a retry, or a reused key. */
 function earlierOutcome({ requests }: RegisterValue, { id }: IdempotencyRecordPlace): TransactionOutcome | undefined {
+  // `answer` holds the encoded results, and `id` is a hash of the request.
   const request = requests.find(({ answer }) => answer);
   if (!request?.answer) return undefined;
   return request.id === id ? { kind: 'repeated', results: decodeResults(request.answer) } : { kind: 'key-reused' };
@@ -148,12 +154,17 @@ function resultsToStore(
   results: readonly StepResult[],
   written: Values,
 ): readonly StepResult[] {
-  const bytesOf = (some: readonly StepResult[]): number =>
-    some.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
-  const bare = (result: StepResult): StepResult => ({ ...result, value: result.value && withoutBody(result.value) });
+  const bytesOf = (stepResults: readonly StepResult[]): number =>
+    stepResults.reduce((sum, { value }) => sum + (value?.body?.length ?? 0), 0);
+  const stripBody = (result: StepResult): StepResult => ({
+    ...result,
+    value: result.value && withoutBody(result.value),
+  });
   if (bytesOf(results) <= READ_VALUES_KEPT_BYTES_MAX) return results;
-  const kept = results.map((result, at) => (written.has(steps[at]?.key as string) ? result : bare(result)));
-  return bytesOf(kept) <= IDEMPOTENCY_RECORD_BYTES_MAX ? kept : results.map(bare);
+  const withWrittenBodies = results.map((result, at) =>
+    written.has(steps[at]?.key as string) ? result : stripBody(result),
+  );
+  return bytesOf(withWrittenBodies) <= IDEMPOTENCY_RECORD_BYTES_MAX ? withWrittenBodies : results.map(stripBody);
 }
 
 /**
@@ -177,21 +188,28 @@ function withUnchangedValues(
 }
 
 function idempotencyRecordAfter(
-  before: RegisterValue,
+  currentRecord: RegisterValue,
   { id }: IdempotencyRecordPlace,
   results: readonly StepResult[],
   { proposer, wallMs }: EvaluationContext,
 ): RegisterValue {
   invariant(
-    !before.requests.some(({ answer }) => answer),
+    !currentRecord.requests.some(({ answer }) => answer),
     'rule 9 of transactions: a transaction whose idempotency record exists is not applied again',
   );
-  const made = {
-    version: before.version + 1,
+  const commonFields = {
+    version: currentRecord.version + 1,
     writer: proposerStoreOf(proposer),
     timeMs: Math.max(0, Math.floor(wallMs)),
     expiresAtMs: null,
   };
-  const request = { ...made, id, hasIdempotencyKey: true, existed: false, answer: encodeResults(results) };
-  return { ...made, body: null, contentType: '', session: EMPTY_VECTOR, requests: [request], markers: before.markers };
+  const request = { ...commonFields, id, hasIdempotencyKey: true, existed: false, answer: encodeResults(results) };
+  return {
+    ...commonFields,
+    body: null,
+    contentType: '',
+    session: EMPTY_VECTOR,
+    requests: [request],
+    markers: currentRecord.markers,
+  };
 }

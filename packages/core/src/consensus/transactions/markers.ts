@@ -14,8 +14,11 @@ import { isIdempotencyRecordKey } from './idempotency-records.ts';
 export const NO_MARKERS: Markers = { intent: undefined, commitMarkers: [] };
 
 /**
- * The known outcome of an attempt. `resolved` means that the attempt is committed, and that no key has its intent any more. `dropped` means
- * only that its intents may be discarded. It does not prove an abort, because a committed attempt whose markers are all gone looks the same.
+ * The known outcome of an attempt:
+ * - `dropped`: its intents may be discarded. This does not prove an abort, because a committed attempt whose markers
+ *   are all gone looks the same.
+ * - `committed`: all its intents are chosen.
+ * - `resolved`: it is committed, and no key has its intent any more.
  */
 export const STATUSES = ['dropped', 'committed', 'resolved'] as const;
 export type AttemptStatus = (typeof STATUSES)[number];
@@ -48,9 +51,9 @@ export function hasMarkers(value: RegisterValue | null): boolean {
 }
 
 /**
- * Whether writing this value may be the step that replaces a committed intent on the key. That is possible if the value
- * has a commit marker, or is an idempotency record (a transaction's stored result), which needs none. While a backup
- * takes its snapshot, stores briefly delay such writes (rule 11).
+ * While a backup takes its snapshot, stores briefly delay the writes that apply a committed intent (rule 11). Returns
+ * whether writing this value may be such a write: the value has a commit marker, or is an idempotency record (a
+ * transaction's stored result), which needs no commit marker.
  */
 export function mayResolveIntent(key: RecordKey, value: RegisterValue | null): boolean {
   if (!value?.markers) return false;
@@ -74,8 +77,15 @@ export function withMarkers(value: RegisterValue, markers: Markers | undefined):
  * removed versions only while they have no value for the key, so `version` preserves that bound.
  */
 export function blank(version: number): RegisterValue {
-  const nothing = { timeMs: 0, body: null, contentType: '', expiresAtMs: null, session: EMPTY_VECTOR, requests: [] };
-  return { version, writer: '' as StoreId, ...nothing, markers: NO_MARKERS };
+  const emptyFields = {
+    timeMs: 0,
+    body: null,
+    contentType: '',
+    expiresAtMs: null,
+    session: EMPTY_VECTOR,
+    requests: [],
+  };
+  return { version, writer: '' as StoreId, ...emptyFields, markers: NO_MARKERS };
 }
 
 export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
@@ -109,8 +119,8 @@ export function cleanedUp(stored: RegisterValue | null, statusOf: StatusOf | und
   if (isCommitted(status)) value = resolved(stored);
   else if (status === 'dropped') value = withMarkers(stored, { intent: undefined, commitMarkers });
   const markers = value.markers as Markers;
-  const needed = markers.commitMarkers.filter(({ id }) => statusOf(id) !== 'resolved');
-  return needed.length === markers.commitMarkers.length
+  const neededMarkers = markers.commitMarkers.filter(({ id }) => statusOf(id) !== 'resolved');
+  return neededMarkers.length === markers.commitMarkers.length
     ? value
-    : withMarkers(value, { intent: markers.intent, commitMarkers: needed });
+    : withMarkers(value, { intent: markers.intent, commitMarkers: neededMarkers });
 }

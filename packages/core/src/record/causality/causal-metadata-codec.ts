@@ -1,6 +1,9 @@
 // Binary codec for the causal metadata of a sibling: the state in which the write found its key (`causal-metadata.ts`).
 // Its main part is the *incarnation*, which identifies one lifetime of the key by its start time. If regions created
 // the key concurrently, `firstMs` and `lastMs` are the earliest and the latest start.
+//
+// `seen` has the writes that the writer had seen. `foldedMs` is when partial updates were last applied to the stored
+// value, or 0 if never.
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { type CausalMetadata, type Incarnation, NO_PATHS } from './causal-metadata.ts';
@@ -11,7 +14,7 @@ import { EMPTY_VECTOR } from './version-vector.ts';
  * `disputed` and `wins` are two lists of digests that identify fields with past conflicts. They are stored as one list,
  * `wins` last. This offset is added to each of the `wins`, which puts it above all digests.
  */
-const WINS_FROM = 2 ** 43;
+const WINS_OFFSET = 2 ** 43;
 
 /**
  * Most causal metadata consists only of an incarnation with a single start time. This short form is one
@@ -29,7 +32,7 @@ export function writeCausalMetadata(target: ByteWriter, causal: CausalMetadata, 
   writeVector(target, seen);
   target.varint(disputed.length + wins.length);
   for (const digest of disputed) target.varint(digest);
-  for (const digest of wins) target.varint(WINS_FROM + digest);
+  for (const digest of wins) target.varint(WINS_OFFSET + digest);
 }
 
 /** @throws MalformedBytes unless `writeCausalMetadata` could have written the bytes */
@@ -59,7 +62,7 @@ function readLongCausalMetadata(reader: ByteReader, incarnation: Incarnation): C
   const wins: number[] = [];
   for (let left = reader.count(); left > 0; left--) {
     const digest = reader.varint();
-    if (digest >= WINS_FROM) wins.push(digest - WINS_FROM);
+    if (digest >= WINS_OFFSET) wins.push(digest - WINS_OFFSET);
     else if (wins.length === 0) disputed.push(digest);
     else throw new MalformedBytes('the digests of causal metadata are out of order');
   }

@@ -23,20 +23,20 @@ export const EARLIEST_INCARNATION: Incarnation = { firstMs: 0, lastMs: 0 };
 export interface CausalMetadata {
   readonly incarnation: Incarnation;
   /**
-   * The writes that the put had seen: the vector of its context, plus the writes that the writers of the values that it
-   * read had seen. Empty if the key is known never to have had changes.
+   * The writes that the put had seen, directly or indirectly: the vector of its context, plus what had been seen by
+   * the writers of the values that its client read. Empty if the key is known never to have had changes.
    */
   readonly seen: VersionVector;
   /**
-   * The digests of the paths of disputed fields. A field is *disputed* if the value that this put replaces had modified
-   * it, in conflict with a change that this put has not seen. If the put sets such a field back to its earlier content,
-   * the field counts as modified rather than untouched.
+   * The digests of the paths of *disputed* fields, which count as modified even if they look untouched. For example, a
+   * put sets `status` from `new` to `cancelled`, while a concurrent change sets it to `paid`. The next put, which has
+   * not seen that change either, sets it back to `new`. Without this list, that put would seem to have left it alone.
    */
   readonly disputed: readonly number[];
   /**
-   * The last few fields in which earlier puts won against a concurrent change, identified by `digestOfWin`. For
-   * example, a put of `cancelled` wins against a change to `paid`, and the next put merely carries `cancelled` over.
-   * When a successor of `paid` arrives, that next put loses to it, as the earlier put would have.
+   * The digests of the last few field conflicts that earlier puts won against a concurrent change. For example, a put
+   * of `cancelled` wins against a change to `paid`, and the next put merely carries `cancelled` over. When a change
+   * from `paid` to `shipped` arrives, that next put loses to it, as the earlier put would have.
    * `UNKNOWN_DIGEST` means that any field may be such a win. It is used if the put's store lacked some of what the
    * client had read, or if the put hides changes that the client had not read.
    */
@@ -45,14 +45,15 @@ export interface CausalMetadata {
   readonly foldedMs: number;
 }
 
+/** An empty list of digests, for `disputed` and `wins`. */
 export const NO_PATHS: readonly number[] = [];
 
 /** The incarnation of a sibling or a change. */
-export function incarnationOf(written: {
+export function incarnationOf(entry: {
   readonly causal?: CausalMetadata | undefined;
   readonly incarnation?: Incarnation | undefined;
 }): Incarnation {
-  return written.incarnation ?? written.causal?.incarnation ?? EARLIEST_INCARNATION;
+  return entry.incarnation ?? entry.causal?.incarnation ?? EARLIEST_INCARNATION;
 }
 
 export function sameIncarnation(one: Incarnation | undefined, other: Incarnation | undefined): boolean {
@@ -61,11 +62,11 @@ export function sameIncarnation(one: Incarnation | undefined, other: Incarnation
 
 /** The start times of the distinct incarnations, earliest first. Incarnations that a writer has seen together count as one. */
 export function startTimesOf(incarnations: readonly Incarnation[]): readonly number[] {
-  const beginnings: number[] = [];
+  const startTimes: number[] = [];
   let joinedUntilMs = -1;
   for (const { firstMs, lastMs } of incarnations.toSorted((one, other) => one.firstMs - other.firstMs)) {
-    if (firstMs > joinedUntilMs) beginnings.push(firstMs);
+    if (firstMs > joinedUntilMs) startTimes.push(firstMs);
     joinedUntilMs = Math.max(joinedUntilMs, lastMs);
   }
-  return beginnings;
+  return startTimes;
 }

@@ -21,15 +21,19 @@ export interface Context {
   readonly fieldTotals?: ReadonlyMap<number, Totals> | undefined;
   /**
    * An object with *changes* (CRDT entries from partial updates) can show several conflicting values. This field is set
-   * if the client replaces only one of them. It is either `BY_DOT`, or the digest of that value, in which case `vector`
-   * is empty.
+   * if the client replaces only one of them, and says which. It is either the digest of that value, in which case
+   * `vector` is empty, or the constant `BY_DOT`, in which case the dot `own` identifies the value.
    */
   readonly shownAs?: number | undefined;
-  /** Set with `BY_DOT` if fields of the value were in conflict: the digest of the version that the client replaces (`Version.digest`). */
+  /**
+   * If a field has the conflicting contents 1 and 2, the value is shown in two versions, one with each. This is the
+   * digest of the version that the client replaces. Set only with `BY_DOT`.
+   */
   readonly version?: number | undefined;
   /**
-   * The writes that had been seen by the writers of the values that the client read, if `vector` lacks some of them.
-   * The client's write records these (`CausalMetadata.seen`), but neither waits for them nor replaces them.
+   * The writes that the client has seen only indirectly, if `vector` lacks some of them. For example, the client read a
+   * value whose writer had seen write W, at a replica that has not received W. The client's write records that it has
+   * seen W (`CausalMetadata.seen`), but neither waits for W nor replaces it.
    * With `BY_DOT`, this is also set if the writers of the other values had seen more than the writer of the client's
    * value. The client's value may then lack changes that those writers have replaced.
    */
@@ -53,9 +57,10 @@ export interface SeenIncarnation {
 export const BY_DOT = 1;
 
 /**
- * Added to a path's digest in `fieldTotals` to flag subtotals that the client's value does not include, because that
- * value has another type, or because a sibling has absorbed them. A store that has not received such a subtotal must
- * not record it as replaced, because no value would then keep its increments.
+ * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces.
+ * For example, the client replaces a set, and the counter is a field of a conflicting hash. Or only the put of
+ * another sibling has seen and replaced the increments. A store that has not received these increments must not record
+ * them as replaced, because no value would then keep them.
  */
 export const OF_OTHER_VALUE = 2 ** 42;
 

@@ -1,5 +1,5 @@
 /** The timestamps in a record. */
-interface Timed {
+interface RecordTimestamps {
   readonly siblings: readonly { readonly timeMs: number }[];
   readonly ledger: readonly { readonly sibling: { readonly timeMs: number } }[];
   readonly changes?: { readonly ofKey: readonly { readonly timeMs: number }[] } | undefined;
@@ -16,12 +16,12 @@ export const TIME_MS_MAX = 2 ** 48 - 1;
  * has its own clock, so a node whose clock is an hour ahead affects only the keys that it writes. This is a hybrid logical clock
  * (Kulkarni et al., *Logical Physical Clocks*, 2014).
  */
-export function nextTimeMs(wallMs: number, record: Timed | undefined): number {
+export function nextTimeMs(wallMs: number, record: RecordTimestamps | undefined): number {
   let timeMs = Math.max(0, Math.floor(wallMs));
   if (record) {
     for (const sibling of record.siblings) timeMs = Math.max(timeMs, sibling.timeMs + 1);
     for (const entry of record.ledger) timeMs = Math.max(timeMs, entry.sibling.timeMs + 1);
-    // Every edit leaves a key-level change, and the latest such change is listed first.
+    // Every partial update leaves a CRDT entry for the key as a whole. `changes.ofKey` lists these, latest first.
     timeMs = Math.max(timeMs, (record.changes?.ofKey[0]?.timeMs ?? -1) + 1);
   }
   return Math.min(timeMs, TIME_MS_MAX);

@@ -1,4 +1,5 @@
-// Encodes the parts that records, changes, registers and tokens have in common: version vectors, times and amounts.
+// Encodes the parts that records, CRDT entries, registers and tokens have in common: version vectors, times, and
+// amounts (the numbers in counters).
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
@@ -28,11 +29,11 @@ export function readVector(reader: ByteReader): VersionVector {
   const count = reader.count();
   if (count === 0) return EMPTY_VECTOR;
   const vector = new Map<StoreId, Sequence>();
-  let last = '';
+  let previousStore = '';
   for (let left = count; left > 0; left--) {
     const store = reader.shortText() as StoreId;
-    if (left === count ? store === '' : store <= last) throw new MalformedBytes('a vector is not sorted');
-    last = store;
+    if (left === count ? store === '' : store <= previousStore) throw new MalformedBytes('a vector is not sorted');
+    previousStore = store;
     const sequence = reader.varint();
     if (sequence === 0) throw new MalformedBytes('a vector has a sequence of 0');
     vector.set(store, sequence as Sequence);

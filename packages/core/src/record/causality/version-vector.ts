@@ -53,12 +53,12 @@ export function join(left: VersionVector, right: VersionVector): VersionVector {
 /** The minimum of two vectors, entry by entry: the writes that both have seen. */
 export function meet(left: VersionVector, right: VersionVector): VersionVector {
   if (descends(right, left)) return left;
-  const met = new Map<StoreId, Sequence>();
+  const minimums = new Map<StoreId, Sequence>();
   for (const [store, sequence] of left) {
     const least = Math.min(sequence, sequenceIn(right, store)) as Sequence;
-    if (least > 0) met.set(store, least);
+    if (least > 0) minimums.set(store, least);
   }
-  return met;
+  return minimums;
 }
 
 export function withDot(vector: VersionVector, dot: Dot): VersionVector {

@@ -41,7 +41,8 @@ const FLAG_CAUSAL_METADATA = 128;
 const TYPE_SHIFT = 3;
 /**
  * Common content types, which are stored as their index in this list. Index 0 means that the type follows as text. The last four are
- * internal: they mark siblings for counters and expiry times, and compressed values.
+ * internal: one store's share of a counter, a value written over a counter, a new expiry time for other siblings, and
+ * a compressed value.
  */
 const KNOWN_TYPES = [
   '',
@@ -193,9 +194,9 @@ function hasRepeatedDots(siblings: readonly Sibling[], ledger: readonly LedgerEn
 }
 
 /** A sibling identifies its store by the store's index in the record's vector. */
-function storeAt(vector: VersionVector, place: number): StoreId | undefined {
+function storeAt(vector: VersionVector, storeIndex: number): StoreId | undefined {
   let at = 0;
-  for (const store of vector.keys()) if (at++ === place) return store;
+  for (const store of vector.keys()) if (at++ === storeIndex) return store;
   return undefined;
 }
 
@@ -244,14 +245,15 @@ export function decodeVector(bytes: Uint8Array): VersionVector {
 }
 
 /**
- * The time from which the record is dead: no value can be read any more, and no entry of its ledger restored. `undefined` if it
- * has a value that never expires. This skips bodies and does not validate the record, so it is much faster than `decodeRecord`.
+ * The time from which the record is dead: no value can be read any more, and no entry of its ledger restored. It is 0
+ * if the record has only tombstones, and `undefined` if it has a value that never expires.
+ * This skips bodies and does not validate the record, so it is much faster than `decodeRecord`.
  *
  * @throws MalformedBytes if the bytes end too early
  */
 export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
   const reader = new ByteReader(bytes);
-  if (bytes[0] === FORMAT_WITH_CHANGES) return composedDeadFromMs(decodeRecord(bytes));
+  if (bytes[0] === FORMAT_WITH_CHANGES) return decodedDeadFromMs(decodeRecord(bytes));
   if (reader.uint8() !== RECORD_FORMAT) return undefined;
   skipVector(reader);
   let deadFromMs = 0;
@@ -261,7 +263,7 @@ export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
     // Siblings are stored newest first, so the loop meets a `LIFETIME` before it could return early for a value that the `LIFETIME`
     // changes.
     const type = typeIn(bytes[reader.at] as number);
-    if (type >= FIRST_INTERNAL_TYPE && type <= LAST_COMBINING_TYPE) return composedDeadFromMs(decodeRecord(bytes));
+    if (type >= FIRST_INTERNAL_TYPE && type <= LAST_COMBINING_TYPE) return decodedDeadFromMs(decodeRecord(bytes));
     const untilMs = skipSibling(reader);
     if (untilMs === undefined) return undefined;
     deadFromMs = Math.max(deadFromMs, untilMs);
@@ -292,7 +294,8 @@ export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
 }
 
 /** Like `recordDeadFromMs`, for a decoded record. It also accounts for changes and internal siblings. */
-function composedDeadFromMs(record: VersionedRecord): number | undefined {
+function decodedDeadFromMs(record: VersionedRecord): number | undefined {
+  // `lastEndOf` is when the last value expires, or infinity for never. `expiryOfEnd` turns infinity into `null`.
   return expiryOfEnd(Math.max(lastEndOf(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined;
 }
 
@@ -345,5 +348,5 @@ function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number 
 
 /** Whether at `wallMs` the record has neither a readable value nor a ledger entry that can be restored. */
 export function isDeadAt(record: VersionedRecord, wallMs: number): boolean {
-  return (composedDeadFromMs(record) ?? Number.POSITIVE_INFINITY) <= wallMs;
+  return (decodedDeadFromMs(record) ?? Number.POSITIVE_INFINITY) <= wallMs;
 }

@@ -9,7 +9,7 @@ export const COLLECTION_ENTRIES_MAX = 10_000;
 
 /**
  * The reasons to reject an edit:
- * - `absent`: the key has no value to touch or merge into.
+ * - `absent`: the key has no value whose TTL or fields could be changed.
  * - `no-number`, `no-object`: an increment needs a number, and a change of fields needs a JSON object.
  * - `no-entry`: a hash accepts only strings, and a set only `true`.
  * - `out-of-bounds`: the result of an increment would be outside the requested bounds.

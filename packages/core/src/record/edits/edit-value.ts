@@ -1,5 +1,6 @@
 // Applies an edit (a partial update) to a single value, and returns the new value. Used by strong
-// namespaces, where consensus orders the writes.
+// namespaces, where consensus orders the writes. An edit is an increment, a merge patch, or a *touch*, which only sets
+// the TTL. A *collection* is a Redis hash or set.
 
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -84,20 +85,21 @@ function increment(
   edit: Increment,
   expiresAtMs: number | null,
 ): Edited | EditRejection {
-  const before = current ? (edit.needsWhole ? wholeAmountIn : amountIn)(current.body) : 0n;
-  if (before === undefined) return 'no-number';
-  const by = stepOf(edit, before);
+  // `needsWhole` accepts only an integer. Amounts are exact decimal numbers, held as bigints.
+  const oldAmount = current ? (edit.needsWhole ? wholeAmountIn : amountIn)(current.body) : 0n;
+  if (oldAmount === undefined) return 'no-number';
+  const by = stepOf(edit, oldAmount);
   if (by === undefined) return 'out-of-range';
-  const [after, min, max] = [before + by, amountOf(String(edit.min)), amountOf(String(edit.max))];
-  if (after < (min ?? after) || after > (max ?? after)) return 'out-of-bounds';
-  const value = { body: bodyOfAmount(after), contentType: current?.contentType ?? JSON_MEDIA, expiresAtMs };
-  return { value, counter: amountText(after) };
+  const [newAmount, min, max] = [oldAmount + by, amountOf(String(edit.min)), amountOf(String(edit.max))];
+  if (newAmount < (min ?? newAmount) || newAmount > (max ?? newAmount)) return 'out-of-bounds';
+  const value = { body: bodyOfAmount(newAmount), contentType: current?.contentType ?? JSON_MEDIA, expiresAtMs };
+  return { value, counter: amountText(newAmount) };
 }
 
-/** The step of an increment. `undefined` if the step or its sum with `before` has too many digits. */
-export function stepOf({ by }: Increment, before: Amount): Amount | undefined {
+/** The step of an increment. `undefined` if the step or its sum with `oldAmount` has too many digits. */
+export function stepOf({ by }: Increment, oldAmount: Amount): Amount | undefined {
   const step = amountOf(String(by));
-  return step !== undefined && isInRange(step) && isInRange(before + step) ? step : undefined;
+  return step !== undefined && isInRange(step) && isInRange(oldAmount + step) ? step : undefined;
 }
 
 function editFields(
@@ -110,10 +112,10 @@ function editFields(
   if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
   const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
   try {
-    const made =
+    const editedObject =
       type === 'json' ? editJson(current, edit, decompress) : editCollection(current, type, edit, decompress);
-    if (typeof made === 'string') return made;
-    const { body, counter } = made;
+    if (typeof editedObject === 'string') return editedObject;
+    const { body, counter } = editedObject;
     if (type !== 'json' && body === EMPTY_OBJECT) return { value: undefined };
     if (!edit.type && body.length > MERGE_BYTES_MAX) return 'too-large';
     const contentType = current && type === 'json' ? typeOfValue(current) : mediaOf(type);
@@ -151,6 +153,7 @@ function editCollection(
 ): EditedObject {
   const base = current ? collectionBaseOf([{ ...plainCopyOf(current), ...ANY_WRITE }], decompress) : MembersBase.EMPTY;
   if (typeof base === 'string') return 'no-object';
+  // A `ShownObject` is a stored value (`base`) with CRDT entries applied. A strong key has no such entries.
   const object = new ShownObject(type, base, undefined, CrdtTable.EMPTY);
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;

@@ -18,7 +18,7 @@ import { type FieldPatch, readFieldPatch } from './field-patch.ts';
  */
 export const PLAN_PATHS_LENGTH_MAX = 4 * 1024 * 1024;
 
-/** The effect of an edit on one field. `before` is the field's previously visible value. */
+/** The effect of an edit on one field. `before` is the field's previously visible value. A `null` value removes it. */
 export type FieldStep =
   | { readonly kind: 'set'; readonly path: Path; readonly value: Uint8Array | null; readonly before: FieldValue }
   | { readonly kind: 'count'; readonly path: Path; readonly by: Amount; readonly sum: Amount };
@@ -72,14 +72,14 @@ class Planner {
   mayGrow = false;
   readonly #object: ShownObject;
   /** Whether the edit is a field increment rather than a merge. */
-  readonly #isCounting: boolean;
+  readonly #isIncrement: boolean;
   #pathsLength = 0;
   /** The net number of fields that the edit adds. Used only for collections (hashes and sets), which are flat. */
   #growth = 0;
 
-  constructor(object: ShownObject, isCounting: boolean) {
+  constructor(object: ShownObject, isIncrement: boolean) {
     this.#object = object;
-    this.#isCounting = isCounting;
+    this.#isIncrement = isIncrement;
   }
 
   /**
@@ -88,10 +88,11 @@ class Planner {
    * an earlier object that lost a conflict for the field.
    */
   add(parent: ObjectNode | Pick<ObjectNode, 'path'>, patch: FieldPatch): EditRejection | undefined {
-    const found = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
+    // Only an existing object has a `base`, its stored content.
+    const currentValues = 'base' in parent ? this.#object.members(parent, [...patch.keys()]) : [];
     let at = 0;
     for (const [name, member] of patch) {
-      const [path, before] = [parent.path + name, found[at++]];
+      const [path, before] = [parent.path + name, currentValues[at++]];
       const rejection =
         member === null || member instanceof Uint8Array
           ? this.#addLeaf(path, member, before)
@@ -109,9 +110,9 @@ class Planner {
 
   #addObject(path: Path, patch: FieldPatch, before: FieldValue): EditRejection | undefined {
     if (this.#object.type !== 'json') return 'no-entry';
-    const inner = this.#object.objectAt(path, before);
-    if (inner) return this.add(inner, patch);
-    if (this.#isCounting && before !== undefined) return 'no-number';
+    const nestedObject = this.#object.objectAt(path, before);
+    if (nestedObject) return this.add(nestedObject, patch);
+    if (this.#isIncrement && before !== undefined) return 'no-number';
     this.mayGrow = true;
     this.#push({ kind: 'set', path, value: EMPTY_OBJECT, before });
     return this.add({ path }, patch);
@@ -119,10 +120,10 @@ class Planner {
 
   #addLeaf(path: Path, value: Uint8Array | null, before: FieldValue): EditRejection | undefined {
     const { type } = this.#object;
-    if (value && !(before instanceof Uint8Array && (this.#isCounting || value.length <= before.length)))
+    if (value && !(before instanceof Uint8Array && (this.#isIncrement || value.length <= before.length)))
       this.mayGrow = true;
     this.#growth += Number(value !== null) - Number(before !== undefined);
-    if (this.#isCounting) return type === 'set' ? 'no-entry' : this.#addCount(path, value, before);
+    if (this.#isIncrement) return type === 'set' ? 'no-entry' : this.#addCount(path, value, before);
     // A hash accepts only strings, and a set only `true`. The first byte of the JSON shows which it is.
     if (value && type !== 'json' && value[0] !== (type === 'hash' ? QUOTE : LETTER_T)) return 'no-entry';
     this.#push({ kind: 'set', path, value, before });

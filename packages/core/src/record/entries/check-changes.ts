@@ -17,15 +17,15 @@ export function checkChanges(table: CrdtTable, vector: VersionVector): void {
   const changes = changesIn(table.pages);
   // Every edit of an object's fields leaves a key-level change, a *stamp*, that names the object's type.
   const stamps = table.ofKey.filter((change) => 'type' in change);
-  const isSound = (change: CrdtEntry, at: number): boolean => {
-    const before = changes[at - 1];
-    if (!covers(vector, change.dot) || (before && compareChanges(before, change) >= 0)) return false;
+  const isValid = (change: CrdtEntry, at: number): boolean => {
+    const previousChange = changes[at - 1];
+    if (!covers(vector, change.dot) || (previousChange && compareChanges(previousChange, change) >= 0)) return false;
     // A *count* is one store's share of a counter. `start` is the sequence of its first increment.
     if (change.kind === 'count' && (change.start < 1 || change.start > change.dot.sequence)) return false;
     // The lifetime of the key (its incarnation) cannot have started after the change.
     if (change.incarnation && change.incarnation.lastMs > change.timeMs) return false;
-    // A *mark* records how much of a count was replaced. An early path identifies a field by digest, for marks that
-    // were written before their count arrived.
+    // A *mark* records how much of a count a write has replaced. If the count had not reached the writing store yet,
+    // the mark has an *early path*: only a digest of the field's path.
     if (isEarlyPath(change.path)) return change.kind === 'mark';
     if (change.path === KEY_PATH) return change.kind !== 'field';
     if (!isFieldPath(change.path) || namesIn(change.path).length > JSON_DEPTH_MAX) return false;
@@ -33,7 +33,7 @@ export function checkChanges(table: CrdtTable, vector: VersionVector): void {
     const isStamped = stamps.some(({ type }) => change.path.startsWith(rootOf(type)));
     return isStamped && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
   };
-  if (!changes.every(isSound)) throw new MalformedBytes('a change is out of order or invalid');
+  if (!changes.every(isValid)) throw new MalformedBytes('a change is out of order or invalid');
   // The encoding must be canonical: encoding the changes again must give the same pages.
   const { pages } = CrdtTable.of([changes]);
   if (

@@ -1,5 +1,7 @@
 // Counter arithmetic. A *count* is one store's share of a counter, and a *mark* records how much of a count
-// a write has replaced. Each function takes the changes (CRDT entries) of one path.
+// a write has replaced. For example, store A has added 5, and a client that saw only 3 overwrites the counter. Its put
+// records a mark of 3, so 2 survive. A mark names the count's store (`of`), and the sequence of the last increment that
+// it covers (`upTo`). Each function takes the changes (CRDT entries) of one path: the key itself, or one field.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Amount } from '../values/amount.ts';
@@ -7,10 +9,10 @@ import type { Count, CrdtEntry, Mark } from './crdt-entry.ts';
 
 /** The mark that covers the most of a store's increments. */
 export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark | undefined {
-  let last: Mark | undefined;
+  let latestMark: Mark | undefined;
   for (const change of changes)
-    if (change.kind === 'mark' && change.of === store && change.upTo > (last?.upTo ?? 0)) last = change;
-  return last;
+    if (change.kind === 'mark' && change.of === store && change.upTo > (latestMark?.upTo ?? 0)) latestMark = change;
+  return latestMark;
 }
 
 /** The counts that have increments which no write has replaced, latest first. */
@@ -43,11 +45,11 @@ export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
 /** The changes of one path that `store` may drop: the finished marks on its counts, and its fully replaced counts. */
 export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
   if (!lastMarkOf(store, changes)) return [];
-  const standing = liveCounts(changes);
+  const live = liveCounts(changes);
   return changes.filter((change) =>
     change.kind === 'mark'
       ? change.of === store && isFinished(change, changes)
-      : change.kind === 'count' && change.dot.store === store && !standing.includes(change),
+      : change.kind === 'count' && change.dot.store === store && !live.includes(change),
   );
 }
 

@@ -13,6 +13,7 @@ import type { Path } from '../values/paths.ts';
 export type CrdtEntry = FieldEntry | Count | Mark | TtlEntry | Stamp;
 
 interface EntryBase {
+  /** The field that the change applies to. It is empty for a *key-level* change, which applies to the whole key. */
   readonly path: Path;
   readonly dot: Dot;
   readonly timeMs: number;
@@ -23,7 +24,10 @@ interface EntryBase {
   readonly incarnation?: Incarnation | undefined;
 }
 
-/** Sets a field, or removes it. */
+/**
+ * Sets a field, or removes it. A put stores a whole object, and a later edit of one field is a separate change. After a
+ * put of `{"a":1}` and an edit that sets `a` to 2, the record holds both, and readers see `{"a":2}`.
+ */
 export interface FieldEntry extends EntryBase {
   readonly kind: 'field';
   /** JSON, or `null` for a removal. The only object stored here is `{}`: an object's members are separate changes. */
@@ -37,7 +41,7 @@ export interface FieldEntry extends EntryBase {
   readonly was: number;
   /** The field's previous changes, each with its `was`, oldest first. A put may have read the field before any of them. */
   readonly earlier: readonly { readonly dot: Dot; readonly was: number }[];
-  /** The dots of the values that the writer had seen. */
+  /** The dots of the stored values (puts) that the writer had seen. This change overrides the field in those values. */
   readonly over: readonly Dot[];
   /**
    * Whether this removes a field that none of the values in `over` has. Such a removal matters only to a
@@ -58,6 +62,7 @@ export interface Count extends EntryBase {
    * saw. These are kept only if the object has had more counts than a context can carry.
    */
   readonly earlier: readonly Total[];
+  /** The field's position in insertion order, as in a `FieldEntry`. */
   readonly place: number;
   /** The key's expiry time as the writer saw it. Only a key-level count has an expiry time and a session. */
   readonly endMs: number;
@@ -66,7 +71,8 @@ export interface Count extends EntryBase {
 
 /**
  * Records that a write has replaced the count of the store `of`, which was `total` after that store's write `upTo`.
- * Readers subtract `total` from the count, so that later increments still show.
+ * Readers subtract `total` from the count, so that later increments still show. If store A has added 5 and a client
+ * that saw only 3 overwrites the counter, the mark's `total` is 3, and 2 survive.
  */
 export interface Mark extends EntryBase {
   readonly kind: 'mark';
@@ -88,7 +94,10 @@ export interface TtlEntry extends EntryBase {
   readonly session: VersionVector;
 }
 
-/** Represents the last edit of an object's fields. A `creation` also makes the object exist without a stored value. */
+/**
+ * A key-level entry that records the latest edit of an object's fields. An edit that may create the key writes the kind
+ * `creation`, which also makes the object exist without a stored value.
+ */
 export interface Stamp extends EntryBase {
   readonly kind: 'creation' | 'stamp';
   readonly type: ObjectType;
@@ -111,10 +120,14 @@ export function expiryOfEnd(endMs: number): number | null {
 /** Orders changes by path, and latest first within a path. Returns 0 only for copies of the same change. */
 export function compareChanges(left: CrdtEntry, right: CrdtEntry): number {
   if (left.path !== right.path) return left.path < right.path ? -1 : 1;
-  return right.timeMs - left.timeMs || compareDots(right.dot, left.dot) || compareTexts(rankOf(left), rankOf(right));
+  return (
+    right.timeMs - left.timeMs ||
+    compareDots(right.dot, left.dot) ||
+    compareTexts(tieBreakerOf(left), tieBreakerOf(right))
+  );
 }
 
-function rankOf(change: CrdtEntry): string {
+function tieBreakerOf(change: CrdtEntry): string {
   return change.kind === 'mark' ? `mark ${change.of}` : change.kind;
 }
 

@@ -16,7 +16,7 @@ import { byPath, type CrdtEntry, NEVER } from './crdt-entry.ts';
 /** The summary at the start of a page, which lets most queries about a large object avoid decoding the page's changes. */
 export interface PageSummary {
   readonly changes: number;
-  /** The number of paths that these changes alone give a value. */
+  /** The number of fields that have a value according to these changes, ignoring the record's stored values. */
   readonly names: number;
   /** The highest `place` (a field's position in insertion order) of a change. */
   readonly lastPlace: number;
@@ -71,7 +71,10 @@ export class CrdtPage {
   }
 }
 
-/** The first byte of a change holds the index of its kind in this list, and the flags below. */
+/**
+ * The first byte of a change holds the index of its kind in this list, and the flags below. A `stamp` records the
+ * latest edit of an object's fields, and a `creation` is a stamp that also makes the object exist.
+ */
 const KINDS = ['field', 'count', 'mark', 'ttl', 'creation', 'stamp'] as const;
 const KIND_MASK = 7;
 /** These tag bytes appear between changes. They set or clear the incarnation of all following changes. */
@@ -79,10 +82,15 @@ const INCARNATION = 7;
 const NO_INCARNATION = 6;
 /** Set if the change removes its field. */
 const REMOVES = 8;
-/** The boolean of the change's kind: `isSpare` for a field, `isImplied` for a TTL, and `isInexact` for a mark. */
-const IS_WEAK = 16;
+/**
+ * The meaning depends on the change's kind:
+ * - field (`isSpare`): it removes a field that no stored value seen by the writer has.
+ * - TTL (`isImplied`): it is only the default TTL.
+ * - mark (`isInexact`): the exact replaced amount was unknown.
+ */
+const KIND_SPECIFIC_FLAG = 16;
 /** Set if an expiry time follows. */
-const ENDS = 32;
+const HAS_EXPIRY = 32;
 const HAS_SESSION = 64;
 /** The path differs from the previous change's path, and its length follows. */
 const NEW_PATH = 128;
@@ -230,15 +238,15 @@ function readText(reader: ByteReader): string {
 function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly StoreId[]): void {
   const endMs = 'endMs' in change ? change.endMs : NEVER;
   const session = 'session' in change ? change.session : EMPTY_VECTOR;
-  const isWeak =
+  const kindSpecificFlag =
     (change.kind === 'field' && change.isSpare) ||
     (change.kind === 'ttl' && change.isImplied) ||
     (change.kind === 'mark' && change.isInexact);
   writer.uint8(
     KINDS.indexOf(change.kind) |
       (change.kind === 'field' && change.value === null ? REMOVES : 0) |
-      (isWeak ? IS_WEAK : 0) |
-      (endMs === NEVER ? 0 : ENDS) |
+      (kindSpecificFlag ? KIND_SPECIFIC_FLAG : 0) |
+      (endMs === NEVER ? 0 : HAS_EXPIRY) |
       (session.size === 0 ? 0 : HAS_SESSION) |
       (isNewPath ? NEW_PATH : 0),
   );
@@ -248,6 +256,8 @@ function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly Sto
   if (endMs !== NEVER) writeTime(writer, endMs);
   if (session.size > 0) writeVector(writer, session);
   switch (change.kind) {
+    // `was` is a digest of the field's previous content, and `earlier` lists its previous changes. `over` lists the
+    // stored values (puts) that the writer had seen.
     case 'field':
       if (change.value) writer.blob(change.value);
       writer.varint(change.place);
@@ -269,6 +279,7 @@ function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly Sto
       }
       writer.varint(change.place);
       break;
+    // A mark covers the increments of the store `of`, up to its sequence `upTo`.
     case 'mark':
       writeDot({ store: change.of, sequence: change.upTo }, stores);
       writeAmount(writer, change.total);
@@ -291,9 +302,9 @@ function readChange(
   const kind = KINDS[flags & KIND_MASK];
   const dot = readDot(reader, stores);
   const timeMs = readTime(reader);
-  const endMs = flags & ENDS ? readTime(reader) : NEVER;
+  const endMs = flags & HAS_EXPIRY ? readTime(reader) : NEVER;
   const session: VersionVector = flags & HAS_SESSION ? readVector(reader) : EMPTY_VECTOR;
-  const isWeak = (flags & IS_WEAK) !== 0;
+  const kindSpecificFlag = (flags & KIND_SPECIFIC_FLAG) !== 0;
   switch (kind) {
     case 'field': {
       const value = flags & REMOVES ? null : reader.blob();
@@ -310,7 +321,7 @@ function readChange(
         was,
         earlier,
         over: readDots(reader, stores),
-        isSpare: isWeak,
+        isSpare: kindSpecificFlag,
       };
     }
     case 'count': {
@@ -321,7 +332,7 @@ function readChange(
     }
     case 'mark': {
       const { store: of, sequence: upTo } = readDot(reader, stores);
-      return { kind, path, dot, timeMs, of, upTo, total: readAmount(reader), isInexact: isWeak || undefined };
+      return { kind, path, dot, timeMs, of, upTo, total: readAmount(reader), isInexact: kindSpecificFlag || undefined };
     }
     case 'ttl':
       return {
@@ -331,7 +342,7 @@ function readChange(
         timeMs,
         incarnation,
         endMs,
-        isImplied: isWeak,
+        isImplied: kindSpecificFlag,
         over: readDots(reader, stores),
         session,
       };

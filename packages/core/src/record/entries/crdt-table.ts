@@ -28,26 +28,26 @@ export class CrdtTable {
   }
 
   /** Builds a table from consecutive pieces, ordered by path. */
-  static of(given: readonly Piece[]): CrdtTable {
-    const pieces = given.filter((piece) => piece instanceof CrdtPage || piece.length > 0);
+  static of(allPieces: readonly Piece[]): CrdtTable {
+    const pieces = allPieces.filter((piece) => piece instanceof CrdtPage || piece.length > 0);
     const pages: CrdtPage[] = [];
-    let open: CrdtEntry[] = [];
-    const close = (): void => {
-      if (open.length > 0) pages.push(CrdtPage.of(open));
-      open = [];
+    let pendingChanges: CrdtEntry[] = [];
+    const finishPage = (): void => {
+      if (pendingChanges.length > 0) pages.push(CrdtPage.of(pendingChanges));
+      pendingChanges = [];
     };
     for (const [at, piece] of pieces.entries()) {
-      if (piece instanceof CrdtPage && canReusePage(open, piece, pieces[at + 1])) {
-        close();
+      if (piece instanceof CrdtPage && canReusePage(pendingChanges, piece, pieces[at + 1])) {
+        finishPage();
         pages.push(piece);
         continue;
       }
       for (const change of piece instanceof CrdtPage ? piece.changes : piece) {
-        if (startsPage(open.at(-1)?.path, change.path)) close();
-        open.push(change);
+        if (startsPage(pendingChanges.at(-1)?.path, change.path)) finishPage();
+        pendingChanges.push(change);
       }
     }
-    close();
+    finishPage();
     return new CrdtTable(pages);
   }
 
@@ -69,8 +69,8 @@ export class CrdtTable {
   /** The pages with the changes of all fields, or of the fields whose paths start with `root`. */
   pagesOfFields(root?: Path): readonly CrdtPage[] {
     if (root === undefined) return this.ofKey.length > 0 ? this.pages.slice(1) : this.pages;
-    const after = String.fromCharCode(root.charCodeAt(0) + 1);
-    return this.pages.slice(this.#pagesUpTo(root), this.#pagesUpTo(after));
+    const nextRoot = String.fromCharCode(root.charCodeAt(0) + 1);
+    return this.pages.slice(this.#pagesUpTo(root), this.#pagesUpTo(nextRoot));
   }
 
   /** The changes of one path. */
@@ -92,18 +92,18 @@ export class CrdtTable {
   /** Returns a table without `removed` and with `added`. The `removed` changes must be objects obtained from this table. */
   with(removed: ReadonlySet<CrdtEntry>, added: readonly CrdtEntry[]): CrdtTable {
     if (removed.size === 0 && added.length === 0) return this;
-    const touched = new Map<number, CrdtEntry[]>();
+    const rewrittenPages = new Map<number, CrdtEntry[]>();
     // Returns the new list of changes for the page that holds this path, and marks that page for re-encoding.
-    const changesBeside = ({ path }: CrdtEntry): CrdtEntry[] => {
+    const changesInPageOf = ({ path }: CrdtEntry): CrdtEntry[] => {
       const at = Math.max(0, this.#pagesUpTo(path) - 1);
-      const kept = touched.get(at) ?? this.pages[at]?.changes.filter((change) => !removed.has(change)) ?? [];
-      touched.set(at, kept);
+      const kept = rewrittenPages.get(at) ?? this.pages[at]?.changes.filter((change) => !removed.has(change)) ?? [];
+      rewrittenPages.set(at, kept);
       return kept;
     };
-    for (const change of removed) changesBeside(change);
-    for (const change of added) changesBeside(change).push(change);
+    for (const change of removed) changesInPageOf(change);
+    for (const change of added) changesInPageOf(change).push(change);
     const pieces: Piece[] = [...this.pages];
-    for (const [at, changes] of touched) pieces[at] = changes.sort(compareChanges);
+    for (const [at, changes] of rewrittenPages) pieces[at] = changes.sort(compareChanges);
     return CrdtTable.of(pieces);
   }
 
@@ -138,8 +138,8 @@ export function totalOf(pages: readonly CrdtPage[], stat: Exclude<keyof PageSumm
 /**
  * Whether a page can be reused unchanged between the changes before it and the next piece. Two pages always have a boundary between them.
  */
-function canReusePage(before: readonly CrdtEntry[], page: CrdtPage, next: Piece | undefined): boolean {
-  if (before.length > 0 && !startsPage(before.at(-1)?.path, page.firstPath)) return false;
+function canReusePage(precedingChanges: readonly CrdtEntry[], page: CrdtPage, next: Piece | undefined): boolean {
+  if (precedingChanges.length > 0 && !startsPage(precedingChanges.at(-1)?.path, page.firstPath)) return false;
   return !next || next instanceof CrdtPage || startsPage(page.firstPath, (next[0] as CrdtEntry).path);
 }
 

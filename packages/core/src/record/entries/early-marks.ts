@@ -1,5 +1,6 @@
 // A *count* is one store's share of a counter. A write that replaces a count leaves a *mark* at the count's path, with
-// the amount that readers must subtract.
+// the amount that readers must subtract. If store A has added 5 and the client saw 3, the mark is 3, so 2 survive.
+// A mark names the count's store (`of`), and the sequence of the last increment that it covers (`upTo`).
 //
 // A client can read counter fields in one region, and write the object back in another region that has not received
 // those counts yet. The store there cannot write ordinary marks, because the client's context has only the digests of
@@ -18,7 +19,10 @@ import type { Sibling } from './record.ts';
 const EARLY_ROOT = '#';
 const NONE: readonly Mark[] = [];
 
-/** Used in place of a digest: the client has seen all counts of a store up to some write, and its context has no totals for them. */
+/**
+ * Used in place of a digest, for an early mark that applies to every field. The client has seen all counts of a store
+ * up to some write, but its context has no totals for them.
+ */
 export const ALL_FIELDS = NO_DIGEST;
 
 export function earlyPathOf(digest: number): Path {
@@ -36,6 +40,8 @@ export function digestOfPath(path: Path): number {
 
 /** Resolves a table's early marks to ordinary marks, at the paths of the counts that have arrived since. */
 export function resolvedMarks(table: CrdtTable): readonly Mark[] {
+  // Early marks can only be in the first page after the key-level changes (`ofKey`). A page's `tallies` is its number
+  // of counts and marks.
   if (!table.pages[table.ofKey.length > 0 ? 1 : 0]?.firstPath.startsWith(EARLY_ROOT)) return NONE;
   const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   return [...byPath(changesIn(pages))].flatMap((group) =>
@@ -44,18 +50,19 @@ export function resolvedMarks(table: CrdtTable): readonly Mark[] {
 }
 
 /**
- * Derives the marks that puts and deletes do not store under last-writer-wins. There, a write replaces only the counts
- * that its store has. If a count was already gone where the client read, the context has no total for it, so the write
- * leaves no early mark either. Merging an older record may still reintroduce that count. So a count is treated as fully
- * replaced if the causal metadata of a sibling shows that its writer had seen the count.
+ * Derives the marks that puts and deletes do not store under last-writer-wins, where a write replaces only the counts
+ * that its store has. For example, a client reads at A, where a count was already replaced, and puts at B, which never
+ * had that count. The context has no total for the count, so B writes no early mark. If an older record then brings the
+ * count to B, it must not show. So a count is treated as fully replaced if a sibling's writer had seen it
+ * (`causal.seen`).
  */
 export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): readonly Mark[] {
   const writeThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
     siblings.find(({ causal }) => causal && covers(causal.seen, dot));
   // Every edit leaves a key-level change, so no field page is decoded unless such a change has arrived late.
   if (!table.ofKey.some((change) => change.kind !== 'mark' && writeThatSaw(change))) return NONE;
-  const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
-  return [table.ofKey, ...byPath(tallied)].flatMap(liveCounts).flatMap((count): readonly Mark[] => {
+  const counterChanges = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
+  return [table.ofKey, ...byPath(counterChanges)].flatMap(liveCounts).flatMap((count): readonly Mark[] => {
     const {
       path,
       total,
@@ -87,6 +94,6 @@ function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): M
  */
 function withTotalOf({ dot, total, earlier }: Count, mark: Mark): Mark {
   if (dot.sequence <= mark.upTo) return { ...mark, upTo: dot.sequence, total };
-  const seen = earlier.findLast(({ sequence }) => sequence <= mark.upTo);
-  return seen ? { ...mark, total: seen.total } : { ...mark, total, isInexact: true };
+  const totalAtMark = earlier.findLast(({ sequence }) => sequence <= mark.upTo);
+  return totalAtMark ? { ...mark, total: totalAtMark.total } : { ...mark, total, isInexact: true };
 }

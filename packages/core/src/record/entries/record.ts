@@ -27,6 +27,7 @@ export interface Sibling {
    * own token, so that it also sees everything that the writer had seen.
    */
   readonly session: VersionVector;
+  /** The state in which the write found its key, used to resolve it against concurrent partial updates. */
   readonly causal?: CausalMetadata | undefined;
 }
 
@@ -36,6 +37,7 @@ export interface Sibling {
  */
 export interface LedgerEntry {
   readonly sibling: Sibling;
+  /** The timestamp of the write that moved the value to the ledger. */
   readonly hiddenAtMs: number;
   /** The entry expires once a write of the record has at least this timestamp. No local clock is involved, so all replicas agree. */
   readonly keepUntilMs: number;
@@ -70,13 +72,13 @@ export function isLive(sibling: Pick<Sibling, 'body' | 'expiresAtMs'>, wallMs: n
 }
 
 /**
- * The highest timestamp among the record's values, tombstones and changes. Every edit leaves a
- * key-level change, so checking key-level changes is enough.
+ * The highest timestamp among the record's values, tombstones and changes. Every partial update leaves a change for
+ * the key as a whole (`ofKey`, latest first), so the changes of fields need not be checked.
  */
 export function lastTimeOf({ siblings, changes }: Pick<VersionedRecord, 'siblings' | 'changes'>): number | undefined {
-  const ofSibling = siblings[0]?.timeMs;
-  const ofChange = changes?.ofKey[0]?.timeMs;
-  return ofChange === undefined ? ofSibling : Math.max(ofChange, ofSibling ?? 0);
+  const siblingMs = siblings[0]?.timeMs;
+  const changeMs = changes?.ofKey[0]?.timeMs;
+  return changeMs === undefined ? siblingMs : Math.max(changeMs, siblingMs ?? 0);
 }
 
 /** Returns the record with these changes, omitting the field if there are none. */

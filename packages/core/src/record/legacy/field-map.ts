@@ -16,7 +16,8 @@ const SEEN_STORES_MAX = 10_000;
  * A hash or set as release 0.3.0 stored it, whose concurrent versions are merged field by field. It is an
  * observed-remove map without tombstones (Bieniusa et al., *An optimized conflict-free replicated set*, 2012).
  * Invariant: each field identifies the write that set it, and each version lists the writes that its writer had seen.
- * So if a version lacks a field whose write its writer had seen, that writer removed the field.
+ * Suppose that write W set the field `x`, and a version lacks `x`. If that version lists W, its writer removed `x`.
+ * Otherwise W was concurrent, and `x` stays.
  * Stores keep concurrent versions as siblings, as for any other key. Readers merge them.
  */
 export class FieldMap {
@@ -33,11 +34,11 @@ export class FieldMap {
     const pace = new Pace();
     map.#fields = found.fields;
     // An entry counts as removed only if another concurrent version of the map lacks it, so the check is skipped if there is one version.
-    const isAlone = found.seen.length === 1;
+    const hasOneVersion = found.seen.length === 1;
     for (const [name, entries] of found.fields) {
-      const kept = isAlone ? entries : entries.filter((entry) => !found.isRemoved(entry));
+      const kept = hasOneVersion ? entries : entries.filter((entry) => !found.isRemoved(entry));
       if (kept.length === 0) map.#fields.delete(name);
-      else if (entries.length > 1) map.#fields.set(name, folded(kept));
+      else if (entries.length > 1) map.#fields.set(name, compacted(kept));
       if (pace.isDue(name.length + ENTRY_LENGTH * entries.length)) yield;
     }
     return map;
@@ -53,7 +54,7 @@ export class FieldMap {
     if (!entries) return undefined;
     const value = entries.find(({ isCount }) => !isCount)?.value ?? '0';
     const counts = entries.filter(({ isCount }) => isCount);
-    if (counts.length === 0 || !WHOLE.test(value)) return value;
+    if (counts.length === 0 || !INTEGER.test(value)) return value;
     return String(counts.reduce((sum, count) => sum + BigInt(count.value), BigInt(value)));
   }
 }
@@ -80,7 +81,10 @@ interface Entry {
   readonly write?: LegacyFieldWrite | undefined;
 }
 
-type StoredEntry = readonly [name: string, value: string, placeInSeen?: number, sequence?: number, timeMs?: number];
+/**
+ * The last three elements identify the entry's write. They are omitted if that is the write that stored this version.
+ */
+type StoredEntry = readonly [name: string, value: string, indexInSeen?: number, sequence?: number, timeMs?: number];
 
 /** The JSON form of a map. Stores and backups contain this form, so later releases must still be able to read it. */
 interface StoredFieldMap {
@@ -97,7 +101,7 @@ interface TrackedEntry extends Entry {
   lastIn: number;
 }
 
-const WHOLE = /^(?:0|-?[1-9]\d{0,29})$/;
+const INTEGER = /^(?:0|-?[1-9]\d{0,29})$/;
 /** When deciding whether to pause for other work (`Pace`), handling one entry counts as much as reading this many characters. */
 const ENTRY_LENGTH = 32;
 
@@ -108,24 +112,27 @@ class FoundEntries {
   readonly seen: VersionVector[] = [];
   #count = 0;
 
-  *add({ text, write: own }: FieldVersion): Coroutine<void> {
+  *add({ text, write: versionWrite }: FieldVersion): Coroutine<void> {
     const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as StoredFieldMap;
     if (seen.length > SEEN_STORES_MAX) throw tooMany();
     this.seen.push(new Map(seen));
     const pace = new Pace();
     for (const entries of [values, counts]) {
       const isCount = entries === counts;
-      for (const [name, value, place, sequence = 0, timeMs = 0] of entries) {
-        const write = place === undefined ? own : { store: seen[place]![0], sequence: sequence as Sequence, timeMs };
+      for (const [name, value, indexInSeen, sequence = 0, timeMs = 0] of entries) {
+        const write =
+          indexInSeen === undefined
+            ? versionWrite
+            : { store: seen[indexInSeen]![0], sequence: sequence as Sequence, timeMs };
         if (
           typeof name !== 'string' ||
           typeof value !== 'string' ||
-          (isCount && !WHOLE.test(value)) ||
+          (isCount && !INTEGER.test(value)) ||
           isCorrupt(write)
         )
           throw new TypeError('a field is corrupt');
-        const compared = this.#recordEntry(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
-        if (pace.isDue(name.length + ENTRY_LENGTH * compared)) yield;
+        const entryCount = this.#recordEntry(name, { value, isCount, write, keptBy: 0, lastIn: 0 });
+        if (pace.isDue(name.length + ENTRY_LENGTH * entryCount)) yield;
       }
     }
   }
@@ -182,7 +189,7 @@ function isSame(one: Entry, other: Entry): boolean {
  * Compacts the entries of a field. Its values are sorted, the latest first. Each store's increments are summed into one entry, under the
  * dot of the last of them. That is safe because whoever has seen a write of a store has also seen that store's earlier writes.
  */
-function folded(entries: readonly Entry[]): readonly Entry[] {
+function compacted(entries: readonly Entry[]): readonly Entry[] {
   const sorted = entries.toSorted(({ write: one }, { write: other }) =>
     one && other ? other.timeMs - one.timeMs || compareDots(other, one) : Number(!other) - Number(!one),
   );

@@ -38,17 +38,18 @@ export function heldValues(record: VersionedRecord): readonly HeldValue[] {
   const marks = marksIn(record);
   const ttls = siblings.filter(({ contentType }) => contentType === LIFETIME);
   const renewals = ttls.map((sibling) => ({ expiresAtMs: sibling.expiresAtMs, renewed: renewedIn(sibling) }));
-  const held: HeldValue[] = [];
+  const values: HeldValue[] = [];
   for (const sibling of siblings) {
     if (sibling.contentType === LIFETIME) continue;
     const subtotal = sibling.contentType === SUBTOTAL ? subtotalIn(sibling) : undefined;
     if (subtotal && (marks.get(sibling.dot.store)?.sequence ?? 0) >= sibling.dot.sequence) continue;
     const name = subtotal ? { store: sibling.dot.store, sequence: subtotal.start } : sibling.dot;
+    // `renewed` lists the siblings to which a `LIFETIME` applies.
     const renewal = renewals.find(({ renewed }) => renewed.some((dot) => sameDot(dot, name)));
-    const plain = plainOf(sibling);
-    held.push({ sibling: renewal ? { ...plain, expiresAtMs: renewal.expiresAtMs } : plain, subtotal, name });
+    const unwrapped = plainOf(sibling);
+    values.push({ sibling: renewal ? { ...unwrapped, expiresAtMs: renewal.expiresAtMs } : unwrapped, subtotal, name });
   }
-  return held;
+  return values;
 }
 
 /** For each store, how much of its share of the counter has been overwritten. Readers subtract these amounts, called marks. */

@@ -18,6 +18,7 @@ export const SUBTOTAL = '\0part';
 /**
  * The content type of a value or tombstone that was written over a counter. It records how much of each store's share of the counter its
  * writer had seen. Readers subtract these amounts, called *marks*, so only the increments that the writer had not seen still count.
+ * If store A has added 5 and the writer saw 3, the mark is 3, so 2 survive.
  */
 export const OVERWRITE = '\0overwrite';
 /** The content type of a sibling that gives other siblings a new expiry time. It holds no value, so it cannot revive an old one. */

@@ -7,10 +7,12 @@ import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
 import { isObject } from '../values/json-members.ts';
 
 /**
- * Given a concurrent change (CRDT entry) of a field, returns the digest of the content that a 0.4.0 put has there if it
- * left the field unchanged. That is normally `was`, the digest of the field before the change. For a repeat (see
- * below), it is the last different digest among the field's `earlier` changes. A change without an `incarnation` was
- * itself written by 0.4.0, and its `was` is used as it is.
+ * Estimates what the client of a 0.4.0 put had read in a field, from a concurrent change (CRDT entry) of that field.
+ * Returns a digest of that content. If the change set `status` from `new` to `paid`, the client presumably read `new`:
+ * the change's `was`, the digest of the field before it.
+ * If a retry then set `paid` again, its `was` is `paid`, but the estimate must remain `new`. So for a repeat, this
+ * returns the last different digest among the field's `earlier` changes. A change without an `incarnation` was itself
+ * written by 0.4.0, and its `was` is used as it is.
  */
 export function estimatedReadDigest({ incarnation, was, value, earlier }: FieldEntry): number {
   if (!incarnation || !isRepeat(was, value)) return was;
@@ -18,7 +20,8 @@ export function estimatedReadDigest({ incarnation, was, value, earlier }: FieldE
 }
 
 /**
- * Whether a change is treated as having seen the same content as the change before it:
+ * Whether a change is a *repeat*, which is treated as having seen the same content as the change before it.
+ * `digestBefore` is `NO_DIGEST` if the field was absent, and `value` is `null` for a removal. There are two cases:
  * - It writes the same value again, as a retry does. Otherwise a concurrent put that has left the
  * field unchanged would seem to have changed it.
  * - It creates a new object in place of a removed field. Otherwise the new object would be merged with

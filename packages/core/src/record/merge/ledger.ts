@@ -27,14 +27,15 @@ export function ledgerEntryOf(
 ): LedgerEntry {
   // An entry is not kept beyond its value's expiry. The remaining TTL is computed as a duration, because the record's timestamps may be
   // ahead of the wall clock.
-  const livesMs = sibling.expiresAtMs === null ? keepMs : Math.max(0, sibling.expiresAtMs - Math.floor(wallMs));
-  return { sibling, hiddenAtMs: timeMs, keepUntilMs: Math.min(timeMs + Math.min(keepMs, livesMs), TIME_MS_MAX) };
+  const remainingTtlMs = sibling.expiresAtMs === null ? keepMs : Math.max(0, sibling.expiresAtMs - Math.floor(wallMs));
+  return { sibling, hiddenAtMs: timeMs, keepUntilMs: Math.min(timeMs + Math.min(keepMs, remainingTtlMs), TIME_MS_MAX) };
 }
 
 export function compareEntries(left: LedgerEntry, right: LedgerEntry): number {
   return compareSiblings(left.sibling, right.sibling);
 }
 
+/** `compareForms` compares the stored content, which can differ between replicas even for the same write. */
 export function sameEntry(left: LedgerEntry, right: LedgerEntry): boolean {
   return (
     left.hiddenAtMs === right.hiddenAtMs &&
@@ -89,7 +90,7 @@ export function mergeLedgers(
 ): readonly LedgerEntry[] {
   if (local.length === 0 && incoming.length === 0) return local;
   const merged = ledgerOf([...local, ...incoming], lastTimeMs);
-  const isLocal =
+  const equalsLocal =
     merged.length === local.length && merged.every((entry, at) => sameEntry(entry, local[at] as LedgerEntry));
-  return isLocal ? local : merged;
+  return equalsLocal ? local : merged;
 }

@@ -1,4 +1,6 @@
-// Merges the changes (CRDT entries) of two records, skipping the pages that both have in common.
+// Merges the changes (CRDT entries) of two records. A record stores its changes sorted and split into pages, and the
+// merge skips the pages that both have in common. `own` always refers to the local record, and `theirs` to the
+// incoming.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -28,19 +30,19 @@ export interface MergedChanges {
  */
 export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChanges {
   const outcome = { isLocal: true, isIncoming: true, hasRivals: false };
-  const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map((stretch): Piece => {
-    if (!('own' in stretch)) return stretch;
+  const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map((section): Piece => {
+    if (!('own' in section)) return section;
     const merged: CrdtEntry[] = [];
-    for (const [own, theirs] of paired(changesIn(stretch.own), changesIn(stretch.theirs))) {
+    for (const [own, theirs] of paired(changesIn(section.own), changesIn(section.theirs))) {
       const change = (own ?? theirs) as CrdtEntry;
       invariant(
         (own ? local : incoming).hasSeen(change),
         'rule 1 of merging: a record has seen every change that it holds',
       );
-      const stays = (own && theirs) || !(own ? incoming : local).hasSeen(change);
-      if (Boolean(stays) !== Boolean(own)) outcome.isLocal = false;
-      if (Boolean(stays) !== Boolean(theirs)) outcome.isIncoming = false;
-      if (!stays) continue;
+      const isKept = (own && theirs) || !(own ? incoming : local).hasSeen(change);
+      if (Boolean(isKept) !== Boolean(own)) outcome.isLocal = false;
+      if (Boolean(isKept) !== Boolean(theirs)) outcome.isIncoming = false;
+      if (!isKept) continue;
       if (!(own && theirs) && areConflicting(merged.at(-1), change)) outcome.hasRivals = true;
       merged.push(change);
     }
@@ -59,29 +61,29 @@ interface Difference {
 
 /** Splits two tables, in path order, into the pages that both have and the differing runs between those pages. */
 function alignedPages(own: readonly CrdtPage[], theirs: readonly CrdtPage[]): readonly (CrdtPage | Difference)[] {
-  const stretches: (CrdtPage | Difference)[] = [];
-  let open: Difference | undefined;
+  const sections: (CrdtPage | Difference)[] = [];
+  let currentRun: Difference | undefined;
   for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
     const [one, other] = [own[ownAt], theirs[theirsAt]];
     if (one && other && sameBytes(one.bytes, other.bytes)) {
-      stretches.push(one);
-      [open, ownAt, theirsAt] = [undefined, ownAt + 1, theirsAt + 1];
+      sections.push(one);
+      [currentRun, ownAt, theirsAt] = [undefined, ownAt + 1, theirsAt + 1];
       continue;
     }
-    if (!open) {
-      open = { own: [], theirs: [] };
-      stretches.push(open);
+    if (!currentRun) {
+      currentRun = { own: [], theirs: [] };
+      sections.push(currentRun);
     }
     if (one && (!other || one.firstPath <= other.firstPath)) {
-      open.own.push(one);
+      currentRun.own.push(one);
       ownAt += 1;
     }
     if (other && (!one || other.firstPath <= one.firstPath)) {
-      open.theirs.push(other);
+      currentRun.theirs.push(other);
       theirsAt += 1;
     }
   }
-  return stretches;
+  return sections;
 }
 
 /**

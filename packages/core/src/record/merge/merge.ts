@@ -32,29 +32,29 @@ const NO_CHANGES: MergedChanges = { changes: undefined, isLocal: true, isIncomin
 /**
  * Merges another store's record into the local record. A sibling or a change is kept if the other side has it too, or has not
  * seen its dot. The vectors are joined by maximum. The merge is commutative, associative and idempotent.
- * `applied` keeps late and duplicate messages from resurrecting old values, even after the record was removed
- * (Gonçalves et al., *DottedDB*, 2017). It holds this store's claims (replication watermarks). An incoming sibling
- * that they cover was merged here before. If the local record lacks that sibling, it has been replaced, so it is
- * not added again. Pass an empty vector to merge only the two records.
+ * This store's `claims` (replication watermarks) keep late and duplicate messages from resurrecting old values, even
+ * after the record was removed (Gonçalves et al., *DottedDB*, 2017). Suppose that the claim on store A is 20, and A's
+ * write 15 arrives. It was merged here before. If the local record lacks it, it has been replaced, so it is not added
+ * again. Pass an empty vector to merge only the two records.
  */
 export function mergeRecords(
   local: VersionedRecord | undefined,
   incoming: VersionedRecord,
-  applied: VectorLookup = EMPTY_VECTOR,
+  claims: VectorLookup = EMPTY_VECTOR,
 ): MergeOutcome {
-  if (replacesAllOf(local ?? EMPTY_RECORD, incoming, applied))
+  if (replacesAllOf(local ?? EMPTY_RECORD, incoming, claims))
     return { record: incoming, changed: true, isIncoming: true, hasRivals: false };
-  return mergeEntries(local, incoming, applied);
+  return mergeEntries(local, incoming, claims);
 }
 
 /**
  * Detects the common case, which needs no new record: the incoming record is a single new write that
  * has seen everything in the local record.
  */
-function replacesAllOf(local: VersionedRecord, incoming: VersionedRecord, applied: VectorLookup): boolean {
+function replacesAllOf(local: VersionedRecord, incoming: VersionedRecord, claims: VectorLookup): boolean {
   if (incoming.siblings.length !== 1 || !hasOnlySiblings(local) || !hasOnlySiblings(incoming)) return false;
   const { dot } = incoming.siblings[0] as Sibling;
-  const isKnown = covers(local.vector, dot) || covers(applied, dot);
+  const isKnown = covers(local.vector, dot) || covers(claims, dot);
   return !isKnown && descends(incoming.vector, local.vector);
 }
 
@@ -65,40 +65,41 @@ function hasOnlySiblings({ ledger, changes }: VersionedRecord): boolean {
 function mergeEntries(
   local: VersionedRecord | undefined,
   incoming: VersionedRecord,
-  applied: VectorLookup,
+  claims: VectorLookup,
 ): MergeOutcome {
-  const before = local ?? EMPTY_RECORD;
-  const hasChanges = before.changes !== undefined || incoming.changes !== undefined;
+  const localRecord = local ?? EMPTY_RECORD;
+  const hasChanges = localRecord.changes !== undefined || incoming.changes !== undefined;
   const compare = hasChanges ? compareForms : compareCompression;
   const keptLocal: Sibling[] = [];
   let isLocalKept = true;
-  for (const sibling of before.siblings) {
-    const kept = covers(incoming.vector, sibling.dot) ? keptOf(sibling, incoming.siblings, compare) : sibling;
+  for (const sibling of localRecord.siblings) {
+    const kept = covers(incoming.vector, sibling.dot) ? survivingForm(sibling, incoming.siblings, compare) : sibling;
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
-  // A write to a deleted or expired record keeps the record's *marks* (the replaced amounts of counters), and a partial
-  // update also keeps its tombstones. A store that has already garbage-collected that record would normally discard
-  // both, because its claims cover them. Neither is visible to readers, so the store accepts them again with the new
-  // write. Otherwise the replicas would hold different bytes under the same vector.
-  const takesTombstones = !local && hasChanges && !descends(applied, incoming.vector);
-  const taken = incoming.siblings.filter(
-    ({ dot, body }) => !covers(before.vector, dot) && (!covers(applied, dot) || (takesTombstones && body === null)),
+  // This store may have garbage-collected a deleted or expired record, while another store that still had it wrote the
+  // key again. That write keeps the record's *marks* (the overwritten amounts of counters), and a partial update also
+  // keeps its tombstones. This store's claims cover both, so it would normally discard them, and the replicas would
+  // hold different bytes under the same vector. Readers see neither, so the store accepts them again with the new
+  // write.
+  const takesTombstones = !local && hasChanges && !descends(claims, incoming.vector);
+  const addedSiblings = incoming.siblings.filter(
+    ({ dot, body }) => !covers(localRecord.vector, dot) && (!covers(claims, dot) || (takesTombstones && body === null)),
   );
-  const siblings = taken.length === 0 ? keptLocal : [...keptLocal, ...taken].sort(compareSiblings);
-  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied, takesTombstones) : NO_CHANGES;
-  const { changes, hasRivals } = ofChanges;
-  const ledger = mergeLedgers(before.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
-  const vector = join(before.vector, incoming.vector);
-  const isAsBefore = isLocalKept && taken.length === 0 && ofChanges.isLocal;
+  const siblings = addedSiblings.length === 0 ? keptLocal : [...keptLocal, ...addedSiblings].sort(compareSiblings);
+  const mergedChanges = hasChanges ? mergedChangesOf(localRecord, incoming, claims, takesTombstones) : NO_CHANGES;
+  const { changes, hasRivals } = mergedChanges;
+  const ledger = mergeLedgers(localRecord.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
+  const vector = join(localRecord.vector, incoming.vector);
+  const isUnchanged = isLocalKept && addedSiblings.length === 0 && mergedChanges.isLocal;
   const changed = local
-    ? !isAsBefore || ledger !== before.ledger || vector !== before.vector
-    : !isAsBefore || !descends(applied, incoming.vector);
+    ? !isUnchanged || ledger !== localRecord.ledger || vector !== localRecord.vector
+    : !isUnchanged || !descends(claims, incoming.vector);
   const record = changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
   return {
     record,
     changed,
-    isIncoming: changed && ofChanges.isIncoming && isSame(record, incoming, compare),
+    isIncoming: changed && mergedChanges.isIncoming && isSame(record, incoming, compare),
     hasRivals,
   };
 }
@@ -106,14 +107,14 @@ function mergeEntries(
 function mergedChangesOf(
   local: VersionedRecord,
   incoming: VersionedRecord,
-  applied: VectorLookup,
+  claims: VectorLookup,
   takesMarks: boolean,
 ): MergedChanges {
   return mergeChanges(
     {
       changes: local.changes,
       hasSeen: ({ dot, kind }) =>
-        covers(local.vector, dot) || (covers(applied, dot) && !(takesMarks && kind === 'mark')),
+        covers(local.vector, dot) || (covers(claims, dot) && !(takesMarks && kind === 'mark')),
     },
     { changes: incoming.changes, hasSeen: ({ dot }) => covers(incoming.vector, dot) },
   );
@@ -136,9 +137,9 @@ function compareCompression(one: Sibling, other: Sibling): number {
  * Decides the fate of a local sibling whose dot the other record has seen. Returns `undefined` if the
  * other record has replaced it, and otherwise the preferred of its two forms.
  */
-function keptOf(own: Sibling, others: readonly Sibling[], compare: CompareForms): Sibling | undefined {
-  const other = others.find(({ dot }) => sameDot(dot, own.dot));
-  return other && (compare(other, own) < 0 ? other : own);
+function survivingForm(localSibling: Sibling, others: readonly Sibling[], compare: CompareForms): Sibling | undefined {
+  const other = others.find(({ dot }) => sameDot(dot, localSibling.dot));
+  return other && (compare(other, localSibling) < 0 ? other : localSibling);
 }
 
 function isSame(record: VersionedRecord, other: VersionedRecord, compare: CompareForms): boolean {

@@ -62,22 +62,27 @@ export function updateRecord(
   wallMs: number,
   ledgerPolicy?: LedgerPolicy,
 ): VersionedRecord {
-  const before = current ?? EMPTY_RECORD;
-  const seen = seenOf(before, context, ledgerPolicy !== undefined);
+  const oldRecord = current ?? EMPTY_RECORD;
+  const seen = seenOf(oldRecord, context, ledgerPolicy !== undefined);
   const timeMs = nextTimeMs(wallMs, current);
-  const kept = context ? keptSiblings(before, seen, wallMs) : EMPTY_RECORD.siblings;
+  const survivingSiblings = context ? keptSiblings(oldRecord, seen, wallMs) : EMPTY_RECORD.siblings;
   const { body, contentType, expiresAtMs, session, causal } = value;
   const sibling: Sibling = { dot, timeMs, body, contentType, expiresAtMs, session, causal };
-  const siblings = kept.length === 0 ? [sibling] : [sibling, ...kept].sort(compareSiblings);
+  const siblings = survivingSiblings.length === 0 ? [sibling] : [sibling, ...survivingSiblings].sort(compareSiblings);
   invariant(
     siblings[0] === sibling || timeMs === TIME_MS_MAX,
     'rule 3 of merging: a write is later than the values that it keeps',
   );
-  const hidden = ledgerPolicy ? hiddenBy(before, context, seen, { timeMs, wallMs }, ledgerPolicy) : EMPTY_RECORD.ledger;
+  const newLedgerEntries = ledgerPolicy
+    ? hiddenBy(oldRecord, context, seen, { timeMs, wallMs }, ledgerPolicy)
+    : EMPTY_RECORD.ledger;
   return {
-    vector: withDot(join(before.vector, seen.vector), dot),
+    vector: withDot(join(oldRecord.vector, seen.vector), dot),
     siblings,
-    ledger: ledgerPolicy || before.ledger.length > 0 ? mergeLedgers(before.ledger, hidden, timeMs) : before.ledger,
+    ledger:
+      ledgerPolicy || oldRecord.ledger.length > 0
+        ? mergeLedgers(oldRecord.ledger, newLedgerEntries, timeMs)
+        : oldRecord.ledger,
   };
 }
 
@@ -86,9 +91,9 @@ export function updateRecord(
  * still covers the writes that they deleted. Another replica may have removed them already, and keeping them here would make the
  * two records differ. The same applies to the values of a record whose values have all expired.
  */
-function keptSiblings(before: VersionedRecord, seen: Context, wallMs: number): readonly Sibling[] {
-  const unseen = before.siblings.filter(({ dot: written, body }) => body !== null && !hasSeen(seen, written));
-  return unseen.length === 0 || before.siblings.some((one) => isLive(one, wallMs)) ? unseen : [];
+function keptSiblings(oldRecord: VersionedRecord, seen: Context, wallMs: number): readonly Sibling[] {
+  const unseen = oldRecord.siblings.filter(({ dot: siblingDot, body }) => body !== null && !hasSeen(seen, siblingDot));
+  return unseen.length === 0 || oldRecord.siblings.some((one) => isLive(one, wallMs)) ? unseen : [];
 }
 
 /**
@@ -96,9 +101,9 @@ function keptSiblings(before: VersionedRecord, seen: Context, wallMs: number): r
  * `SIBLINGS_MAX` values. A key that is already above the limit still accepts writes that do not
  * increase the number. Tombstones are not counted, because the next write drops them.
  */
-export function addsTooManySiblings(before: VersionedRecord | undefined, { siblings }: VersionedRecord): boolean {
+export function addsTooManySiblings(oldRecord: VersionedRecord | undefined, { siblings }: VersionedRecord): boolean {
   if (siblings.length <= SIBLINGS_MAX) return false;
-  return valuesIn(siblings) > Math.max(SIBLINGS_MAX, valuesIn(before?.siblings ?? []));
+  return valuesIn(siblings) > Math.max(SIBLINGS_MAX, valuesIn(oldRecord?.siblings ?? []));
 }
 
 function valuesIn(siblings: readonly Sibling[]): number {
@@ -131,23 +136,24 @@ export function seenOf(
  * seen writes that this replica lacks. The writer may then have read a different winner, at another replica.
  */
 export function hiddenBy(
-  before: VersionedRecord,
+  oldRecord: VersionedRecord,
   context: Context | undefined,
   seen: Context,
   { timeMs, wallMs }: { readonly timeMs: number; readonly wallMs: number },
   policy: LedgerPolicy,
 ): readonly LedgerEntry[] {
-  const winner = before.siblings[0];
+  const winner = oldRecord.siblings[0];
   const isWinnerKnown =
     context === undefined ||
-    (winner !== undefined && hasSeen(context, winner.dot) && descends(before.vector, coveringVector(context)));
-  return before.siblings
+    (winner !== undefined && hasSeen(context, winner.dot) && descends(oldRecord.vector, coveringVector(context)));
+  return oldRecord.siblings
     .slice(isWinnerKnown ? 1 : 0)
     .filter((sibling) => sibling.body !== null && hasSeen(seen, sibling.dot))
     .map((sibling) => ledgerEntryOf(sibling, timeMs, wallMs, policy));
 }
 
 /**
+ * Detects an overlapping write, for clients that prefer a rejection to a conflict.
  * Whether `store` has written the key since the client read it, and the key has a value or a tombstone that the
  * client has not seen. That value may come from another store that built on the write. Writes of other stores
  * alone do not count: they may be concurrent anyway, and waiting for them to pause could starve the client.
@@ -158,9 +164,10 @@ export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context
   const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
   const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
-  // With `BY_DOT`, the client replaces only the sibling `own`. If that sibling is still stored unmodified, replacing it
-  // adds no conflict. Other siblings are then no reason to reject the write: the client's own writes may have created
-  // them.
+  // `shownAs` is set if the client replaces only one of several conflicting values. If it is `BY_DOT`, that value is
+  // the sibling with the dot `own`. If no partial updates have been applied to that sibling since it was written
+  // (`foldedMs` is 0), replacing it adds no conflict. Other siblings are then no reason to reject the write: the
+  // client's own writes may have created them.
   const isIntact = (one: Sibling): boolean => own !== undefined && sameDot(one.dot, own) && !one.causal?.foldedMs;
   if (shownAs === BY_DOT && record.siblings.some(isIntact)) return false;
   if (vector.size > 0) return unseen.length > 0;
