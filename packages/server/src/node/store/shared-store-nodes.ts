@@ -36,13 +36,13 @@ export function shareCommits(context: Dependencies): void {
  * lost commits. Nodes that were never connected are skipped, so that a node can start alone.
  */
 function askForLatest(context: Dependencies): Promise<readonly (TransactionRef | undefined)[]> {
-  const known = context.peers.sharingStore().filter(({ upAtMs }) => Number.isFinite(upAtMs));
-  return Promise.all(known.map((peer) => latestOf(context, peer)));
+  const everConnected = context.peers.sharingStore().filter(({ upAtMs }) => Number.isFinite(upAtMs));
+  return Promise.all(everConnected.map((peer) => latestOf(context, peer)));
 }
 
 async function latestOf(context: Dependencies, { node, isUp }: Peer): Promise<TransactionRef | undefined> {
   const { calls } = context;
-  for (let asked = 0; isUp && asked < ASKS_MAX; asked++) {
+  for (let attempts = 0; isUp && attempts < ASKS_MAX; attempts++) {
     try {
       const [id, version, transaction] = await calls.call(
         node,
@@ -72,15 +72,19 @@ export async function handleLatest(context: Dependencies, from: NodeName, reques
 }
 
 function sendCommit(context: Dependencies, { store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
-  const others = context.peers.sharingStore();
-  if (others.length === 0) return;
+  const otherNodes = context.peers.sharingStore();
+  if (otherNodes.length === 0) return;
   const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
+  // `before` names the previous database transaction, by which the receiver detects a missed commit.
   const { version, name, before } = transaction;
   const message: Committed = [COMMITTED, store, from, upTo, entries, changesState, version, name, before];
-  for (const { node, isUp } of others) if (isUp) context.links.send(node, message);
+  for (const { node, isUp } of otherNodes) if (isUp) context.links.send(node, message);
 }
 
-/** Handles a commit that another node of this store has sent. */
+/**
+ * Handles a commit that another node of this store has sent. `entries` is `null` if there were too many rows to send.
+ * `changesState` is set if the commit also changed the store's replication positions, metadata entries or id.
+ */
 export function onCommitted(
   context: Dependencies,
   [, store, from, upTo, entries, changesState, version, name, before]: Committed,
@@ -102,12 +106,12 @@ export function onCommitted(
  * adapter the highest sequence that the store's other nodes have reported, and the time of their oldest report.
  */
 export function reportOthersProgress({ peers, store, clock }: Dependencies): void {
-  let reached = NO_SEQUENCE;
+  let highestSequence = NO_SEQUENCE;
   let asOfMs = clock.monotonicMs();
   for (const { storeId, sequence, reportedAtMs } of peers.sharingStore()) {
     if (storeId !== store.id) return;
-    if (sequence > reached) reached = sequence;
+    if (sequence > highestSequence) highestSequence = sequence;
     asOfMs = Math.min(asOfMs, reportedAtMs);
   }
-  store.shared?.othersReached(reached, asOfMs);
+  store.shared?.othersReached(highestSequence, asOfMs);
 }

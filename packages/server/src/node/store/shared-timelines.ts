@@ -34,7 +34,7 @@ export function timelineFields({ clock, store }: Dependencies): Extras {
 /** Follows the timeline reported in a message. `from` must be another node of this store. */
 export function followTimelineIn(context: Dependencies, from: NodeName, message: Message): void {
   const peer = context.peers.get(from);
-  if (peer) peer.unusedTimeline = unusedIn(message, context.clock.monotonicMs());
+  if (peer) peer.unusedTimeline = unusedTimelineIn(message, context.clock.monotonicMs());
   const received = extraOf(message, EXTRA.timeline, announcedTimeline);
   // Ignore the timeline of a peer that is about to return to the previous primary. This node may have returned already,
   // and would otherwise switch to the promoted server again.
@@ -49,26 +49,29 @@ export function followTimelineIn(context: Dependencies, from: NodeName, message:
  */
 export function abandonUnusedTimeline(context: Dependencies): void {
   const { peers, store } = context;
-  const own = store.shared?.unusedTimeline;
-  if (!own) return;
-  const all = [
-    own,
+  const ownReport = store.shared?.unusedTimeline;
+  if (!ownReport) return;
+  const reports = [
+    ownReport,
     ...peers.sharingStore().map((peer) => (peers.isLive(peer) ? confirmationOf(context, peer) : undefined)),
   ];
-  if (!all.every((one) => one !== undefined)) return;
-  const promotedAtMs = Math.min(...all.map(({ learnedAtMs }) => learnedAtMs));
-  if (all.every(({ connectedAtMs }) => connectedAtMs < promotedAtMs)) own.abandon();
+  if (!reports.every((report) => report !== undefined)) return;
+  // `learnedAtMs` is when a node learned of the newer timeline, so the earliest stands for the time of the promotion.
+  const promotedAtMs = Math.min(...reports.map(({ learnedAtMs }) => learnedAtMs));
+  if (reports.every(({ connectedAtMs }) => connectedAtMs < promotedAtMs)) ownReport.abandon();
 }
 
-function unusedIn(message: Message, nowMs: number): Peer['unusedTimeline'] {
+function unusedTimelineIn(message: Message, nowMs: number): Peer['unusedTimeline'] {
   const received = extraOf(message, EXTRA.unusedTimeline, announcedUnusedTimeline);
   if (!received) return undefined;
-  const [system, number, connectedMs, knownMs] = received;
-  return { system, number, connectedAtMs: nowMs - connectedMs, learnedAtMs: nowMs - knownMs };
+  const [system, number, connectedAgoMs, learnedAgoMs] = received;
+  return { system, number, connectedAtMs: nowMs - connectedAgoMs, learnedAtMs: nowMs - learnedAgoMs };
 }
 
 /** The peer's report, if it is about the timeline that this node has not used either. */
-function confirmationOf({ store }: Dependencies, { unusedTimeline: theirs }: Peer): Peer['unusedTimeline'] {
-  const own = store.shared?.unusedTimeline?.timeline;
-  return theirs?.system === own?.system && theirs?.number === own?.number ? theirs : undefined;
+function confirmationOf({ store }: Dependencies, { unusedTimeline: peerReport }: Peer): Peer['unusedTimeline'] {
+  const unusedHere = store.shared?.unusedTimeline?.timeline;
+  return peerReport?.system === unusedHere?.system && peerReport?.number === unusedHere?.number
+    ? peerReport
+    : undefined;
 }

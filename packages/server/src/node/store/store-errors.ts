@@ -19,6 +19,7 @@ export function storeFull(): MeridianError {
 /** Rethrows a store failure as the error that clients receive, and any other error unchanged. */
 export function asMeridianError(error: unknown): never {
   if (error instanceof StoreFullError) throw storeFull();
+  // `isDoubtful`: the failed write may have reached the disk.
   if (error instanceof StoreFailedError && error.isDoubtful)
     throw new MeridianError(
       'OUTCOME_UNKNOWN',

@@ -1,5 +1,5 @@
 // The entry file of strong/: consensus for the keys of strong namespaces, and for the cluster's
-// definitions. Other directories import only this file.
+// definitions (such as its namespaces). Other directories import only this file.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -76,7 +76,9 @@ type Dependencies = Pick<
 
 interface Collaborators {
   readonly random: Random;
-  /** Whether this store's acceptor may accept the value. A layout change in progress rules out some definitions. */
+  /**
+   * Whether this store's acceptor may accept the value. During a layout change, it rejects some cluster definitions.
+   */
   readonly mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
 }
 
@@ -85,7 +87,7 @@ export interface Strong {
 
   /** Linearizable reads of one key, and reservations of a hot key. */
   readonly requests: Pick<RegisterRequests, 'read' | 'waitToCreate'>;
-  /** Changes of one key. */
+  /** Writes of one key. A write runs as a transaction if the register has no room for its idempotency key. */
   readonly changes: Pick<OverflowingChanges, 'change'>;
   readonly transactions: Pick<TransactionRouting, 'run'>;
   /** Reads that do not contact a majority. */
@@ -199,9 +201,16 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
   const transactions = new TransactionRouting(context, coordinator, hotKeys, reservations, intentResolver.window);
 
   // Requests for one key.
-  const local = new LocalRequests(context, { proposer, reads, intentReads, acceptor, hotKeys, turns: reservations });
-  const optimisticReads = new OptimisticReads(context, { localRequests: local, hotKeys, turns: reservations });
-  const requests = new RegisterRequests(context, local, hotKeys, optimisticReads);
+  const localRequests = new LocalRequests(context, {
+    proposer,
+    reads,
+    intentReads,
+    acceptor,
+    hotKeys,
+    turns: reservations,
+  });
+  const optimisticReads = new OptimisticReads(context, { localRequests, hotKeys, turns: reservations });
+  const requests = new RegisterRequests(context, localRequests, hotKeys, optimisticReads);
 
   return {
     requests,
@@ -264,7 +273,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
       grants,
       leaseLists,
       heldLeases,
-      waits: local,
+      waits: localRequests,
     },
   };
 }

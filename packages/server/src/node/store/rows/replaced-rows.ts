@@ -16,7 +16,7 @@ interface Committed {
  * against it. This is only a hint: with a missing or wrong base, the whole record is sent.
  */
 export class ReplacedRows {
-  readonly #fromBytes: number;
+  readonly #recordBytesMin: number;
   /**
    * The keys with a write in flight. This is not a plain `Map`, in which the records of deleted entries would stay in
    * memory until the next major garbage collection.
@@ -26,30 +26,30 @@ export class ReplacedRows {
   /** Maps a committed record to the record that it replaced, which is the base of its delta. */
   readonly #bases = new WeakMap<Uint8Array, Uint8Array>();
 
-  /** Records shorter than `fromBytes` are not tracked. */
-  constructor(fromBytes: number) {
-    this.#fromBytes = fromBytes;
+  /** Records shorter than `recordBytesMin` are not tracked. */
+  constructor(recordBytesMin: number) {
+    this.#recordBytesMin = recordBytesMin;
   }
 
-  /** Called when a write is decided. `before` may be the result of an earlier write that is not committed yet. */
+  /** Called when a write is decided. `before` is the record that it replaces, which may itself be uncommitted. */
   onWrite(key: RecordKey, before: Uint8Array | undefined): void {
-    if (!before || before.length < this.#fromBytes) return;
-    const known = this.#committed.get(key);
-    if (known) known.writes += 1;
+    if (!before || before.length < this.#recordBytesMin) return;
+    const tracked = this.#committed.get(key);
+    if (tracked) tracked.writes += 1;
     else this.#keep(key, before, 1);
   }
 
   onCommit(rows: readonly StoredRow[]): void {
     if (this.#committed.size === 0) return;
     for (const { key, record } of rows) {
-      const known = this.#committed.get(key);
-      if (!known) continue;
-      this.#bases.set(record, known.record);
+      const tracked = this.#committed.get(key);
+      if (!tracked) continue;
+      this.#bases.set(record, tracked.record);
       // Otherwise each version of a hot key would keep the previous version in memory.
-      this.#bases.delete(known.record);
+      this.#bases.delete(tracked.record);
       this.#committed.delete(key);
-      this.#bytes -= known.record.length;
-      if (known.writes > 1) this.#keep(key, record, known.writes - 1);
+      this.#bytes -= tracked.record.length;
+      if (tracked.writes > 1) this.#keep(key, record, tracked.writes - 1);
     }
   }
 

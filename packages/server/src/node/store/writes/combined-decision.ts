@@ -2,10 +2,14 @@ import { appended } from '@meridian/core/base/appended';
 import type { Sequence } from '@meridian/core/base/ids';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
-/** Combines the write decisions for several keys into the decision of one store update. */
+/**
+ * Combines the decisions for several keys into one store update. A *decision* says which records to write, and what to
+ * return to the caller.
+ */
 export class CombinedDecision<Result> implements UpdateDecision<readonly Result[]> {
   writes: RecordWrite[] = [];
   result: Result[] = [];
+  /** The CPU work that the decisions took, expressed as bytes read. It counts toward a group commit's size limit. */
   workBytes = 0;
   /** The sequence that the next key's first write gets. */
   nextSequence: Sequence;

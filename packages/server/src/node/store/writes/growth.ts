@@ -21,22 +21,22 @@ export function growthOf(
   wallMs: number,
 ): readonly Growth[] {
   if (!writes.some(({ key }) => hasQuota(key, catalog))) return [];
-  const places = new Map(keys.map((key, at) => [key, at]));
+  const indexByKey = new Map(keys.map((key, at) => [key, at]));
   return writes.flatMap(
-    ({ key, record }) => growthBy(key, view.record(places.get(key) as number), record, catalog, wallMs) ?? [],
+    ({ key, record }) => growthBy(key, view.record(indexByKey.get(key) as number), record, catalog, wallMs) ?? [],
   );
 }
 
-/** Like `growthOf`, for a single row change. */
+/** Like `growthOf`, for one row. `newRecord` is `null` if the row is removed. Returns `undefined` without a quota. */
 export function growthBy(
   key: RecordKey,
-  before: Uint8Array | undefined,
-  after: Uint8Array | null | undefined,
+  oldRecord: Uint8Array | undefined,
+  newRecord: Uint8Array | null | undefined,
   catalog: Catalog,
   wallMs: number,
 ): Growth | undefined {
   return hasQuota(key, catalog)
-    ? { key, bytes: liveBytes(key, after, wallMs) - liveBytes(key, before, wallMs) }
+    ? { key, bytes: liveBytes(key, newRecord, wallMs) - liveBytes(key, oldRecord, wallMs) }
     : undefined;
 }
 

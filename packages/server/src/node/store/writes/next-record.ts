@@ -37,9 +37,9 @@ import type { WritePermit } from '../../runtime/deadline.ts';
 import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
 
 /** A mutation of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
-export interface KeyWrite<Made = Mutation> {
+export interface KeyWrite<MutationType = Mutation> {
   readonly key: RecordKey;
-  readonly mutation: Made;
+  readonly mutation: MutationType;
   /**
    * The versions of the key that the writer had seen, which a put or a delete replaces. Without a
    * context, the write replaces all versions that this replica holds.
@@ -51,7 +51,10 @@ export interface KeyWrite<Made = Mutation> {
   readonly update?: UpdateSteps | undefined;
   /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
-  /** If set, the write fails instead of becoming concurrent with writes of this kind that arrived since its read. */
+  /**
+   * Makes the write fail if certain writes arrived since its read. `true`: the puts and deletes of this region.
+   * `region`: also its field updates. `all`: any write that has reached this replica.
+   */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
   /** Limits until when the write may be applied. Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
@@ -74,7 +77,7 @@ export interface LocalWriteResult {
   readonly existed: boolean;
   /** When the written or edited value expires. */
   readonly expiresAtMs: number | null;
-  /** The numbers after an increment (`Edited.counter`). */
+  /** After an increment, the resulting number or numbers, as text. */
   readonly counter?: string | undefined;
   /** The last sequence of the write. `undefined` if nothing was written: a create found a live value, or a delete had nothing to remove. */
   readonly sequence: Sequence | undefined;
@@ -104,27 +107,29 @@ const READ_AGE_MS_MAX = 1_000;
 
 /**
  * Decides what one client write stores, inside the store's transaction. The TTL of a put counts from `clockMs`,
- * the actual time. Whether a value has expired is judged by `setting.wallMs`, which is later if the clock was set back.
+ * the actual time. Whether a value has expired is judged by `parameters.wallMs`, which is later if the clock was
+ * set back.
  * @throws CONDITION_FAILED if a read-modify-write has to restart, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
  */
 export function nextRecord(
   write: KeyAccess,
   stored: StoredKey,
   clockMs: number,
-  setting: WriteParameters,
+  parameters: WriteParameters,
 ): UpdateDecision<LocalWriteResult> {
   const { key, mutation, context, session, update, rejectsOverlap } = write;
+  // `held` is the stored record. `current` is the same, or an empty record to build on if none is stored.
   const { held, current } = stored;
-  const { store, sequence: firstSequence } = setting.firstDot;
-  const writer = new RecordWriter(current, setting);
+  const { store, sequence: firstSequence } = parameters.firstDot;
+  const writer = new RecordWriter(current, parameters);
   const hadValue = writer.hasValue;
   // After the clock was set back, an update may have read a value that is live at `clockMs` but expired for writes.
   // Restarting the update would not help, because reads use `clockMs` and keep returning the value.
   if (
     update?.hadValue &&
     !hadValue &&
-    setting.wallMs > clockMs &&
-    new RecordWriter(current, { ...setting, wallMs: clockMs }).hasValue
+    parameters.wallMs > clockMs &&
+    new RecordWriter(current, { ...parameters, wallMs: clockMs }).hasValue
   )
     throw expiredBeforeClockWentBack(key);
   if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
@@ -139,16 +144,17 @@ export function nextRecord(
     mutation?.kind === 'delete'
       ? deletesUnseen || holdsValue(current) || (stored.bytes !== undefined && !held)
       : mutation !== undefined && appliesTo(mutation, hadValue);
-  let made: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
-  if (isNeeded && mutation?.kind === 'edit') made = edited(writer, mutation.edit, write, held, setting.wallMs);
+  let writtenValue: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
+  if (isNeeded && mutation?.kind === 'edit')
+    writtenValue = applyEdit(writer, mutation.edit, write, held, parameters.wallMs);
   else if (isNeeded && mutation) {
     const value = newValue(valueIn(mutation), session, clockMs);
     const rejection = writer.overwrite(context, value, Boolean(rejectsOverlap));
-    if (rejection) throw rejection === 'overtaken' ? changedSinceRead(key) : countedSinceRead(key);
-    if (write.siblings) for (const one of write.siblings) writer.overwrite(NOTHING_SEEN, { ...one, session });
-    made = value;
+    if (rejection) throw rejection === 'overtaken' ? changedSinceRead(key) : tooManyCountersError(key);
+    if (write.siblings) for (const sibling of write.siblings) writer.overwrite(NOTHING_SEEN, { ...sibling, session });
+    writtenValue = value;
   }
-  if (update) for (const edit of update.edits) made = edited(writer, edit, write, held, setting.wallMs);
+  if (update) for (const edit of update.edits) writtenValue = applyEdit(writer, edit, write, held, parameters.wallMs);
   else if (!isNeeded && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
 
   // Each step that the writer has applied uses one sequence number.
@@ -181,7 +187,7 @@ export function nextRecord(
     };
     return { writes: [], result };
   }
-  const bytes = encodedWithinLimits(current, record, setting);
+  const bytes = encodedWithinLimits(current, record, parameters);
   const sequence = (firstSequence + steps - 1) as Sequence;
   const changesFields =
     mutation.kind === 'edit' && mutation.edit.kind !== 'increment' && mutation.edit.kind !== 'touch';
@@ -194,14 +200,14 @@ export function nextRecord(
       bytes,
       context: mutation.kind === 'edit' ? contextOfAll(record) : contextAfter(record, context, { store, sequence }),
       existed: hadValue || deletesUnseen,
-      expiresAtMs: made?.expiresAtMs ?? null,
-      counter: made?.counter,
+      expiresAtMs: writtenValue?.expiresAtMs ?? null,
+      counter: writtenValue?.counter,
       sequence,
       isNewConflict:
         held !== undefined &&
         context !== undefined &&
         mutation.kind === 'put' &&
-        isNewConflict(record, [held], clockMs, setting.compression.decompress),
+        isNewConflict(record, [held], clockMs, parameters.compression.decompress),
     },
   };
 }
@@ -215,10 +221,11 @@ export function hasWrittenSince(held: VersionedRecord | undefined, read: Context
 }
 
 /**
- * Applies an edit. An update chose its edits for the value that it read. If an edit is rejected because this store has different
- * writes than the read saw, or because that value may have expired and exposed another, the update must read again.
+ * Applies an edit, or throws. For example, an update read a number and sends an increment, but the key now holds text.
+ * If the key has changed since the read, or one of its values has just expired, the update is told to read again.
+ * Otherwise the edit itself is at fault, and its rejection is thrown.
  */
-function edited(
+function applyEdit(
   writer: RecordWriter,
   edit: Edit,
   { key, update, context }: KeyAccess,
@@ -227,9 +234,9 @@ function edited(
 ): EditedRecord {
   const outcome = writer.edit(edit);
   if (typeof outcome !== 'string') return outcome;
-  const isJustOver = (endMs: number): boolean => endMs <= wallMs && endMs > wallMs - READ_AGE_MS_MAX;
+  const hasJustExpired = (expiryMs: number): boolean => expiryMs <= wallMs && expiryMs > wallMs - READ_AGE_MS_MAX;
   const isOutdated =
-    update && held && (!sameVector(context?.vector ?? EMPTY_VECTOR, held.vector) || endsIn(held).some(isJustOver));
+    update && held && (!sameVector(context?.vector ?? EMPTY_VECTOR, held.vector) || endsIn(held).some(hasJustExpired));
   throw isOutdated ? changedSinceRead(key) : editRejectionError(outcome, plainKeyOf(key));
 }
 
@@ -251,22 +258,22 @@ function newValue(value: ValueToStore | undefined, session: VersionVector, wallM
  * Readers already saw those values, so they do not count as added. Otherwise a field conflict on a key
  * at the sibling limit would block every whole-value update.
  */
-function storesOnlyLosers(
+function addsNoVisibleValues(
   before: VersionedRecord | undefined,
   after: VersionedRecord,
-  setting: WriteParameters,
+  parameters: WriteParameters,
 ): boolean {
   if (!before?.changes) return false;
-  const showing = { nowMs: setting.wallMs, isLww: false, decompress: setting.compression.decompress };
-  return shownValues(after, showing).length <= shownValues(before, showing).length;
+  const viewOptions = { nowMs: parameters.wallMs, isLww: false, decompress: parameters.compression.decompress };
+  return shownValues(after, viewOptions).length <= shownValues(before, viewOptions).length;
 }
 
 function encodedWithinLimits(
   before: VersionedRecord | undefined,
   record: VersionedRecord,
-  setting: WriteParameters,
+  parameters: WriteParameters,
 ): Uint8Array {
-  if (addsTooManySiblings(before, record) && !storesOnlyLosers(before, record, setting)) {
+  if (addsTooManySiblings(before, record) && !addsNoVisibleValues(before, record, parameters)) {
     const siblings = record.siblings.length - 1;
     throw new MeridianError(
       'VALUE_TOO_LARGE',
@@ -307,7 +314,7 @@ function needsWholeWrite(key: RecordKey): MeridianError {
   );
 }
 
-function countedSinceRead(key: RecordKey): MeridianError {
+function tooManyCountersError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
     'This object has too many counters to tell which increments were read. Nothing was written. Read it again, or use a partial update: a merge sets single fields, and an increment can subtract what you have read.',

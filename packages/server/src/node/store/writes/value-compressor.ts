@@ -12,6 +12,7 @@ const COMPRESSED_SHARE_MAX = 0.8;
 export class ValueCompressor {
   /** The total size of the values that this node has compressed, before and after compression. */
   readonly bytes = { before: 0, after: 0 };
+  /** Compresses and decompresses on the calling thread, for code that cannot wait for a promise. */
   readonly synchronous: Compression;
   /** Whether this node can compress with zstd. If not, it only decompresses. */
   readonly canCompress: boolean;
@@ -22,7 +23,7 @@ export class ValueCompressor {
     this.canCompress = compressor.codings.includes('zstd');
     const { zstd, decompress } = compressor.atOnce;
     const compress = (value: TypedBytes): TypedBytes =>
-      this.#isWorthTrying(value) ? this.#smaller(value, zstd(value.body)) : value;
+      this.#isWorthTrying(value) ? this.#compressedIfSmallEnough(value, zstd(value.body)) : value;
     this.synchronous = { compress, decompress };
   }
 
@@ -33,14 +34,16 @@ export class ValueCompressor {
   compress(value: TypedBytes): TypedBytes | Promise<TypedBytes> {
     if (!this.#isWorthTrying(value)) return value;
     const frame = this.#compressor.compress(value.body, 'zstd');
-    return frame instanceof Promise ? frame.then((later) => this.#smaller(value, later)) : this.#smaller(value, frame);
+    return frame instanceof Promise
+      ? frame.then((finishedFrame) => this.#compressedIfSmallEnough(value, finishedFrame))
+      : this.#compressedIfSmallEnough(value, frame);
   }
 
   #isWorthTrying({ body, contentType }: TypedBytes): boolean {
     return body.length >= COMPRESSED_FROM_BYTES && this.canCompress && !isCompressedType(contentType);
   }
 
-  #smaller(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {
+  #compressedIfSmallEnough(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {
     const plainBytes = value.body.length;
     if (!frame || frame.length > COMPRESSED_SHARE_MAX * plainBytes) return value;
     const compressed = compressedValue({ contentType: value.contentType, plainBytes, frame });
@@ -57,6 +60,7 @@ export class ValueCompressor {
     values: readonly SeenValue[],
     onDecompress?: (bytes: number) => void,
   ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
+    // Only a compressed value has `plainBytes`, its decompressed size. Its body is a zstd frame.
     const frames = values.flatMap(({ body: frame, plainBytes }) =>
       plainBytes === undefined ? [] : [{ frame, plainBytes }],
     );

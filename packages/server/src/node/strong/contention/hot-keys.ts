@@ -33,11 +33,14 @@ const RENOTIFY_MS = 1_000;
  * A key that becomes hot by losing a conflict to another region counts as shared for this long. By
  * then the winner has reported whether it still uses the key.
  */
-const RIVAL_MS = 1_000;
+const SHARED_AFTER_CONFLICT_MS = 1_000;
 const KEYS_MAX = 10_000;
 /** Round-trip times are compared in buckets of this width, so that jitter rarely changes which node is the meeting node. */
 const DISTANCE_STEP_MS = 20;
-/** Larger than any real distance, and smaller than the penalty that a bad link adds to a distance. */
+/**
+ * A node with a bad link adds a penalty to the distance that it reports. This bucket width is larger than any real
+ * distance and smaller than that penalty, so it separates only nodes with a bad link from the others.
+ */
 const BAD_STEP_MS = 5_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -52,6 +55,7 @@ export interface HotNotices {
 }
 
 interface HotKeyState {
+  /** When the key was last marked as hot, last written, and last announced to the other nodes. */
   hotAtMs: number;
   changedAtMs: number;
   notifiedAtMs: number;
@@ -83,18 +87,18 @@ export class HotKeys {
   /** Records a conflict, and notifies the other nodes. `isChanging` is false if transactions conflict on a key that they only read. */
   mark(key: RecordKey, isChanging = false): void {
     if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
-    const isNews = isChanging && !this.isChanging(key);
+    const isNewlyChanging = isChanging && !this.isChanging(key);
     const heat = this.#makeHot(key, isChanging);
-    if (!isNews && heat.hotAtMs - heat.notifiedAtMs < RENOTIFY_MS) return;
+    if (!isNewlyChanging && heat.hotAtMs - heat.notifiedAtMs < RENOTIFY_MS) return;
     heat.notifiedAtMs = heat.hotAtMs;
     this.#notices.announceHot(key, isChanging);
   }
 
-  /** Like `mark`, for a conflict with another proposer. An unknown `rival` counts as being in another region. */
+  /** Like `mark`, after losing a Paxos conflict to `rival`. An unknown rival counts as being in another region. */
   onLost(key: RecordKey, rival: ProposerId | undefined, isChanging = false): void {
     const wasHot = this.isHot(key);
     this.mark(key, isChanging);
-    if (!wasHot) this.onUsed([key], rival && this.#isOfThisRegion(rival) ? 0 : RIVAL_MS);
+    if (!wasHot) this.onUsed([key], rival && this.#isOfThisRegion(rival) ? 0 : SHARED_AFTER_CONFLICT_MS);
   }
 
   #isOfThisRegion(proposer: ProposerId): boolean {
@@ -228,16 +232,16 @@ export class HotKeys {
   /** How long until all candidate meeting nodes of a newly marked key have reported their distance. 0 once they have. */
   msUntilKnown(key: RecordKey): number {
     const { catalog, peers } = this.#context;
-    const sole = this.#soleRegionOf([key]);
-    const others = catalog
+    const soleRegion = this.#soleRegionOf([key]);
+    const candidates = catalog
       .replicas(key)
       .flatMap(({ store }) => peers.nodesOf(store))
-      .filter(({ region }) => sole === undefined || region === sole);
-    const unknown = others.filter(
+      .filter(({ region }) => soleRegion === undefined || region === soleRegion);
+    const withoutDistance = candidates.filter(
       (peer) =>
         peers.gradeOf(peer) <= peers.own.grade && this.#notices.distanceMs(namespaceIdOf(key), peer.node) === undefined,
     );
-    return Math.max(0, ...unknown.map(({ nearestRttMs = 0 }) => nearestRttMs + DISTANCE_STEP_MS));
+    return Math.max(0, ...withoutDistance.map(({ nearestRttMs = 0 }) => nearestRttMs + DISTANCE_STEP_MS));
   }
 
   /**
@@ -260,8 +264,8 @@ export class HotKeys {
     // The other nodes skip a node whose disk is failing, so that node must skip itself too.
     const isUnfit = !status.isStoreFit || !catalog.isPlacedIn(namespace, self.region);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
-    const stepOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
-      stepsIn(distanceOf(node) ?? Number.POSITIVE_INFINITY, region === preferred);
+    const rankOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
+      distanceRank(distanceOf(node) ?? Number.POSITIVE_INFINITY, region === preferred);
     let best: Peer | undefined;
     let bestGrade = isUnfit ? AWAY : peers.own.grade;
     for (const peer of peers.all()) {
@@ -270,13 +274,16 @@ export class HotKeys {
       if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best ?? self;
-      const order = grade - bestGrade || stepOf(peer) - stepOf(other);
+      const order = grade - bestGrade || rankOf(peer) - rankOf(other);
       if (order < 0 || (order === 0 && peer.node < other.node)) [best, bestGrade] = [peer, grade];
     }
     return best;
   }
 
-  /** Whether to postpone the clean-up of a key. A slow node or disk has a stale view of a hot key, and would interrupt its writers. */
+  /**
+   * Whether to postpone background work on a key, such as finishing a proposal or resolving an intent. A slow node or
+   * disk has a stale view of a hot key, and would interrupt its writers.
+   */
   isLeftToOthers(key: RecordKey): boolean {
     if (this.#context.peers.own.grade === WELL || !this.isHot(key)) return false;
     return this.meetingPeer(namespaceIdOf(key), key)?.reportedGrades.links === WELL;
@@ -284,9 +291,9 @@ export class HotKeys {
 
   /** Whether the key's meeting node is in the only region that uses the key, and that is not this node's region. */
   belongsElsewhere(key: RecordKey): boolean {
-    const sole = this.isHot(key) ? this.#soleRegionOf([key]) : undefined;
-    if (sole === undefined || sole === this.#context.self.region) return false;
-    return this.meetingPeer(namespaceIdOf(key), key)?.region === sole;
+    const soleRegion = this.isHot(key) ? this.#soleRegionOf([key]) : undefined;
+    if (soleRegion === undefined || soleRegion === this.#context.self.region) return false;
+    return this.meetingPeer(namespaceIdOf(key), key)?.region === soleRegion;
   }
 
   /**
@@ -296,10 +303,10 @@ export class HotKeys {
    */
   #gradeOf(peer: Peer): Grade {
     const { peers } = this.#context;
-    const isUnheard = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
-    const isOnlyUnheard = peers.own.links !== WELL && peer.isServing && isUnheard;
+    const isSilent = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
+    const isSilenceOwnFault = peers.own.links !== WELL && peer.isServing && isSilent;
     const grade = peers.gradeOf(peer);
-    return isOnlyUnheard || grade === SLOW ? worse(peer.reportedGrades.disk, peer.reportedGrades.links) : grade;
+    return isSilenceOwnFault || grade === SLOW ? worse(peer.reportedGrades.disk, peer.reportedGrades.links) : grade;
   }
 }
 
@@ -307,6 +314,6 @@ export class HotKeys {
  * Ranks a node by distance. Nodes in the only region that uses a key rank before all others. Among
  * them only a bad link counts, or jitter would keep changing the meeting node. A lower rank is better.
  */
-function stepsIn(distanceMs: number, isPreferred: boolean): number {
+function distanceRank(distanceMs: number, isPreferred: boolean): number {
   return isPreferred ? Math.floor(distanceMs / BAD_STEP_MS) - 1 : Math.floor(distanceMs / DISTANCE_STEP_MS);
 }

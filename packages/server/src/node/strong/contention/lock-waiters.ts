@@ -8,7 +8,7 @@ import type { Reservations } from './reservations.ts';
 /** How often a key with waiters is polled. Polling detects an expiry, and a delete that did not go through this node. */
 const POLL_MS = 250;
 /** A waiter keeps its queue position for this long between two of its requests. */
-const AWAY_MS_MAX = 2_000;
+const REQUEST_GAP_MS_MAX = 2_000;
 /**
  * The time that a waiter has to take the lock, in addition to the round trip to its node. A dead waiter delays the next one by this long.
  */
@@ -16,6 +16,7 @@ const TAKE_MS = 500;
 
 interface Dependencies {
   readonly clock: Clock;
+  /** The reservations of hot keys. */
   readonly turns: Reservations;
   readonly hotKeys: HotKeys;
   /** Whether the key appears to have no value. Never rejects. */
@@ -24,7 +25,7 @@ interface Dependencies {
 
 interface QueueEntry {
   readonly reservationMs: number;
-  /** Until when the waiter's request waits here, or when the waiter was last seen. */
+  /** When the waiter's latest request times out or, if its create was rejected since, when that happened. */
   seenUntilMs: number;
   readonly wake: () => void;
   /** Whether the waiter was given a reservation, and has not used it yet. */
@@ -63,7 +64,7 @@ export class LockWaiters {
         wake,
         isCalled: false,
       });
-      if (!this.#queues.has(key)) void this.#watch(key, queue);
+      if (!this.#queues.has(key)) void this.#pollWhileQueued(key, queue);
     });
   }
 
@@ -76,8 +77,8 @@ export class LockWaiters {
 
   /** The caller's create was rejected, so it keeps its queue position. */
   onRejected(key: RecordKey, name: string): void {
-    const place = this.#queues.get(key)?.get(name);
-    if (place) [place.isCalled, place.seenUntilMs] = [false, this.#dependencies.clock.monotonicMs()];
+    const waiter = this.#queues.get(key)?.get(name);
+    if (waiter) [waiter.isCalled, waiter.seenUntilMs] = [false, this.#dependencies.clock.monotonicMs()];
   }
 
   /**
@@ -87,15 +88,15 @@ export class LockWaiters {
   callNext(key: RecordKey): void {
     const { clock, turns: reservations } = this.#dependencies;
     if (reservations.isHeld(key)) return;
-    for (const [name, place] of this.#queues.get(key) ?? []) {
-      if (place.isCalled) continue;
-      place.isCalled = true;
+    for (const [name, waiter] of this.#queues.get(key) ?? []) {
+      if (waiter.isCalled) continue;
+      waiter.isCalled = true;
       // For a waiter that is between two requests, the reservation time counts from when it left. So several
       // departed waiters delay the queue no longer than one does.
-      const reservationMs = place.reservationMs - Math.max(0, clock.monotonicMs() - place.seenUntilMs);
+      const reservationMs = waiter.reservationMs - Math.max(0, clock.monotonicMs() - waiter.seenUntilMs);
       if (reservationMs <= 0) continue;
       reservations.give(name, [key], reservationMs, () => this.callNext(key));
-      place.wake();
+      waiter.wake();
       return;
     }
   }
@@ -105,7 +106,7 @@ export class LockWaiters {
     for (const [key, queue] of this.#queues) for (const name of queue.keys()) this.leave(key, name);
   }
 
-  async #watch(key: RecordKey, queue: Map<string, QueueEntry>): Promise<void> {
+  async #pollWhileQueued(key: RecordKey, queue: Map<string, QueueEntry>): Promise<void> {
     const { clock, hotKeys } = this.#dependencies;
     this.#queues.set(key, queue);
     while (queue.size > 0) {
@@ -114,7 +115,7 @@ export class LockWaiters {
       if (await this.#dependencies.isFree(key)) this.callNext(key);
       await sleep(clock, POLL_MS);
       for (const [name, { seenUntilMs }] of queue)
-        if (seenUntilMs + AWAY_MS_MAX < clock.monotonicMs()) queue.delete(name);
+        if (seenUntilMs + REQUEST_GAP_MS_MAX < clock.monotonicMs()) queue.delete(name);
     }
     this.#queues.delete(key);
   }

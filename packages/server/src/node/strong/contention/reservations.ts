@@ -8,7 +8,7 @@ import { RESERVATION_LIMITS } from '../../runtime/limits.ts';
 
 const CALLERS_MAX = 10_000;
 
-/** The values of some keys at one moment during an applied write. */
+/** The values that a successful write left in its keys. All were current at one moment during that write. */
 export type ValuesAfter = ReadonlyMap<RecordKey, RegisterValue>;
 
 /** A request that may have to wait for other callers' reservations. */
@@ -53,8 +53,12 @@ interface Waiter {
   readonly arrival: number;
   /** The caller's name if it is waiting for a reservation, rather than waiting to write. */
   readonly wants: string | undefined;
+  /** Whether the wait ends as soon as another write changes one of the keys. */
   readonly leavesIfOvertaken: boolean;
-  /** Ends the wait: the keys are `free`, it was cut off (`late`), or another write changed a key (`overtaken`). */
+  /**
+   * Ends the wait: the keys are `free`, the wait timed out or was canceled (`late`), or another write changed a key
+   * (`overtaken`).
+   */
   readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
 }
 
@@ -82,10 +86,10 @@ export class Reservations {
   readonly #callers = new BoundedMap<string, Caller>(CALLERS_MAX);
   readonly #reservations = new Map<string, Reservation>();
   /** The keys that are currently reserved. */
-  readonly #held = new Set<RecordKey>();
+  readonly #reservedKeys = new Set<RecordKey>();
   /** How many writes are in flight per key. A reservation starts only after they finish. */
-  readonly #writes = new Map<RecordKey, number>();
-  readonly #line = new KeyQueue<Waiter>();
+  readonly #writesInFlight = new Map<RecordKey, number>();
+  readonly #queue = new KeyQueue<Waiter>();
   #arrivals = 0;
 
   constructor(clock: Clock) {
@@ -97,12 +101,12 @@ export class Reservations {
   }
 
   isHeld(key: RecordKey): boolean {
-    return this.#held.has(key);
+    return this.#reservedKeys.has(key);
   }
 
   /** The nodes whose requests are waiting for the key, or have reserved it. */
   nodesInQueue(key: RecordKey): readonly NodeName[] {
-    return [...this.#reservations.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
+    return [...this.#reservations.values(), ...this.#queue.waiters].flatMap(({ from, keys }) =>
       from && keys.includes(key) ? from : [],
     );
   }
@@ -155,18 +159,18 @@ export class Reservations {
       this.#admit();
     });
     this.#reservations.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
-    for (const key of keys) this.#held.add(key);
+    for (const key of keys) this.#reservedKeys.add(key);
   }
 
   /** Ends all reservations, and lets all waiters proceed. */
   stop(): void {
-    for (const waiter of this.#line.waiters) this.#dismiss(waiter);
+    for (const waiter of this.#queue.waiters) this.#dismiss(waiter);
     for (const name of this.#reservations.keys()) this.#release(name);
   }
 
   /** Like `stop`, for one key whose writes have moved to another node, so that its reservations here would only expire. */
   vacate(key: RecordKey): void {
-    for (const waiter of this.#line.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
+    for (const waiter of this.#queue.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
     for (const [name, { keys }] of this.#reservations) if (keys.includes(key)) this.#release(name);
     this.#admit();
   }
@@ -225,8 +229,8 @@ export class Reservations {
   }
 
   /**
-   * A caller that has attempted a write gets a full reservation for its next attempt. If the write came
-   * too late, the next reservation lasts twice as long as the caller needed.
+   * A caller that has attempted a write gets a full reservation for its next attempt. If its reservation had expired
+   * before the write, the next one lasts twice as long as the caller needed.
    */
   #afterWrite(name: string | undefined): Caller | undefined {
     const caller = name === undefined ? undefined : this.#callers.get(name);
@@ -239,14 +243,14 @@ export class Reservations {
 
   #countWrites(keys: readonly RecordKey[], step: number): void {
     for (const key of keys) {
-      const count = (this.#writes.get(key) ?? 0) + step;
-      if (count === 0) this.#writes.delete(key);
-      else this.#writes.set(key, count);
+      const count = (this.#writesInFlight.get(key) ?? 0) + step;
+      if (count === 0) this.#writesInFlight.delete(key);
+      else this.#writesInFlight.set(key, count);
     }
   }
 
   #wait(request: Omit<Waiter, 'arrival'>, waitMs: number): void {
-    const isFull = this.#line.waiters.length >= RESERVATION_LIMITS.waitingMax;
+    const isFull = this.#queue.waiters.length >= RESERVATION_LIMITS.waitingMax;
     const cancelTimer = this.#clock.timer(isFull ? 0 : waitMs, () => {
       this.#dismiss(waiter);
       this.#admit();
@@ -256,25 +260,25 @@ export class Reservations {
       request.end(why, values);
     };
     const waiter = { ...request, arrival: ++this.#arrivals, end };
-    this.#line.add(waiter, this.#line.waiters.findLastIndex(({ place }) => place <= request.place) + 1);
+    this.#queue.add(waiter, this.#queue.waiters.findLastIndex(({ place }) => place <= request.place) + 1);
     this.#admit();
   }
 
   #dismiss(waiter: Waiter): void {
-    this.#line.remove(waiter);
+    this.#queue.remove(waiter);
     waiter.end('late');
   }
 
   /**
-   * Admits the waiters whose keys are free. `values` come from a write that has just finished, and that
-   * started after arrival number `arrivedBefore`.
+   * Admits the waiters whose keys are free. `values` come from a write that has just finished. Only the waiters that
+   * arrived before that write started (up to number `arrivedBefore`) get them, as they may be stale for later ones.
    */
   #admit(values?: ValuesAfter, arrivedBefore = 0): void {
-    this.#line.advance(({ keys, wants, arrival, leavesIfOvertaken, end }, isFirst) => {
-      const isTaken = (key: RecordKey): boolean =>
-        this.#held.has(key) || (wants !== undefined && this.#writes.has(key));
+    this.#queue.advance(({ keys, wants, arrival, leavesIfOvertaken, end }, isFirst) => {
+      const isBlocked = (key: RecordKey): boolean =>
+        this.#reservedKeys.has(key) || (wants !== undefined && this.#writesInFlight.has(key));
       if (leavesIfOvertaken && keys.some((key) => values?.has(key))) end('overtaken');
-      else if (isFirst && !keys.some(isTaken)) end('free', arrival <= arrivedBefore ? values : undefined);
+      else if (isFirst && !keys.some(isBlocked)) end('free', arrival <= arrivedBefore ? values : undefined);
       else return false;
       return true;
     });
@@ -283,8 +287,8 @@ export class Reservations {
   /** Ends the caller's reservation, and its wait for one. */
   #drop(name: string): void {
     this.#release(name);
-    const earlier = this.#line.waiters.find(({ wants }) => wants === name);
-    if (earlier) this.#dismiss(earlier);
+    const earlierRequest = this.#queue.waiters.find(({ wants }) => wants === name);
+    if (earlierRequest) this.#dismiss(earlierRequest);
   }
 
   #release(name: string): void {
@@ -294,6 +298,6 @@ export class Reservations {
     // Timers may fire a little early.
     if (caller) caller.usedMs += this.#clock.monotonicMs() - reservation.fromMs + 1;
     this.#reservations.delete(name);
-    for (const key of reservation.keys) this.#held.delete(key);
+    for (const key of reservation.keys) this.#reservedKeys.delete(key);
   }
 }

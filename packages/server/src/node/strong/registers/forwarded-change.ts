@@ -15,7 +15,7 @@ import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-en
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import type { RegisterOutcome } from './proposer.ts';
 
-/** Where a request was decided, and how many rounds and replicas that took. */
+/** The store that decided a request, its number of Paxos rounds, and how many replicas were asked and responded. */
 export type DecisionCounts = Pick<RegisterOutcome, 'store' | 'rounds' | 'asked' | 'answered'>;
 
 /** Encodes a write. `versionBase` is the number that new versions in the key's namespace must exceed. */
@@ -24,12 +24,14 @@ export function changeCall(
   proposed: ChangeRequest,
   versionBase: number,
 ): readonly [ChangeCall, Extras] {
+  // `otherIds` are ids under which older releases may have recorded this request. `past` is set by a restore: the key's
+  // version and applied requests in the backup.
   const { idempotencyId, otherIds, mutation, session, condition, past, clientWrite } = proposed;
-  const { body, contentType, ttlMs, extras: ofChange } = mutationEntries(mutation, undefined);
+  const { body, contentType, ttlMs, extras: mutationExtras } = mutationEntries(mutation, undefined);
   const [entries, versions] = [vectorEntries(session), versionsToWire(condition)];
   const extras: Extras = [
     ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
-    ...ofChange,
+    ...mutationExtras,
     ...(clientWrite ? [clientWriteExtra(clientWrite)] : []),
     ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
     ...(past ? [[EXTRA.past, encodeRegisterValue(past)] as const] : []),
@@ -59,7 +61,10 @@ export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
   };
 }
 
-/** Encodes the client's numbering of a write, by which a retry of that write is recognized. */
+/**
+ * Encodes the client's numbering of a write, by which a retry of that write is recognized. `lane`
+ * identifies one of the client's slots for concurrent writes.
+ */
 function clientWriteExtra({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite): Extras[number] {
   return [EXTRA.clientWrite, [lane, sequence, nonce, sentAtMs, hasTicket, isRetry]];
 }
@@ -93,7 +98,8 @@ export function verdictIn(result: EditedChangeResult): readonly [Verdict, Decisi
 }
 
 /**
- * Encodes the versions of a condition for a forwarded write. The flag `orRemoved` is encoded by appending a 0 to the list.
+ * Encodes the versions of a condition for a forwarded write. `orRemoved` means that the client read a tombstone, and
+ * that the condition still holds once the tombstone's row is removed. It is encoded by appending a 0 to the list.
  */
 export function versionsToWire(condition: Condition): readonly number[] {
   const versions = versionsIn(condition);
@@ -105,10 +111,10 @@ export function versionsToWire(condition: Condition): readonly number[] {
  * @throws INTERNAL for a kind of condition that this release does not know
  */
 export function conditionFromWire(kind: string, versions: readonly number[]): Condition {
-  const removed = versions.length === 2 ? { orRemoved: true } : undefined;
+  const orRemovedField = versions.length === 2 ? { orRemoved: true } : undefined;
   if (kind === 'always' || kind === 'present') return { kind };
-  if (kind === 'absent') return versions[0] === undefined ? { kind } : { kind, seen: versions[0], ...removed };
+  if (kind === 'absent') return versions[0] === undefined ? { kind } : { kind, seen: versions[0], ...orRemovedField };
   if (kind === 'versions') return { kind, versions };
-  if (kind === 'seen') return { kind, version: versions[0] ?? 0, ...removed };
+  if (kind === 'seen') return { kind, version: versions[0] ?? 0, ...orRemovedField };
   throw new MeridianError('INTERNAL', `This node does not know the condition "${kind}".`);
 }

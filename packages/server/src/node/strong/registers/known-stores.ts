@@ -18,11 +18,12 @@ interface KnownStore {
  * Called before this store sends any data to the store `id`, which may be the replacement of a lost disk. It waits until earlier read
  * leases have expired (`Grantor.meet`). `write` saves the id on disk, and is `undefined` if the id is already saved.
  */
-type Meet = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<void>;
+type BeforeNewStore = (id: StoreId, write: (() => Promise<void>) | undefined) => Promise<void>;
 
 /**
  * Tracks the current id of every peer store, so that the votes of lost disks are not counted. A store
  * gets a new id when its disk is replaced.
+ * A lost disk's promises are gone, so a quorum that counted them could choose a second value.
  * Invariant: once this store has learned of a replaced disk, its acceptor never again joins a quorum that counts promises
  * of the lost disk. The ids are saved on disk, so that this holds after a restart too. If several nodes share this store,
  * it also holds for the nodes that have had no contact with the replacement themselves.
@@ -32,51 +33,52 @@ export class KnownStores {
   readonly #peers: Peers;
   readonly #learned = new Map<StoreName, KnownStore>();
   /** This store's id, with the store name parsed from it. */
-  #own: { readonly id: StoreId; readonly name: StoreName };
+  #ownIdentity: { readonly id: StoreId; readonly name: StoreName };
 
-  readonly #meet: Meet;
+  readonly #beforeNewStore: BeforeNewStore;
 
-  constructor(store: Store, peers: Peers, meet: Meet) {
-    this.#meet = meet;
+  constructor(store: Store, peers: Peers, beforeNewStore: BeforeNewStore) {
+    this.#beforeNewStore = beforeNewStore;
     this.#store = store;
     this.#peers = peers;
-    this.#own = { id: store.id, name: storeNameOf(store.id) };
+    this.#ownIdentity = { id: store.id, name: storeNameOf(store.id) };
     for (const [name] of peers.otherStores()) this.#add(name);
   }
 
   #add(name: StoreName): KnownStore {
     const entryName = ENTRY_PREFIX + name;
-    const learned = {
+    const knownStore = {
       note: entryName,
       id: this.#store.metadataEntry(entryName) as StoreId | undefined,
       former: new Set<StoreId>(),
     };
-    this.#learned.set(name, learned);
-    return learned;
+    this.#learned.set(name, knownStore);
+    return knownStore;
   }
 
   /** The id of the store with this name, which may be this one; `undefined` if none is known. */
   idOf = (name: StoreName): StoreId | undefined => {
     const { id: ownId } = this.#store;
-    if (this.#own.id !== ownId) this.#own = { id: ownId, name: storeNameOf(ownId) };
-    if (name === this.#own.name) return ownId;
+    if (this.#ownIdentity.id !== ownId) this.#ownIdentity = { id: ownId, name: storeNameOf(ownId) };
+    if (name === this.#ownIdentity.name) return ownId;
     // The store may have joined the cluster after this node started, and then has no entry yet.
-    const learned = this.#learned.get(name) ?? (this.#peers.ofStore(name) && this.#add(name));
-    if (!learned) return this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
-    const id = this.#store.metadataEntry(learned.note) as StoreId | undefined;
-    if (id !== learned.id) {
-      if (learned.id !== undefined) learned.former.add(learned.id);
-      learned.id = id;
+    const knownStore = this.#learned.get(name) ?? (this.#peers.ofStore(name) && this.#add(name));
+    if (!knownStore) return this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
+    const id = this.#store.metadataEntry(knownStore.note) as StoreId | undefined;
+    if (id !== knownStore.id) {
+      if (knownStore.id !== undefined) knownStore.former.add(knownStore.id);
+      knownStore.id = id;
     }
+    // Prefer the id that the peer reports over the saved one, unless its disk is fenced or that id was replaced since.
     const peer = this.#peers.ofStore(name);
-    const reported = peer?.isFenced ? undefined : peer?.storeId;
-    return reported === undefined || learned.former.has(reported) ? id : reported;
+    const reportedId = peer?.isFenced ? undefined : peer?.storeId;
+    return reportedId === undefined || knownStore.former.has(reportedId) ? id : reportedId;
   };
 
   /** Records the id of another store. It is durable when the promise resolves. */
   async learn(id: StoreId): Promise<void> {
     const entryName = ENTRY_PREFIX + storeNameOf(id);
-    await this.#meet(
+    await this.#beforeNewStore(
       id,
       this.#store.metadataEntry(entryName) === id ? undefined : () => this.#store.setMetadataEntry(entryName, id),
     );
@@ -89,8 +91,10 @@ export class KnownStores {
    */
   get areIdsCurrent(): boolean {
     return this.#peers.otherStores().every(([name]) => {
-      const saved = this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
-      return saved === undefined || saved === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(saved) === true;
+      const savedId = this.#store.metadataEntry(ENTRY_PREFIX + name) as StoreId | undefined;
+      return (
+        savedId === undefined || savedId === this.idOf(name) || this.#peers.ofStore(name)?.applied.has(savedId) === true
+      );
     });
   }
 }

@@ -32,27 +32,27 @@ export interface ShortenedBatch {
 export function shortened(
   context: Dependencies,
   keys: readonly RecordKey[],
-  asked: readonly Question[],
+  originalQuestions: readonly Question[],
 ): ShortenedBatch | undefined {
   const { hashes, links } = context;
-  let short: { questions: Question[]; known: KnownValues[number][]; bases: Map<number, Uint8Array> } | undefined;
-  asked.forEach((question, at) => {
+  let shortBatch: { questions: Question[]; known: KnownValues[number][]; bases: Map<number, Uint8Array> } | undefined;
+  originalQuestions.forEach((question, at) => {
     const isAccept = question.kind === 'accept';
     if (isAccept && bytesOf(question).length < links.limits.deltasFromBytes) return;
     const base = valueAtHand(context, keys[at] as RecordKey);
     // An accept with the base's own ballot comes from a read, which writes the proposal back to replicas that seem to
     // lack it. If they do lack it, a delta fails and costs a round trip. That risk pays only for a large value.
     if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && base.bytes.length < LARGE_BYTES)) return;
-    const sent = isAccept
+    const deltaOrHash = isAccept
       ? deltaOf(base.bytes, encodeQuestions([question]), hashes.bytes)
       : fingerprintOf(base.bytes, hashes);
-    if (!sent) return;
-    short ??= { questions: [...asked], known: [], bases: new Map() };
-    if (isAccept) short.questions[at] = { kind: 'query', members: question.members };
-    short.known.push([at, isAccept, sent]);
-    short.bases.set(at, base.bytes);
+    if (!deltaOrHash) return;
+    shortBatch ??= { questions: [...originalQuestions], known: [], bases: new Map() };
+    if (isAccept) shortBatch.questions[at] = { kind: 'query', members: question.members };
+    shortBatch.known.push([at, isAccept, deltaOrHash]);
+    shortBatch.bases.set(at, base.bytes);
   });
-  return short;
+  return shortBatch;
 }
 
 /** The latest value of a key that this node can get without waiting for a disk. Small values are ignored. */
@@ -87,12 +87,12 @@ export async function expanded(
   const questions: (Question | undefined)[] = [...sent];
   const expand = async (at: number, delta: Uint8Array): Promise<void> => {
     const key = keys[at] as RecordKey;
-    const applied = (base: ValueBytes | undefined) =>
+    const applyDeltaTo = (base: ValueBytes | undefined) =>
       base && applyDelta(base.bytes, delta, hashes.bytes, MESSAGE_BYTES_MAX);
     questions[at] = undefined;
-    let bytes = applied(localStore.recent.get(key));
+    let bytes = applyDeltaTo(localStore.recent.get(key));
     const row = !bytes && (await localStore.readBytes(key));
-    if (row) bytes = applied(valueBytesOf(decodeRegister(row).accepted));
+    if (row) bytes = applyDeltaTo(valueBytesOf(decodeRegister(row).accepted));
     if (bytes) [questions[at]] = decodeQuestions(bytes, 1);
   };
   await Promise.allSettled(

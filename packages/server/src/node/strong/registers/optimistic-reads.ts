@@ -25,11 +25,13 @@ type Dependencies = Pick<
 interface Collaborators {
   readonly localRequests: LocalRequests;
   readonly hotKeys: HotKeys;
+  /** The reservations of hot keys. */
   readonly turns: Reservations;
 }
 
 export interface OptimisticRead {
   readonly value: RegisterValue | null;
+  /** Where and how the read was served. Its `isGuess` marks the read as optimistic. */
   readonly served: Served;
 }
 
@@ -59,13 +61,13 @@ export class OptimisticReads {
   /** Returns `undefined` if the key should be read linearizably. Never rejects. */
   async of(key: RecordKey, request: RunningRequest): Promise<OptimisticRead | undefined> {
     if (this.#context.catalog.isReplicaHere(key)) return this.here(key);
-    return this.#isContended(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
+    return this.#isContended(key) ? undefined : this.#readAtReplica(key, request).catch(() => undefined);
   }
 
   /** Reads all keys optimistically, not necessarily as one snapshot. Returns `undefined` unless every key can be read that way. */
   async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly OptimisticRead[] | undefined> {
     if (keys.some((key) => this.#isContended(key))) return undefined;
-    const all: OptimisticRead[] = [];
+    const optimisticReads: OptimisticRead[] = [];
     let bytes = 0;
     for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
       for (const optimisticRead of await Promise.all(
@@ -73,9 +75,9 @@ export class OptimisticReads {
       )) {
         bytes += optimisticRead?.value ? plainBytesOf(optimisticRead.value) : 0;
         if (!optimisticRead || bytes > TRANSACTION_BYTES_MAX) return undefined;
-        all.push(optimisticRead);
+        optimisticReads.push(optimisticRead);
       }
-    return all;
+    return optimisticReads;
   }
 
   /** An optimistic read from this node's own store, which must be a replica of the key. */
@@ -86,6 +88,7 @@ export class OptimisticReads {
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
     // Only a majority can decide that a value has expired.
     if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
+    // Hide what transactions store in the register: the placeholder for a key never written, and the proofs of commit.
     const value = unlessBlank(chosen);
     const served = {
       ...this.#context.self.whoAmI(),
@@ -102,10 +105,17 @@ export class OptimisticReads {
    * Forwards the read to a replica. A replica that declines an optimistic read does a linearizable read
    * instead, which takes at least one round unless it has a lease.
    */
-  async #elsewhere(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
-    const soon = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
+  async #readAtReplica(key: RecordKey, request: RunningRequest): Promise<OptimisticRead> {
+    const requestWithShortDeadline = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
     const extras = [[EXTRA.allowsOptimisticRead, true]] as const;
-    const { result, hop } = await forwardRead(this.#context, key, [CONSULT, key], consultResult, soon, extras);
+    const { result, hop } = await forwardRead(
+      this.#context,
+      key,
+      [CONSULT, key],
+      consultResult,
+      requestWithShortDeadline,
+      extras,
+    );
     const [store, value, rounds, asked, responded] = result;
     const served = {
       node: hop.node,

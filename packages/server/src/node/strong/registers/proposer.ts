@@ -77,6 +77,7 @@ interface Collaborators {
 export interface RegisterOutcome {
   readonly value: RegisterValue | null;
   readonly store: StoreId;
+  /** How many Paxos rounds the operation took, and how many replicas were asked and responded. */
   readonly rounds: number;
   readonly asked: number;
   readonly answered: number;
@@ -165,9 +166,13 @@ export class Proposer {
       queues: this.#queues,
       winners,
       replicasOf: (key) => this.#replicasOf(key),
-      runOnce: async (replicas, call, first) => {
+      runOnce: async (replicas, call, firstStep) => {
         const leases = confirmed.leasesFor(call.key);
-        return this.#concluded(call, leases, await OperationRun.run(this.#runContext, replicas, call, first));
+        return this.#announceAndConfirm(
+          call,
+          leases,
+          await OperationRun.run(this.#runContext, replicas, call, firstStep),
+        );
       },
       promisedRound: ({ key, deadline }) => this.#promisedRound(key, deadline),
       chosenHere: (key) =>
@@ -198,12 +203,12 @@ export class Proposer {
     requestId: string,
   ): Promise<ReadEvidence['queries']> {
     const { members } = queries;
-    const open = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
+    const unrepliedMembers = members.filter(({ name }, at) => stores.includes(name) && !replyAt(queries, at));
     const timeout = { timeoutMs: LEASE_HELD_MS };
     const batch = { keys: [key], questions: [{ kind: 'query', members }], requestId, timeout } as const;
     let replies = queries;
     await Promise.all(
-      open.map(async ({ name, id }) => {
+      unrepliedMembers.map(async ({ name, id }) => {
         const [reply] = (await this.#askReplicas.ask(name, batch)) ?? [];
         if (reply?.kind === 'held') replies = addReply(replies, id, reply);
       }),
@@ -219,10 +224,14 @@ export class Proposer {
   }
 
   /** Runs one operation to completion, and notifies the other replicas of the ballot that was chosen. */
-  async #run(replicas: ReplicaSet, call: OperationCall, first: Transition): Promise<RunOutcome> {
+  async #run(replicas: ReplicaSet, call: OperationCall, firstStep: Transition): Promise<RunOutcome> {
     const { catalog } = this.#context;
     const leases = this.#confirmed.leasesFor(call.key);
-    const outcome = this.#concluded(call, leases, await OperationRun.run(this.#runContext, replicas, call, first));
+    const outcome = this.#announceAndConfirm(
+      call,
+      leases,
+      await OperationRun.run(this.#runContext, replicas, call, firstStep),
+    );
     if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
     // The layout changed during the operation. The result must also hold among the new replicas before it is returned to the client.
     return this.#repeat(call, outcome);
@@ -232,7 +241,7 @@ export class Proposer {
    * Announces the chosen ballot. A write also *confirms* its key: this store may then read the key locally, for as long
    * as the read `leases` that it held before the write was sent remain valid.
    */
-  #concluded({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
+  #announceAndConfirm({ key }: OperationCall, leases: readonly Lease[], outcome: RunOutcome): RunOutcome {
     const { done, chosenButNotHere } = outcome;
     const chosen = done.chosen ?? chosenButNotHere;
     if (!chosen) return outcome;
@@ -241,13 +250,13 @@ export class Proposer {
     // Even if this store's reply lacked the value, check its row again before announcing the value as missing here.
     // This store replies first, and the value often reaches it before the other replicas have replied.
     const wasMissing =
-      chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasGivenUp(key);
+      chosenButNotHere !== undefined || done.behind.includes(this.#context.self.store) || this.#hasMovedAway(key);
     this.#notices.announce(key, chosen, wasMissing && !this.#acceptor.isKnownToHave(key, chosen));
     return outcome;
   }
 
   /** Whether a layout change has moved this key away from this store, which then accepts none of its own proposals. */
-  #hasGivenUp(key: RecordKey): boolean {
+  #hasMovedAway(key: RecordKey): boolean {
     const { catalog } = this.#context;
     return catalog.layout.isChanging && !isInCatalog(key) && !catalog.isReplicaHere(key);
   }
@@ -267,8 +276,8 @@ export class Proposer {
   async #proposeAgain(call: OperationCall): Promise<RunOutcome> {
     const replicas = this.#replicasOf(call.key);
     const floor = await this.#promisedRound(call.key, call.deadline);
-    const first = startIdentity(replicas.proposer, replicas.attempt(floor));
-    return this.#run(replicas, call, first);
+    const firstStep = startIdentity(replicas.proposer, replicas.attempt(floor));
+    return this.#run(replicas, call, firstStep);
   }
 
   /**
@@ -343,12 +352,12 @@ export class Proposer {
     // store their promises. A new tombstone would also restart the removal at all replicas.
     if (isGone && !accepted) return this.#acceptor.forgetMissed(key, unfinishedBallot);
     const ballot = chosen ?? unfinishedBallot;
-    const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
-    // Skip the new proposal if it is not needed. A value that this store proposed is replicated from here, but only while the local row's
-    // latest proposal is marked as chosen. Another store's value is skipped only if the read had no chosen ballot to announce, and the
-    // local row has already accepted a later one.
+    const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
+    // No new proposal is needed in two cases:
+    // - This store proposed the value, and its row has that value or a later one as chosen. Replication sends the row.
+    // - Another store proposed it, the read had no chosen ballot to announce, and the row has accepted a later ballot.
     const order = accepted ? compareBallots(accepted.ballot, ballot) : -1;
-    if (isOwn ? accepted === committed && order >= 0 : !chosen && order > 0) return;
+    if (isOwnProposal ? accepted === committed && order >= 0 : !chosen && order > 0) return;
     await this.#queues.run(key, deadline, () => this.#proposeAgain({ key, requestId, deadline }));
   }
 
@@ -360,7 +369,8 @@ export class Proposer {
   change(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
     const bytes = bytesOf(request);
-    // A change of a definition never shares a proposal, because its caller needs exactly the value that it produced.
+    // A change of a cluster definition, such as a namespace, never shares a proposal, because its caller needs exactly
+    // the value that it produced. Nor does a restored value (`request.past`).
     const mayShare = this.#queues.isBusy(key) && bytes < LARGE_BYTES && !request.past && !isInCatalog(key);
     const work = () => (mayShare ? this.#changeWithOthers(call, request) : this.#change(call, [request]).then(firstOf));
     return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
@@ -369,14 +379,14 @@ export class Proposer {
   #changeWithOthers(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
     const countMax = Math.min(CHANGES_PER_PROPOSAL_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
-    const others = this.#queues.companions<ChangeRequest, RegisterChangeOutcome>(key, deadline, countMax);
-    const requests = [request, ...others.map(({ change }) => change)];
-    const outcomes = this.#change({ ...call, companions: others }, requests);
-    for (const [at, other] of others.entries()) {
+    const companions = this.#queues.companions<ChangeRequest, RegisterChangeOutcome>(key, deadline, countMax);
+    const requests = [request, ...companions.map(({ change }) => change)];
+    const outcomes = this.#change({ ...call, companions }, requests);
+    for (const [at, other] of companions.entries()) {
       const changeOutcome = outcomes.then((all) => all[at + 1] as RegisterChangeOutcome);
-      const late = () =>
+      const timeoutError = () =>
         outcomeUnknown('It was sent together with other changes of this key, and no response arrived in time.', {});
-      other.settle(other.deadline.race(changeOutcome, late));
+      other.settle(other.deadline.race(changeOutcome, timeoutError));
     }
     return outcomes.then(firstOf);
   }
@@ -388,25 +398,25 @@ export class Proposer {
     this.#context.losses.rejectIfLost(key);
     replicas.ensureReachable('Nothing was written.');
     const entry = this.#cache.take(key);
-    // The *floor* bounds the rounds of the deleted registers that this store has removed from the namespace. A cached
-    // ballot at or below it is usable only if the key itself cannot have been removed.
+    // Removing a deleted key's row also removes its promise. The *floor* is the highest round among the rows removed
+    // from this namespace. So a cached ballot at or below it is usable only if this key cannot have been removed.
     const floor = floorOf(this.#context.store, key);
     const isAboveFloor = entry !== undefined && entry.ballot.round > floor.round;
     // Without a usable cached ballot, start above the round that the local replica has promised. Reading
     // that round from the local store is cheaper than having a ballot rejected.
-    const promised = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
-    const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promised)) ? entry : undefined;
-    const aboveRound = Math.max(promised === 0 ? 0 : promised + ROUNDS_AHEAD, floor.round);
+    const promisedRound = isAboveFloor ? 0 : await this.#promisedRound(key, deadline);
+    const cached = isAboveFloor || (entry && cannotBeRemoved(entry, promisedRound)) ? entry : undefined;
+    const aboveRound = Math.max(promisedRound === 0 ? 0 : promisedRound + ROUNDS_AHEAD, floor.round);
     // An *offer* asks the remote replicas to promise and accept in one step. A large value is not offered: it takes
     // several round trips to transfer, and a separate prepare phase ensures that the transfer is not wasted.
     const mayOffer = bytesOf(requests[0] as ChangeRequest) < LARGE_BYTES && !isInCatalog(key);
-    const first = startChanges(
+    const firstStep = startChanges(
       replicas.proposer,
       this.#withVersionBase(key, requests),
       mayOffer ? replicas.attemptNear(aboveRound, key) : replicas.attempt(aboveRound),
       cached,
     );
-    const outcome = await this.#run(replicas, call, first);
+    const outcome = await this.#run(replicas, call, firstStep);
     const { result, cache } = outcome.done;
     if (cache) this.#cache.put(key, cache);
     if (result.kind !== 'change')
@@ -434,18 +444,18 @@ export class Proposer {
 
   #replicasOf(key: RecordKey): ReplicaSet {
     const { catalog } = this.#context;
-    const places = catalog.replicas(key);
+    const replicaList = catalog.replicas(key);
     const hasHome = catalog.hasHome(key);
-    const known = hasHome ? this.#replicasWithHomes : this.#replicas;
-    let replicas = known.get(places);
+    const replicaSets = hasHome ? this.#replicasWithHomes : this.#replicas;
+    let replicas = replicaSets.get(replicaList);
     if (!replicas) {
       // Retired stores may still vote on the keys of the catalog (the cluster's definitions, such as namespaces). This is safe
       // because the tombstones of those keys are never removed, so a stale store cannot resurrect a deleted value.
       const isOfCatalog = isInCatalog(key);
       const mayAsk = (id: StoreId) => isOfCatalog || !catalog.layout.isRetired(id);
-      const quorum = catalog.quorum(places);
-      replicas = new ReplicaSet(this.#context, places, this.#identity, this.#distances, quorum, mayAsk, hasHome);
-      known.set(places, replicas);
+      const quorum = catalog.quorum(replicaList);
+      replicas = new ReplicaSet(this.#context, replicaList, this.#identity, this.#distances, quorum, mayAsk, hasHome);
+      replicaSets.set(replicaList, replicas);
     }
     return replicas;
   }
@@ -455,22 +465,22 @@ export class Proposer {
    * the other replicas can decide without it.
    */
   #promisedRound(key: RecordKey, deadline: Deadline): Promise<number> {
-    const promised = storeWithin(
+    const promisedRound = storeWithin(
       this.#context,
       Math.min(HINT_MS_MAX, deadline.leftMs / 4),
       this.#acceptor.promisedRound(key),
     );
-    return this.#context.store.shared ? promised.catch(() => 0) : promised;
+    return this.#context.store.shared ? promisedRound.catch(() => 0) : promisedRound;
   }
 
   #registerOutcomeOf({ done, hops, asked, answered: responded }: RunOutcome): RegisterOutcome {
     const { result } = done;
-    const isKnown = result.kind === 'read' || result.kind === 'change';
+    const hasValue = result.kind === 'read' || result.kind === 'change';
     return {
-      value: isKnown ? result.value : null,
+      value: hasValue ? result.value : null,
       store: this.#context.store.id,
       // With a single replica no messages are exchanged, so no rounds are reported.
-      rounds: isKnown && asked > 1 ? result.rounds : 0,
+      rounds: hasValue && asked > 1 ? result.rounds : 0,
       asked,
       answered: responded,
       hops,

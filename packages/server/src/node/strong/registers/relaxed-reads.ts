@@ -31,6 +31,7 @@ type Dependencies = ClusterView &
 export interface RelaxedReadResult {
   readonly value: RegisterValue | null;
   readonly served: Served;
+  /** How stale the value may be. `null` if that is unknown. */
   readonly stalenessMs: number | null;
 }
 
@@ -60,21 +61,21 @@ export class RelaxedReads {
   async read(key: RecordKey, request: RunningRequest): Promise<RelaxedReadResult> {
     const { catalog, localStore, bootstrap } = this.#context;
     const read = { key, token: null, request };
-    const isHeldHere = catalog.isReplicaHere(key);
+    const isReplicaHere = catalog.isReplicaHere(key);
     // A store that is still being bootstrapped may lack the key. So it asks the complete replicas first,
     // and serves the read itself only if none responds.
-    const elsewhere = !isHeldHere
+    const remoteOutcome = !isReplicaHere
       ? await readNearest(this.#context, read)
       : bootstrap.isBootstrapped()
         ? undefined
         : await readBootstrapped(this.#context, read);
-    if (elsewhere) return relaxedResultOf(elsewhere);
+    if (remoteOutcome) return relaxedResultOf(remoteOutcome);
     const before = { flag: this.#flags.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
     try {
       const reading = localStore.readBytes(key);
       if (!(reading instanceof Promise)) return this.#resultHere(key, reading, before);
-      const here = reading.then((bytes) => this.#resultHere(key, bytes, before));
-      return await readLocalFirst(this.#context, read, here, relaxedResultOf);
+      const localResult = reading.then((bytes) => this.#resultHere(key, bytes, before));
+      return await readLocalFirst(this.#context, read, localResult, relaxedResultOf);
     } catch (error) {
       return relaxedResultOf(await readElsewhereIfCorrupt(this.#context, read, error));
     }
@@ -93,35 +94,41 @@ export class RelaxedReads {
     const result = await this.read(key, request);
     // The staleness is unknown if this store may have missed a value of the key, or has accepted one that it does not know to be
     // chosen. Such a value may have been chosen long ago.
-    const isSure = result.served.rounds === 0 && !this.#unfinished.mayHave(key);
-    return isSure && isFreshEnough(result.stalenessMs, request) ? result : undefined;
+    const isStalenessKnown = result.served.rounds === 0 && !this.#unfinished.mayHave(key);
+    return isStalenessKnown && isFreshEnough(result.stalenessMs, request) ? result : undefined;
   }
 
   #resultHere(key: RecordKey, bytes: Uint8Array | undefined, before: KnownBefore): RelaxedReadResult {
     const { self, metrics } = this.#context;
     metrics.readsLocal += 1;
     const served = { ...self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
-    const shown = this.#shown(key, bytes, before.flag);
+    const visibleProposal = this.#visibleProposal(key, bytes, before.flag);
     return {
-      value: unlessBlank(shown?.value ?? null),
+      value: unlessBlank(visibleProposal?.value ?? null),
       served,
-      stalenessMs: this.#stalenessMs(key, shown, before.behindMs),
+      stalenessMs: this.#stalenessMs(key, visibleProposal, before.behindMs),
     };
   }
 
   /** How stale the returned value may be. This is the store's lag, unless the node knows of a later value that it has not received. */
-  #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
-    // An intent may have committed long ago, and a value that was missed may have been chosen long ago.
-    if (shown?.value?.markers?.intent?.next || this.#unfinished.mayLackLater(key, shown?.ballot)) return null;
+  #stalenessMs(key: RecordKey, visibleProposal: Proposal | undefined, behindMs: number | null): number | null {
+    // The staleness is unknown if the row has a transaction's pending write (`intent.next`), which may have committed
+    // long ago. The same holds if this store may have missed a later value.
+    if (visibleProposal?.value?.markers?.intent?.next || this.#unfinished.mayLackLater(key, visibleProposal?.ballot))
+      return null;
     // A flag records in memory that a ballot is chosen. If its value has not arrived here yet, add the time that
     // replication may take to deliver it (`UNFLAGGED_MS`).
     const flag = this.#flags.of(key);
-    const isAwaited = flag && (!shown || compareBallots(shown.ballot, flag.ballot) < 0);
-    return isAwaited && behindMs !== null ? behindMs + UNFLAGGED_MS : behindMs;
+    const isValueInTransit = flag && (!visibleProposal || compareBallots(visibleProposal.ballot, flag.ballot) < 0);
+    return isValueInTransit && behindMs !== null ? behindMs + UNFLAGGED_MS : behindMs;
   }
 
   /** The chosen proposal that the read returns. A later, undecided proposal is tracked, so that it gets finished. */
-  #shown(key: RecordKey, bytes: Uint8Array | undefined, before: ChosenFlag | undefined): Proposal | undefined {
+  #visibleProposal(
+    key: RecordKey,
+    bytes: Uint8Array | undefined,
+    before: ChosenFlag | undefined,
+  ): Proposal | undefined {
     if (!bytes) return undefined;
     const { accepted, committed } = this.#view.of(key, decodeRegister(bytes), before);
     if (accepted && accepted !== committed) this.#unfinished.note(key, accepted.ballot);

@@ -13,6 +13,7 @@ import type { OperationCall } from '../registers/proposing/operation-run.ts';
 /** The register components that transactions depend on. */
 export interface IntentDependencies {
   readonly intentProposer: IntentProposer;
+  /** Determines whether an attempt to commit a transaction has succeeded. `statusCache` caches the outcomes. */
   readonly decisions: Decisions;
   readonly statusCache: StatusCache;
   readonly intentReads: IntentReads;
@@ -33,6 +34,6 @@ export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: 
 }
 
 /** How much a commit attempt on this many keys counts against the node's limit on concurrent work (`LoadWindow`). */
-export function windowSlotsFor(keys: number): number {
-  return keys === 1 ? 1 : keys >> 1;
+export function windowSlotsFor(keyCount: number): number {
+  return keyCount === 1 ? 1 : keyCount >> 1;
 }

@@ -31,6 +31,10 @@ export interface Routed {
   readonly hasTurn: boolean;
 }
 
+/**
+ * Encodes a transaction. `isForUpdate` marks a read that precedes a commit. With `isOnlyRepeat`, the transaction may
+ * only return the stored result of an earlier try with the same idempotency key, and is not applied.
+ */
 export function transactCall(
   namespace: NamespaceId,
   transaction: Transaction,
@@ -47,16 +51,20 @@ export function transactCall(
         versionsToWire(condition),
       ] as const,
   );
-  const place = idempotencyRecord ? ([idempotencyRecord.key, idempotencyRecord.id] as const) : null;
-  return [TRANSACT, namespace, sent, vectorEntries(session), place, isForUpdate, isOnlyRepeat, hotKeys];
+  const sentIdempotencyRecord = idempotencyRecord ? ([idempotencyRecord.key, idempotencyRecord.id] as const) : null;
+  return [TRANSACT, namespace, sent, vectorEntries(session), sentIdempotencyRecord, isForUpdate, isOnlyRepeat, hotKeys];
 }
 
-/** Encodes the optional fields of a transaction. `overflowingIds` is set for a single-key write that runs as one. */
+/**
+ * Encodes the optional fields of a transaction. `overflowingIds` are the request ids of a single-key write that runs as
+ * a transaction, because its register has no room for another idempotency key.
+ */
 export function transactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
   if (overflowingIds) return [[EXTRA.otherIds, overflowingIds]];
   return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];
 }
 
+/** Encodes a mutation as [value to put, partial update]. Both are `null` for a delete. */
 function sentChange(mutation: Mutation): StepChange {
   const value = valueIn(mutation);
   if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
@@ -66,13 +74,13 @@ function sentChange(mutation: Mutation): StepChange {
 /** @throws MalformedBytes */
 export function transactionIn(
   message: Request,
-  [, _namespace, sent, session, place, isForUpdate, isOnlyRepeat]: TransactCall,
+  [, _namespace, sent, session, sentIdempotencyRecord, isForUpdate, isOnlyRepeat]: TransactCall,
 ): Transaction {
   const steps = sent.map(([key, isGet, change, kind, versions]): TransactionStep => {
     const action = change ? changeIn(change) : isGet ? 'get' : 'check';
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
-  const idempotencyRecord = place ? idempotencyRecordIn(place) : undefined;
+  const idempotencyRecord = sentIdempotencyRecord ? idempotencyRecordIn(sentIdempotencyRecord) : undefined;
   const readOnlyKeys = extraOf(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
   const overflowingIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
   return {
@@ -97,6 +105,7 @@ function changeIn([value, edit]: StepChange): Mutation {
   return { kind: 'put', value: { body, contentType, ttlMs, expiresAtMs: expiresAtMs ?? undefined } };
 }
 
+/** Encodes the response. The index and reason of the failed step are 0 and '' if no step failed. */
 export function sentOutcome({ outcome, hasTurn: hasReservation }: Routed, hotKeys: readonly string[]): TransactResult {
   if (outcome.kind === 'failed')
     return [outcome.kind, encodeResults([outcome.result]), outcome.at, outcome.reason, hasReservation, hotKeys];

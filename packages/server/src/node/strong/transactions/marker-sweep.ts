@@ -14,18 +14,19 @@ import type { IntentResolver } from './intent-resolver.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log'>;
 
-/** The interval at which a row with an intent is inspected. An attempt that is found in two consecutive inspections is resolved. */
+/** How often a row with an intent is inspected. A transaction found in two consecutive inspections is cleaned up. */
 const INSPECT_INTERVAL_MS = 2_000;
 /**
  * A row that has only commit markers skips this many intervals before each inspection, because
  * coordinators deliberately keep commit markers for a few seconds.
  */
-const PASSES_MAX = 2;
+const SKIPS_MAX = 2;
 const CONCURRENCY = 256;
 /** At most this many rows are tracked in memory. Further rows with markers are found later, by a scan of the store. */
 const KEYS_MAX = 100_000;
 
-interface Marked {
+interface MarkedRow {
+  /** When the row's current interval began. */
   readonly sinceMs: number;
   /** The ids of the attempts that the previous inspection found in the row. */
   readonly ids: readonly string[];
@@ -46,9 +47,9 @@ export class MarkerSweep {
   readonly #resolver: IntentResolver;
   readonly #scanAgain: () => void;
   /** The rows with markers, ordered so that the row that has waited longest for an inspection comes first. */
-  readonly #marked = new Map<RecordKey, Marked>();
+  readonly #markedRows = new Map<RecordKey, MarkedRow>();
   /** Whether rows with markers went untracked because of `KEYS_MAX`, so that the store must be scanned again. */
-  #hasMore = false;
+  #needsScan = false;
 
   constructor(
     context: Dependencies,
@@ -70,71 +71,71 @@ export class MarkerSweep {
 
   /** How many rows of this store have markers. */
   get count(): number {
-    return this.#marked.size;
+    return this.#markedRows.size;
   }
 
   /** Whether the sweep tracks all rows with markers, as far as the store has been scanned. */
   get knowsAll(): boolean {
-    return !this.#hasMore;
+    return !this.#needsScan;
   }
 
   /**
-   * Returns a function that checks whether every row that currently has markers has been seen without
-   * them, in this or an earlier call of the function.
+   * Takes note of the rows that have markers now, and returns a function to poll. It returns `true` once each of those
+   * rows has been free of markers at some poll, even if the row has new markers since.
    */
   watchPresent(): () => boolean {
-    let keys = [...this.#marked.keys()];
+    let keys = [...this.#markedRows.keys()];
     return () => {
-      keys = keys.filter((key) => this.#marked.has(key));
+      keys = keys.filter((key) => this.#markedRows.has(key));
       return keys.length === 0;
     };
   }
 
   *keysWithIntents(): Generator<RecordKey> {
-    for (const [key, { hasIntent }] of this.#marked) if (hasIntent) yield key;
+    for (const [key, { hasIntent }] of this.#markedRows) if (hasIntent) yield key;
   }
 
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
-      const found = markersIn(record);
-      if (!found) {
-        if (this.#marked.size > 0) this.#marked.delete(key);
+      const markerKind = markersIn(record);
+      if (!markerKind) {
+        if (this.#markedRows.size > 0) this.#markedRows.delete(key);
         continue;
       }
-      const marked = this.#marked.get(key);
-      if (marked) marked.hasIntent = found === 'intent';
-      else this.#track(key, [], found === 'intent');
+      const marked = this.#markedRows.get(key);
+      if (marked) marked.hasIntent = markerKind === 'intent';
+      else this.#track(key, [], markerKind === 'intent');
     }
   }
 
   #track(key: RecordKey, ids: readonly string[], hasIntent: boolean, passes = 0): void {
-    if (this.#marked.size >= KEYS_MAX) this.#hasMore = true;
-    else this.#marked.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
+    if (this.#markedRows.size >= KEYS_MAX) this.#needsScan = true;
+    else this.#markedRows.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
   }
 
   #inspectDue(): void {
     const { clock, lifecycle } = this.#context;
-    if (this.#hasMore && this.#marked.size < KEYS_MAX / 2) {
-      this.#hasMore = false;
+    if (this.#needsScan && this.#markedRows.size < KEYS_MAX / 2) {
+      this.#needsScan = false;
       this.#scanAgain();
     }
     const dueMs = clock.monotonicMs() - INSPECT_INTERVAL_MS;
-    for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#marked) {
+    for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#markedRows) {
       if (sinceMs > dueMs || this.job.running >= CONCURRENCY || lifecycle.isStopping) break;
-      this.#marked.delete(key);
-      const isPassedOver = !hasIntent && passes < PASSES_MAX;
-      this.#track(key, ids, hasIntent, isPassedOver ? passes + 1 : 0);
-      if (isPassedOver) continue;
+      this.#markedRows.delete(key);
+      const isSkipped = !hasIntent && passes < SKIPS_MAX;
+      this.#track(key, ids, hasIntent, isSkipped ? passes + 1 : 0);
+      if (isSkipped) continue;
       void this.job.track(() => this.#inspect(key, ids)).then(() => this.#inspectDue());
     }
   }
 
-  async #inspect(key: RecordKey, before: readonly string[]): Promise<void> {
+  async #inspect(key: RecordKey, previousIds: readonly string[]): Promise<void> {
     const { acceptor, statusCache } = this.#collaborators;
     const state = this.#context.catalog.isHeldHere(key) ? await acceptor.held(key) : undefined;
     const { intent, commitMarkers } = state?.accepted?.value?.markers ?? NO_MARKERS;
     const attempts = intent ? [intent.attempt, ...commitMarkers] : commitMarkers;
-    this.#marked.delete(key);
+    this.#markedRows.delete(key);
     if (attempts.length > 0)
       this.#track(
         key,
@@ -142,8 +143,8 @@ export class MarkerSweep {
         intent !== undefined,
       );
     for (const { id } of commitMarkers) statusCache.learn(id, 'committed');
-    const old = attempts.filter(({ id }) => before.includes(id));
-    await Promise.all(old.map((attempt) => this.#resolver.resolveMarkers(namespaceIdOf(key), attempt)));
+    const lingeringAttempts = attempts.filter(({ id }) => previousIds.includes(id));
+    await Promise.all(lingeringAttempts.map((attempt) => this.#resolver.resolveMarkers(namespaceIdOf(key), attempt)));
   }
 }
 

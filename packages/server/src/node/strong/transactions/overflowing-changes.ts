@@ -39,14 +39,19 @@ export class OverflowingChanges {
     const { idempotencyId } = proposed;
     return idempotencyId === null
       ? this.#requests.change(key, proposed, request)
-      : this.#changeOnce(key, { ...proposed, idempotencyId }, request);
+      : this.#changeIdempotently(key, { ...proposed, idempotencyId }, request);
   }
 
-  async #changeOnce(key: RecordKey, proposed: Idempotent, request: RunningRequest): Promise<RegisterChangeResult> {
+  async #changeIdempotently(
+    key: RecordKey,
+    proposed: IdempotentChange,
+    request: RunningRequest,
+  ): Promise<RegisterChangeResult> {
     const nowMs = this.#context.clock.monotonicMs();
     const isKnownFull = nowMs - (this.#fullAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < FULL_MS;
-    const first = isKnownFull ? undefined : await this.#requests.change(key, proposed, request);
-    if (first && first.verdict.kind !== 'too-many-requests') return first;
+    const registerResult = isKnownFull ? undefined : await this.#requests.change(key, proposed, request);
+    // The verdict `too-many-requests` means that the register's list of idempotency keys is full.
+    if (registerResult && registerResult.verdict.kind !== 'too-many-requests') return registerResult;
     this.#fullAtMs.set(key, nowMs);
     return (await this.#transact(key, proposed, request)) ?? this.#requests.change(key, proposed, request);
   }
@@ -57,7 +62,7 @@ export class OverflowingChanges {
    */
   async #transact(
     key: RecordKey,
-    proposed: Idempotent,
+    proposed: IdempotentChange,
     request: RunningRequest,
   ): Promise<RegisterChangeResult | undefined> {
     const call = { namespace: namespaceIdOf(key), requestId: request.requestId, deadline: request.deadline };
@@ -70,7 +75,10 @@ export class OverflowingChanges {
     return { verdict: { ...verdict, seen: EMPTY_VECTOR }, served };
   }
 
-  #transactionOf(key: string, { mutation, condition, session, idempotencyId, otherIds = [] }: Idempotent): Transaction {
+  #transactionOf(
+    key: string,
+    { mutation, condition, session, idempotencyId, otherIds = [] }: IdempotentChange,
+  ): Transaction {
     // The first part of the id identifies the idempotency key, and names the record. The rest identifies the request.
     const name = overflowRecordsOf(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
     return {
@@ -84,7 +92,7 @@ export class OverflowingChanges {
   }
 }
 
-type Idempotent = ChangeRequest & { readonly idempotencyId: string };
+type IdempotentChange = ChangeRequest & { readonly idempotencyId: string };
 
 const NO_RESULT: StepResult = { value: null, existed: false, counter: undefined };
 

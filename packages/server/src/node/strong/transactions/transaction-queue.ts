@@ -27,7 +27,8 @@ export interface Queued {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
   /**
-   * When the transaction runs on this node, and not on the *meeting node* to which a hot key's writes are routed:
+   * Whether the transaction stays on this node, or moves to the *meeting node*, to which a hot key's writes are routed.
+   * It stays:
    * - `unless-hot`: unless its keys are hot (the default).
    * - `unless-slow`: unless this node is slow or was replaced by a new meeting node (for a forwarded transaction).
    * - `always`: once forwarding has failed.
@@ -66,14 +67,14 @@ export class TransactionQueue {
   /** Limits the concurrent attempts to what the CPU can finish. An attempt takes slots by its number of keys. */
   readonly #window: LoadWindow;
   /** The keys of the running attempts. */
-  readonly #busy = new Set<RecordKey>();
-  readonly #line = new KeyQueue<Job>();
+  readonly #busyKeys = new Set<RecordKey>();
+  readonly #queue = new KeyQueue<Job>();
   #bytes = 0;
   /** Whether a run of `#start` is scheduled. */
-  #isDue = false;
+  #isStartScheduled = false;
   #wasWindowFull = false;
   /** Whether an attempt has ended since `#start` last ran. */
-  #hasEnded = false;
+  #hasAttemptEnded = false;
 
   constructor(clock: Clock, window: LoadWindow, run: Run) {
     this.#clock = clock;
@@ -97,7 +98,7 @@ export class TransactionQueue {
       bytes,
       outcome: Promise.withResolvers(),
     };
-    this.#line.add(job);
+    this.#queue.add(job);
     this.#startSoon();
     this.#bytes += bytes;
     try {
@@ -108,45 +109,46 @@ export class TransactionQueue {
   }
 
   get #isFull(): boolean {
-    const [first] = this.#line.waiters;
-    const { length } = this.#line.waiters;
+    const [first] = this.#queue.waiters;
+    const { length } = this.#queue.waiters;
     const waitedMs = first && this.#wasWindowFull ? first.hadMs - first.deadline.leftMs : 0;
     return length >= TRANSACTIONS_WAITING_MAX || isOverloaded(length, waitedMs);
   }
 
   #startSoon(): void {
-    if (!this.#isDue) this.#clock.soon(() => this.#start());
-    this.#isDue = true;
+    if (!this.#isStartScheduled) this.#clock.soon(() => this.#start());
+    this.#isStartScheduled = true;
   }
 
   /** Groups the waiting transactions whose keys are free into batches, and starts an attempt for each batch. */
   #start(): void {
-    if (this.#hasEnded) this.#shed();
-    [this.#isDue, this.#hasEnded] = [false, false];
-    const groupOf = new Map<RecordKey, Group>();
+    if (this.#hasAttemptEnded) this.#rejectOverdue();
+    [this.#isStartScheduled, this.#hasAttemptEnded] = [false, false];
+    const groupByKey = new Map<RecordKey, Group>();
+    // The number of free slots in the window.
     let { room } = this.#window;
     const joinsBatch = (job: Job, isFirst: boolean): boolean => {
       if (!isFirst) return false;
       // An existing batch is filled even without room in the window, because a hot key gets only one attempt per round trip.
-      if (room <= 0 && !job.keys.some((key) => groupOf.has(key))) return false;
-      const [group = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, another] = new Set(
-        job.keys.flatMap((key) => groupOf.get(key) ?? []),
+      if (room <= 0 && !job.keys.some((key) => groupByKey.has(key))) return false;
+      const [group = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, secondGroup] = new Set(
+        job.keys.flatMap((key) => groupByKey.get(key) ?? []),
       );
-      if (another || job.keys.some((key) => this.#busy.has(key)) || !fits(job, group)) return false;
+      if (secondGroup || job.keys.some((key) => this.#busyKeys.has(key)) || !fits(job, group)) return false;
       job.cancelTimer?.();
       group.jobs.push(job);
       room += windowSlotsFor(group.keys.size);
       group.bytes += job.bytes;
       for (const key of job.keys) {
         group.keys.add(key);
-        groupOf.set(key, group);
+        groupByKey.set(key, group);
       }
       room -= windowSlotsFor(group.keys.size);
       return true;
     };
-    if (room > 0) this.#line.advance(joinsBatch);
-    for (const job of this.#line.waiters) if (!job.cancelTimer) this.#giveUpAtDeadline(job);
-    for (const group of new Set(groupOf.values())) void this.#work(group);
+    if (room > 0) this.#queue.advance(joinsBatch);
+    for (const job of this.#queue.waiters) if (!job.cancelTimer) this.#giveUpAtDeadline(job);
+    for (const group of new Set(groupByKey.values())) void this.#work(group);
     this.#wasWindowFull = room <= 0;
   }
 
@@ -155,13 +157,14 @@ export class TransactionQueue {
   }
 
   /** Rejects the waiting transactions that have used up too much of their time in the queue. */
-  #shed(): void {
-    if (!this.#line.waiters.some(({ cancelTimer }) => cancelTimer)) return;
-    const lastOf = new Map(this.#line.waiters.flatMap((job) => job.keys.map((key) => [key, job] as const)));
-    this.#line.keepOnly((job) => {
-      // On an overloaded node, an attempt that starts this late would end with an unknown outcome.
+  #rejectOverdue(): void {
+    if (!this.#queue.waiters.some(({ cancelTimer }) => cancelTimer)) return;
+    const lastJobByKey = new Map(this.#queue.waiters.flatMap((job) => job.keys.map((key) => [key, job] as const)));
+    this.#queue.keepOnly((job) => {
+      // `hadMs` is the time that the job had left on arrival. On an overloaded node, an attempt that starts with less
+      // than a third of it would end with an unknown outcome.
       const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.hadMs;
-      if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
+      if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastJobByKey.get(key) as Job))) return true;
       job.cancelTimer?.();
       job.outcome.reject(isLate ? this.#window.rejection(TOO_MANY) : tooLate(job.call));
       return false;
@@ -169,7 +172,7 @@ export class TransactionQueue {
   }
 
   #giveUp(job: Job): void {
-    this.#line.remove(job);
+    this.#queue.remove(job);
     job.outcome.reject(tooLate(job.call));
     this.#startSoon();
   }
@@ -178,31 +181,39 @@ export class TransactionQueue {
   #requeue(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.cancelTimer = undefined;
-      if (isGivenUp(job)) job.outcome.reject(permitExpired());
-      else this.#line.add(job, 0);
+      if (isAbandonedBySender(job)) job.outcome.reject(permitExpired());
+      else this.#queue.add(job, 0);
     }
   }
 
   async #work({ jobs, keys }: Group): Promise<void> {
-    for (const key of keys) this.#busy.add(key);
+    for (const key of keys) this.#busyKeys.add(key);
     this.#window.onBegin(windowSlotsFor(keys.size));
     const first = jobs.reduce((one, other) => (other.call.deadline.atMs < one.call.deadline.atMs ? other : one));
     try {
-      const ended = await this.#run(jobs, { ...first.call, hasGivenUp: () => jobs.some(isGivenUp) });
+      const finishedAttempt = await this.#run(jobs, {
+        ...first.call,
+        hasGivenUp: () => jobs.some(isAbandonedBySender),
+      });
       for (const [at, job] of jobs.entries())
-        job.outcome.resolve(ended && { outcome: ended.outcomes[at] as TransactionOutcome, values: ended.values });
+        job.outcome.resolve(
+          finishedAttempt && {
+            outcome: finishedAttempt.outcomes[at] as TransactionOutcome,
+            values: finishedAttempt.values,
+          },
+        );
     } catch (error) {
       if (error instanceof MustReroute) this.#requeue(jobs);
       else for (const job of jobs) job.outcome.reject(error);
     }
-    for (const key of keys) this.#busy.delete(key);
+    for (const key of keys) this.#busyKeys.delete(key);
     this.#window.onEnd(windowSlotsFor(keys.size));
-    this.#hasEnded = true;
+    this.#hasAttemptEnded = true;
     this.#startSoon();
   }
 }
 
-function isGivenUp({ call }: Job): boolean {
+function isAbandonedBySender({ call }: Job): boolean {
   return call.deadline.isPermitExpired;
 }
 
@@ -215,6 +226,10 @@ function fits(job: Job, { jobs, keys, bytes }: Group): boolean {
   if (!first) return true;
   if (jobs.length >= BATCH_SIZE_MAX) return false;
   const [leftMs, firstLeftMs] = [job.call.deadline.leftMs, first.call.deadline.leftMs];
-  const isAlike = leftMs <= 2 * firstLeftMs && firstLeftMs <= 2 * leftMs;
-  return isAlike && keys.size + job.keys.length <= TRANSACTION_KEYS_MAX && bytes + job.bytes <= TRANSACTION_BYTES_MAX;
+  const hasSimilarDeadline = leftMs <= 2 * firstLeftMs && firstLeftMs <= 2 * leftMs;
+  return (
+    hasSimilarDeadline &&
+    keys.size + job.keys.length <= TRANSACTION_KEYS_MAX &&
+    bytes + job.bytes <= TRANSACTION_BYTES_MAX
+  );
 }

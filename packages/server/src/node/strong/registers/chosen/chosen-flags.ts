@@ -16,17 +16,17 @@ import type { DurableAcceptor } from '../durable-acceptor.ts';
  * saves disk writes: if the register accepts another value meanwhile, the flag is stored with that write. The remaining flags are
  * written in batches.
  */
-const KEPT_MS = 5_000;
+const WRITE_DELAY_MS = 5_000;
 const CHECK_INTERVAL_MS = 250;
 /** A flag that is still only in memory after this long indicates a slow or failed disk. */
-const OVERDUE_MS = KEPT_MS + 1_000;
-/** With more flags than this in memory, the oldest are written without waiting for `KEPT_MS`. */
+const OVERDUE_MS = WRITE_DELAY_MS + 1_000;
+/** With more flags than this in memory, the oldest are written without waiting for `WRITE_DELAY_MS`. */
 const KEYS_MAX = 32_768;
 /**
  * With more chosen flags than this in memory, the oldest are dropped unwritten. That happens only if the store accepts
  * no writes. Reads at level `eventual` may then return older values, which that level allows.
  */
-const KEYS_HELD_MAX = 2 * KEYS_MAX;
+const KEYS_HARD_MAX = 2 * KEYS_MAX;
 const WRITTEN_AT_ONCE = 512;
 
 /** The in-memory record that a ballot of a register is chosen, kept until the register's row records that too. */
@@ -62,7 +62,7 @@ export class ChosenFlags {
   readonly job: Job;
   readonly #acceptor: DurableAcceptor;
   readonly #clock: Clock;
-  readonly #onKnown: (key: RecordKey, ballot: Ballot) => boolean;
+  readonly #onChosenByProposer: (key: RecordKey, ballot: Ballot) => boolean;
   readonly #onMissed: (key: RecordKey, ballot: Ballot) => void;
   readonly #onUnwritten: (key: RecordKey) => void;
   /** The flags that are not yet in their rows, oldest first. */
@@ -71,14 +71,15 @@ export class ChosenFlags {
    * The rows that replication can skip while they are being marked as chosen. Every replica has already
    * accepted their ballots, and was notified that they are chosen.
    */
-  readonly #heldByAll = new Map<RecordKey, Ballot>();
+  readonly #skippableRows = new Map<RecordKey, Ballot>();
   /** Counts the events after which a replica may lack a notice that a ballot is chosen: failed sends and reconnects. */
   #missedNotices = 0;
   #failedAtMs = Number.NEGATIVE_INFINITY;
-  #keptMs = KEPT_MS;
+  #writeDelayMs = WRITE_DELAY_MS;
 
   /**
-   * `onKnown` is called when the store that proposed a ballot reports it as chosen, and returns whether this store had accepted it.
+   * `onChosenByProposer` is called when the store that proposed a ballot reports it as chosen, and returns whether
+   * this store had accepted it.
    * `onMissed` is called when a chosen value must be read from other replicas. That happens if this store never accepted the value, or if
    * its flag was dropped from memory before it was written. `onUnwritten` is called when a flag is ready to be written
    * to its row, so that the callee can write it early.
@@ -87,14 +88,14 @@ export class ChosenFlags {
     acceptor: DurableAcceptor,
     clock: Clock,
     log: Log,
-    onKnown: (key: RecordKey, ballot: Ballot) => boolean,
+    onChosenByProposer: (key: RecordKey, ballot: Ballot) => boolean,
     onMissed: (key: RecordKey, ballot: Ballot) => void,
     onUnwritten: (key: RecordKey) => void,
   ) {
     this.#onUnwritten = onUnwritten;
     this.#acceptor = acceptor;
     this.#clock = clock;
-    this.#onKnown = onKnown;
+    this.#onChosenByProposer = onChosenByProposer;
     this.#onMissed = onMissed;
     this.job = new Job(
       { clock, log },
@@ -113,7 +114,10 @@ export class ChosenFlags {
     return this.#flags.size;
   }
 
-  /** Whether a flag may have stayed in memory for much longer than `KEPT_MS`, because the disk is slow or has failed. */
+  /**
+   * Whether a flag may have stayed in memory for much longer than `WRITE_DELAY_MS`, because the disk is slow or has
+   * failed.
+   */
   get isOverdue(): boolean {
     const { oldest } = this.#flags;
     const flag = oldest === undefined ? undefined : this.#flags.get(oldest);
@@ -122,12 +126,12 @@ export class ChosenFlags {
   }
 
   /**
-   * Returns a function that checks whether every flag that is currently in memory has been written to
-   * its row, or superseded by a later flag.
+   * Takes note of the flags that are in memory now. The returned function checks whether each of them has since been
+   * written to its row, or superseded by a later flag.
    */
   watchPresent(): () => boolean {
-    const present = [...this.#flags].map(([key, { ballot }]) => ({ key, ballot }));
-    return () => !present.some(({ key, ballot }) => this.#isLatest(key, ballot));
+    const currentFlags = [...this.#flags].map(([key, { ballot }]) => ({ key, ballot }));
+    return () => !currentFlags.some(({ key, ballot }) => this.#isLatest(key, ballot));
   }
 
   *keys(): Generator<RecordKey> {
@@ -139,7 +143,7 @@ export class ChosenFlags {
    * are only in memory are not replicated.
    */
   hurry(): void {
-    this.#keptMs = 0;
+    this.#writeDelayMs = 0;
     this.#writeDue();
   }
 
@@ -149,11 +153,11 @@ export class ChosenFlags {
    */
   add(key: RecordKey, ballot: Ballot, isOfProposer = true): void {
     if (this.job.isStopped) return;
-    const isAcceptedHere = isOfProposer && this.#onKnown(key, ballot);
-    const before = this.#flags.get(key);
+    const isAcceptedHere = isOfProposer && this.#onChosenByProposer(key, ballot);
+    const previousFlag = this.#flags.get(key);
     // Notices can arrive late or twice. An old one must not replace the flag of a later ballot, or delay its write.
-    if (before && compareBallots(before.ballot, ballot) >= 0) return;
-    const earlier = before && (before.earlier ?? before.ballot);
+    if (previousFlag && compareBallots(previousFlag.ballot, ballot) >= 0) return;
+    const earlier = previousFlag && (previousFlag.earlier ?? previousFlag.ballot);
     this.#flags.put(key, {
       ballot,
       earlier,
@@ -166,7 +170,7 @@ export class ChosenFlags {
     // definition only when its stored row is marked as chosen.
     if (namespaceIdOf(key) === CATALOG_NAMESPACE) this.#write(new Map([[key, ballot]]));
     else if (this.#flags.size > KEYS_MAX) this.#writeDue();
-    if (this.#flags.size > KEYS_HELD_MAX) this.#evictOldest();
+    if (this.#flags.size > KEYS_HARD_MAX) this.#evictOldest();
     this.#onUnwritten(key);
   }
 
@@ -185,7 +189,7 @@ export class ChosenFlags {
    */
   onNoticeMissed(): void {
     this.#missedNotices += 1;
-    this.#heldByAll.clear();
+    this.#skippableRows.clear();
   }
 
   /** Called when all replicas have accepted this ballot. */
@@ -200,9 +204,9 @@ export class ChosenFlags {
    * was disconnected still gets the row, when it catches up from the store's change index.
    */
   rowsToReplicate(rows: readonly StoredRow[]): readonly StoredRow[] {
-    if (this.#heldByAll.size === 0) return rows;
+    if (this.#skippableRows.size === 0) return rows;
     return rows.filter(({ key, record }) => {
-      const ballot = this.#heldByAll.get(key);
+      const ballot = this.#skippableRows.get(key);
       return !ballot || !sameBallot(decodeBallots(record).committed, ballot);
     });
   }
@@ -212,19 +216,20 @@ export class ChosenFlags {
   }
 
   /**
-   * Whether this node knows in memory that `ballot`, which the key's row has accepted, is chosen. The caller can pass the flag that the
-   * key had `before` it read the row. Otherwise a flag that was written to disk just after that read could be found neither in the row
-   * nor in memory.
+   * Whether this node knows in memory that `ballot`, which the key's row has accepted, is chosen.
+   * `previousFlag` is the key's flag from before the caller read the row. Without it, a flag that was written to disk
+   * just after that read could be found neither in the row nor in memory.
    */
-  has(key: RecordKey, ballot: Ballot, before?: ChosenFlag): boolean {
+  has(key: RecordKey, ballot: Ballot, previousFlag?: ChosenFlag): boolean {
     const flag = this.#flags.get(key);
-    if (flag) this.#onHeld(key, flag, ballot);
-    return isFlagged(flag, ballot) || isFlagged(before, ballot);
+    if (flag) this.#dropEarlierIfReplaced(key, flag, ballot);
+    return isFlagged(flag, ballot) || isFlagged(previousFlag, ballot);
   }
 
-  /** Forgets the previous chosen ballot (`earlier`) once the row has accepted the latest one. `held` is the row's accepted ballot. */
-  #onHeld(key: RecordKey, flag: ChosenFlag, held: Ballot | undefined): void {
-    if (flag.earlier && sameBallot(flag.ballot, held)) this.#flags.replace(key, { ...flag, earlier: undefined });
+  /** Forgets the previous chosen ballot (`earlier`) once the row has accepted the latest one. */
+  #dropEarlierIfReplaced(key: RecordKey, flag: ChosenFlag, acceptedInRow: Ballot | undefined): void {
+    if (flag.earlier && sameBallot(flag.ballot, acceptedInRow))
+      this.#flags.replace(key, { ...flag, earlier: undefined });
   }
 
   /** Returns the register's state with the key's in-memory flag applied, so that a flagged value appears as `committed`. */
@@ -232,7 +237,7 @@ export class ChosenFlags {
     const flag = this.#flags.get(key);
     if (!flag) return state;
     const { ballot, earlier } = flag;
-    this.#onHeld(key, flag, state.accepted?.ballot);
+    this.#dropEarlierIfReplaced(key, flag, state.accepted?.ballot);
     const isEarlier = earlier !== undefined && sameBallot(state.accepted?.ballot, earlier);
     return commit(state, { kind: 'commit', ballot: isEarlier ? earlier : ballot }).state;
   }
@@ -255,51 +260,51 @@ export class ChosenFlags {
       flag.isAcceptedHere = true;
       this.#onUnwritten(key);
     }
-    const isPast =
+    const isEarlierObsolete =
       earlier &&
       ((committed && compareBallots(earlier, committed) <= 0) || (accepted && compareBallots(earlier, accepted) < 0));
-    if (isPast) this.#flags.replace(key, { ...flag, earlier: undefined });
+    if (isEarlierObsolete) this.#flags.replace(key, { ...flag, earlier: undefined });
   }
 
   #writeDue(): void {
     if (!this.job.mayRun) return;
-    const dueMs = this.#clock.monotonicMs() - this.#keptMs;
-    const taken = new Map<RecordKey, Ballot>();
+    const dueMs = this.#clock.monotonicMs() - this.#writeDelayMs;
+    const dueBallots = new Map<RecordKey, Ballot>();
     for (const [key, { ballot, queuedAtMs }] of this.#flags) {
-      const isDue = queuedAtMs <= dueMs || this.#flags.size - taken.size > KEYS_MAX;
-      if (!isDue || taken.size >= WRITTEN_AT_ONCE) break;
-      taken.set(key, ballot);
+      const isDue = queuedAtMs <= dueMs || this.#flags.size - dueBallots.size > KEYS_MAX;
+      if (!isDue || dueBallots.size >= WRITTEN_AT_ONCE) break;
+      dueBallots.set(key, ballot);
     }
-    if (taken.size > 0) this.#write(taken);
+    if (dueBallots.size > 0) this.#write(dueBallots);
   }
 
   /** Writes these flags to their rows. If the write fails, they are queued again and retried when they are next due. */
-  #write(taken: ReadonlyMap<RecordKey, Ballot>): void {
-    void this.job.track(() => this.#writeRows(taken)).then(() => this.#writeDue());
+  #write(dueBallots: ReadonlyMap<RecordKey, Ballot>): void {
+    void this.job.track(() => this.#writeRows(dueBallots)).then(() => this.#writeDue());
   }
 
-  async #writeRows(taken: ReadonlyMap<RecordKey, Ballot>): Promise<void> {
+  async #writeRows(dueBallots: ReadonlyMap<RecordKey, Ballot>): Promise<void> {
     const acceptedHere = new Set<RecordKey>();
-    for (const [key, ballot] of taken) {
+    for (const [key, ballot] of dueBallots) {
       const flag = this.#flags.get(key);
       if (flag?.isAcceptedHere || flag?.isHeldByAll) acceptedHere.add(key);
-      if (flag?.isHeldByAll && flag.missedNotices === this.#missedNotices) this.#heldByAll.set(key, ballot);
+      if (flag?.isHeldByAll && flag.missedNotices === this.#missedNotices) this.#skippableRows.set(key, ballot);
     }
     try {
-      const missed = await this.#acceptor.flagAsChosen(taken);
-      for (const [key, ballot] of taken) if (this.#isLatest(key, ballot)) this.#flags.take(key);
+      const missed = await this.#acceptor.flagAsChosen(dueBallots);
+      for (const [key, ballot] of dueBallots) if (this.#isLatest(key, ballot)) this.#flags.take(key);
       // Report the chosen values that this store lacks, except those that it had accepted. Such a value was a
       // tombstone, whose row another node of this store has removed since. Proposing the tombstone again would restart
       // its removal at the other replicas, in an endless cycle.
-      for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, taken.get(key) as Ballot);
+      for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, dueBallots.get(key) as Ballot);
     } catch (error) {
       this.#failedAtMs = this.#clock.monotonicMs();
       const queuedAtMs = this.#clock.monotonicMs();
-      for (const [key, ballot] of taken)
+      for (const [key, ballot] of dueBallots)
         if (this.#isLatest(key, ballot)) this.#flags.put(key, { ...(this.#flags.get(key) as ChosenFlag), queuedAtMs });
       throw error;
     } finally {
-      this.#heldByAll.clear();
+      this.#skippableRows.clear();
     }
   }
 

@@ -51,12 +51,13 @@ export class ChosenNotices {
    */
   announce(key: RecordKey, ballot: Ballot, isMissingHere = false): void {
     const { catalog, peers } = this.#context;
-    const isOwn = proposerStoreOf(ballot.proposer) === this.#context.store.id;
-    if (!isMissingHere || catalog.isReplicaHere(key)) this.#flags.add(key, ballot, isOwn && !isMissingHere);
+    const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
+    if (!isMissingHere || catalog.isReplicaHere(key)) this.#flags.add(key, ballot, isOwnProposal && !isMissingHere);
     // If this store proposed the value but has not accepted it, do not notify the replicas that it is
     // chosen. They would rely on this store to replicate the value, which it cannot do. Without a notice,
     // one of them proposes the value again (`UnfinishedProposals`).
-    if (isOwn && isMissingHere) {
+    if (isOwnProposal && isMissingHere) {
+      // This node's pings then warn the peers that their registers may be out of date.
       peers.onUnannounced();
       return;
     }
@@ -80,6 +81,7 @@ export class ChosenNotices {
     this.#send(node, byProposer);
   }
 
+  /** Handles a peer's notice: flags each ballot in it as chosen, if this store holds the key. */
   onChosen(peer: Peer, notice: ChosenBallots, listener: ChosenListener): void {
     const [, proposer, keys, rounds] = notice;
     peer.notices.onNotice(extraOf(notice, EXTRA.notices, whole), this.#context.clock.monotonicMs());
@@ -116,11 +118,12 @@ export class ChosenNotices {
   #send(node: NodeName, byProposer: ReadonlyMap<ProposerId, Entries>): void {
     const { peers, links } = this.#context;
     // Notices are numbered per peer, so that the peer can detect a lost one.
-    const count = peers.get(node)?.notices;
-    if (!count) return;
+    const noticeCounts = peers.get(node)?.notices;
+    if (!noticeCounts) return;
     for (const [proposer, { keys, rounds }] of byProposer) {
-      count.sent += 1;
-      if (links.send(node, withExtras([CHOSEN, proposer, keys, rounds], [[EXTRA.notices, count.sent]]))) continue;
+      noticeCounts.sent += 1;
+      if (links.send(node, withExtras([CHOSEN, proposer, keys, rounds], [[EXTRA.notices, noticeCounts.sent]])))
+        continue;
       this.#flags.onNoticeMissed();
       peers.onUnannounced();
     }

@@ -14,10 +14,10 @@ type Dependencies = Pick<
 >;
 
 /**
- * This node's Paxos learner, which finds out which accepted values are chosen. A proposal is tracked in `unfinished` from the
- * moment that this store accepts it. Once this node's proposer or one of the `notices` reports it as chosen, it is tracked in
- * `flags`, until its row is marked as chosen too. A *flag* is the in-memory record that a key's ballot is chosen. If
- * this store turns out to lack the flagged value, the key moves back to `unfinished`.
+ * This node's Paxos learner, which finds out which accepted values are chosen. A proposal passes through three stages:
+ * 1. This store has accepted it. `unfinished` tracks it, in case its proposer dies.
+ * 2. This node's proposer, or a peer's message (`notices`), reports it as chosen. `flags` records that in memory.
+ * 3. The *flag* is written to the key's row. If the row turns out to lack the value, the key returns to `unfinished`.
  */
 export class Learner {
   readonly flags: ChosenFlags;
@@ -46,7 +46,7 @@ export class Learner {
     this.view = new VisibleRegister(this.flags, (key) => floorOf(store, key).round);
   }
 
-  /** Whether a value may have been chosen long ago, although no store replicates it yet. */
+  /** Whether flags or unfinished proposals are delayed, so that a long-chosen value may not be replicated yet. */
   get isOverdue(): boolean {
     return this.flags.isOverdue || this.unfinished.isOverdue;
   }

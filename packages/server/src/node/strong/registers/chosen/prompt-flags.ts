@@ -20,8 +20,8 @@ export class PromptFlags {
   readonly #clock: Clock;
   readonly #watchedUntilMs = new Map<NamespaceId, number>();
   /** The keys collected in this iteration of the event loop. */
-  #due: Set<RecordKey> | undefined;
-  #written: Promise<unknown> = Promise.resolve();
+  #keysToWrite: Set<RecordKey> | undefined;
+  #latestWrite: Promise<unknown> = Promise.resolve();
 
   constructor(flags: ChosenFlags, acceptor: DurableAcceptor, clock: Clock) {
     this.#flags = flags;
@@ -37,18 +37,18 @@ export class PromptFlags {
     const wasWatched = this.#isWatched(id);
     this.#watchedUntilMs.set(id, this.#clock.monotonicMs() + WATCHED_MS);
     if (!wasWatched) for (const key of this.#flags.keys()) this.onUnwritten(key);
-    return this.#written;
+    return this.#latestWrite;
   }
 
   /** Called when a key has a flag that its row lacks. Schedules the write if the namespace is watched. */
   onUnwritten(key: RecordKey): void {
     if (this.#watchedUntilMs.size === 0 || !this.#isWatched(namespaceIdOf(key))) return;
-    if (!this.#due) {
-      const due = new Set<RecordKey>();
-      this.#due = due;
-      this.#written = yieldToOthers(this.#clock).then(() => this.#write([...due]));
+    if (!this.#keysToWrite) {
+      const keysToWrite = new Set<RecordKey>();
+      this.#keysToWrite = keysToWrite;
+      this.#latestWrite = yieldToOthers(this.#clock).then(() => this.#write([...keysToWrite]));
     }
-    this.#due.add(key);
+    this.#keysToWrite.add(key);
   }
 
   #isWatched(id: NamespaceId): boolean {
@@ -58,7 +58,7 @@ export class PromptFlags {
   }
 
   #write(keys: readonly RecordKey[]): Promise<unknown> {
-    this.#due = undefined;
+    this.#keysToWrite = undefined;
     const ballots = keys.flatMap((key): [RecordKey, Ballot][] => {
       const flag = this.#flags.of(key);
       return flag ? [[key, flag.ballot]] : [];

@@ -20,8 +20,8 @@ export class ShownValues {
   #bytes = 0;
 
   put(key: RecordKey, { ballot, value }: Proposal): void {
-    const shown = this.#of(key);
-    if (shown && compareBallots(shown.ballot, ballot) >= 0) return;
+    const lastReturned = this.#lastReturnedFor(key);
+    if (lastReturned && compareBallots(lastReturned.ballot, ballot) >= 0) return;
     // Copy the value. It may be a view into a large buffer of database results, which the cache would otherwise keep alive.
     const bytes = encodeRegisterValue(value).slice();
     this.#newer.set(key, { ballot, value: decodeRegisterValue(bytes) });
@@ -37,15 +37,17 @@ export class ShownValues {
    * reader.
    */
   latest(key: RecordKey, committed: Proposal | undefined): Proposal | undefined {
-    const shown = this.#of(key);
-    return !shown || (committed && compareBallots(committed.ballot, shown.ballot) >= 0) ? committed : shown;
+    const lastReturned = this.#lastReturnedFor(key);
+    return !lastReturned || (committed && compareBallots(committed.ballot, lastReturned.ballot) >= 0)
+      ? committed
+      : lastReturned;
   }
 
   has(key: RecordKey): boolean {
-    return this.#of(key) !== undefined;
+    return this.#lastReturnedFor(key) !== undefined;
   }
 
-  #of(key: RecordKey): Proposal | undefined {
+  #lastReturnedFor(key: RecordKey): Proposal | undefined {
     return this.#newer.get(key) ?? this.#older.get(key);
   }
 }

@@ -53,6 +53,7 @@ export interface FinishingCollaborators {
   readonly onScanned: (rows: readonly StoredRow[]) => void;
 }
 
+/** A proposal that is not known to be chosen. To *settle* it is to finish it. */
 interface Unsettled {
   readonly ballot: Ballot;
   /**
@@ -83,7 +84,7 @@ export class UnfinishedProposals {
   readonly #unsettled = new Map<RecordKey, Unsettled>();
   readonly #unreplicated: UnreplicatedValues;
   /** Whether the store may have unfinished proposals that are not tracked here, and that only a scan would find. */
-  #hasMore = true;
+  #needsScan = true;
   /** The proposals that are being finished. */
   readonly #running = new Map<RecordKey, Unsettled>();
   /** When an attempt to finish a proposal last failed, or completed late. */
@@ -100,7 +101,7 @@ export class UnfinishedProposals {
       // The interval is random, so that one replica usually checks first and finishes the proposals for all.
       everyMs: () => CHECK_INTERVAL_MS + (finishing.random.uint32() % CHECK_INTERVAL_MS),
       onCheck: () => this.#check(),
-      isDue: () => this.#hasOld(),
+      isDue: () => this.#hasOldProposals(),
       backlog: () => this.count + this.#running.size,
     });
   }
@@ -110,8 +111,8 @@ export class UnfinishedProposals {
   }
 
   /**
-   * Whether a value may have been chosen long ago, although no store replicates it yet. After a failed
-   * attempt, this stays true until after the retry.
+   * Whether finishing is delayed, so that a value chosen long ago may not be replicated yet. After a failed attempt,
+   * this stays true until after the retry.
    */
   get isOverdue(): boolean {
     const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * CHECK_INTERVAL_MS;
@@ -124,7 +125,7 @@ export class UnfinishedProposals {
 
   /** Whether `keys` has every unfinished proposal of the store. */
   get knowsAll(): boolean {
-    return !this.#hasMore && this.scanJob.running === 0;
+    return !this.#needsScan && this.scanJob.running === 0;
   }
 
   /**
@@ -138,8 +139,8 @@ export class UnfinishedProposals {
 
   #mustHandOver(key: RecordKey, { ballot, isMissed }: Unsettled): boolean {
     const { catalog, store } = this.#context;
-    const isOwn = !isMissed && proposerStoreOf(ballot.proposer) === store.id;
-    return isOwn && !isInCatalog(key) && !catalog.isReplicaHere(key) && catalog.isHeldHere(key);
+    const isOwnProposal = !isMissed && proposerStoreOf(ballot.proposer) === store.id;
+    return isOwnProposal && !isInCatalog(key) && !catalog.isReplicaHere(key) && catalog.isHeldHere(key);
   }
 
   *keys(): Generator<RecordKey> {
@@ -148,17 +149,18 @@ export class UnfinishedProposals {
   }
 
   scanAgain(): void {
-    this.#hasMore = true;
+    this.#needsScan = true;
   }
 
+  /** Whether the key may have an unfinished proposal. True for all keys while a scan is pending. */
   mayHave(key: RecordKey): boolean {
-    return this.#unsettled.has(key) || this.#running.has(key) || this.#hasMore;
+    return this.#unsettled.has(key) || this.#running.has(key) || this.#needsScan;
   }
 
-  /** Whether this store may have missed a chosen value with a higher ballot than `shown`. */
-  mayLackLater(key: RecordKey, shown: Ballot | undefined): boolean {
-    const isLater = (one: Unsettled | undefined): boolean =>
-      one?.isMissed === true && (!shown || compareBallots(one.ballot, shown) > 0);
+  /** Whether this store may have missed a chosen value with a higher ballot than the one that reads return. */
+  mayLackLater(key: RecordKey, visibleBallot: Ballot | undefined): boolean {
+    const isLater = (entry: Unsettled | undefined): boolean =>
+      entry?.isMissed === true && (!visibleBallot || compareBallots(entry.ballot, visibleBallot) > 0);
     return isLater(this.#unsettled.get(key)) || isLater(this.#running.get(key));
   }
 
@@ -168,10 +170,10 @@ export class UnfinishedProposals {
   }
 
   #track(key: RecordKey, ballot: Ballot, isMissed: boolean, isNew: boolean): void {
-    const before = this.#unsettled.get(key);
-    if (sameBallot(before?.ballot, ballot) && before?.isMissed === isMissed) return;
-    if (before) this.#unsettled.delete(key);
-    if (this.#unsettled.size >= KEYS_MAX) this.#hasMore = true;
+    const previousEntry = this.#unsettled.get(key);
+    if (sameBallot(previousEntry?.ballot, ballot) && previousEntry?.isMissed === isMissed) return;
+    if (previousEntry) this.#unsettled.delete(key);
+    if (this.#unsettled.size >= KEYS_MAX) this.#needsScan = true;
     else this.#unsettled.set(key, { ballot, isMissed, isNew, seenAtMs: this.#context.clock.monotonicMs() });
   }
 
@@ -216,7 +218,7 @@ export class UnfinishedProposals {
     const { bootstrap } = this.#context;
     this.#unreplicated.keepOnly((key) => this.#unsettled.has(key) || this.#running.has(key));
     if (!bootstrap.isBootstrapped()) return;
-    if (this.#hasMore && this.scanJob.mayRun && this.#unsettled.size < KEYS_MAX / 2)
+    if (this.#needsScan && this.scanJob.mayRun && this.#unsettled.size < KEYS_MAX / 2)
       this.scanJob.run(() => this.#scan());
     this.#settleDue();
   }
@@ -225,7 +227,7 @@ export class UnfinishedProposals {
    * Whether any pending proposal was discovered late, or has been attempted before. New proposals do not
    * count, because a busy store always has some.
    */
-  #hasOld(): boolean {
+  #hasOldProposals(): boolean {
     for (const { isNew } of this.#unsettled.values()) if (!isNew) return true;
     return false;
   }
@@ -234,11 +236,12 @@ export class UnfinishedProposals {
   #settleDue(): void {
     const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
     const { links } = this.#context;
-    const isMoving = this.#unsettled.size > 0 && links.hasLargeCalls;
+    const hasLargeTransfers = this.#unsettled.size > 0 && links.hasLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= CONCURRENCY || this.job.isStopped) break;
-      const mayBeCrossing = isMoving || this.#isOfLiveSibling(unsettled) || this.#isOfLiveNeighbour(key, unsettled);
-      const mayWait = mayBeCrossing && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
+      const mayBeInTransit =
+        hasLargeTransfers || this.#isOfLiveNodeOfThisStore(unsettled) || this.#isOfLiveNeighbour(key, unsettled);
+      const mayWait = mayBeInTransit && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
       if (this.#running.has(key) || (mayWait && this.#mayBeLarge(key, unsettled))) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
@@ -246,15 +249,19 @@ export class UnfinishedProposals {
   }
 
   /** Whether another node of this store made the proposal, and is still up. Only that node knows whether the value is in transit. */
-  #isOfLiveSibling({ ballot, isNew, seenAtMs }: Unsettled): boolean {
+  #isOfLiveNodeOfThisStore({ ballot, isNew, seenAtMs }: Unsettled): boolean {
     const { store, peers } = this.#context;
     if (!store.shared || !isNew || proposerStoreOf(ballot.proposer) !== store.id) return false;
-    const siblings = peers.sharingStore();
-    const haveStayed = siblings.length > 0 && siblings.every((peer) => peers.isLive(peer) && peer.upAtMs <= seenAtMs);
-    return haveStayed && !this.#finishing.proposer().isProposerOf(ballot);
+    const otherNodes = peers.sharingStore();
+    const haveStayedUp =
+      otherNodes.length > 0 && otherNodes.every((peer) => peers.isLive(peer) && peer.upAtMs <= seenAtMs);
+    return haveStayedUp && !this.#finishing.proposer().isProposerOf(ballot);
   }
 
-  /** Like `#isOfLiveSibling`, for another store in this region, whose value arrives here long before it reaches the other regions. */
+  /**
+   * Whether another store in this region made the proposal, and is still up. Its value arrives here long before it
+   * reaches the other regions.
+   */
   #isOfLiveNeighbour(key: RecordKey, { ballot, isNew, seenAtMs }: Unsettled): boolean {
     const { catalog, peers, self } = this.#context;
     const store = storeNameOf(proposerStoreOf(ballot.proposer));
@@ -270,14 +277,14 @@ export class UnfinishedProposals {
   #settle(key: RecordKey, unsettled: Unsettled): void {
     const { catalog, clock } = this.#context;
     const { ballot, isMissed } = unsettled;
-    const isHandedOver = this.#mustHandOver(key, unsettled);
-    if (!isHandedOver && !catalog.isReplicaHere(key)) {
+    const needsHandOver = this.#mustHandOver(key, unsettled);
+    if (!needsHandOver && !catalog.isReplicaHere(key)) {
       // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
       // already receives the key's rows. In that case, keep tracking a value that it may have missed.
       if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
       return;
     }
-    if (!isHandedOver && !isMissed && this.#finishing.isLeftToOthers(key)) {
+    if (!needsHandOver && !isMissed && this.#finishing.isLeftToOthers(key)) {
       // Try again later. This counts as a failed attempt, because watchers and reads with a bound on staleness rely on
       // `isOverdue`.
       this.note(key, ballot);
@@ -287,7 +294,7 @@ export class UnfinishedProposals {
     this.#running.set(key, unsettled);
     const deadline = new Deadline(clock, this.#mayBeLarge(key, unsettled) ? TIMEOUT_MS.large : TIMEOUT_MS.small);
     const proposer = this.#finishing.proposer();
-    const finishing = isHandedOver
+    const finishing = needsHandOver
       ? proposer.handOver(key, 'settle', deadline).then(() => true)
       : proposer.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
           if (missed) this.note(key, missed, true);
@@ -311,19 +318,19 @@ export class UnfinishedProposals {
 
   /** Scans the store for unfinished proposals. This runs after the node starts, and after there were too many to track in memory. */
   async #scan(): Promise<void> {
-    this.#hasMore = false;
+    this.#needsScan = false;
     try {
       await this.#scanAll();
     } catch (error) {
-      this.#hasMore = true;
+      this.#needsScan = true;
       throw error;
     }
   }
 
   async #scanAll(): Promise<void> {
     const { catalog, store, clock } = this.#context;
-    const strong = catalog.held().filter(({ mode }) => mode === 'strong');
-    for (const id of [CATALOG_NAMESPACE, ...strong.map((namespace) => namespace.id)])
+    const strongNamespaces = catalog.held().filter(({ mode }) => mode === 'strong');
+    for (const id of [CATALOG_NAMESPACE, ...strongNamespaces.map((namespace) => namespace.id)])
       for await (const rows of pagesOf(store, id, PAGE)) {
         for (const { key, record } of rows) if (isRegisterBytes(record)) this.#trackUnsettled(key, record);
         this.#finishing.onScanned(rows);

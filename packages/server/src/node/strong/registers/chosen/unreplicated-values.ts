@@ -9,11 +9,13 @@ const ENTRY_PREFIX = 'unreplicated-values';
 const [SOME, NONE] = ['some', 'none'];
 
 /**
- * A chosen value of a strong key is replicated by the store that proposed it. If that store never announced the value
- * as chosen, it may lack the value, and then no store replicates it. A node whose row marks such a value as chosen
- * must propose it again, but remembers that only in memory: after a restart, the row looks finished.
- * So this class records on disk whether there are any such keys. If there were some when the node stopped, it schedules
- * anti-entropy with all other stores after the restart.
+ * Makes sure that a restart does not leave a chosen value of a strong key unreplicated. Normally the store that
+ * proposed a value replicates it. But suppose that store A gets a value chosen at B and C, and fails to store it
+ * itself. A cannot replicate the value, so B must propose it again. B remembers this duty only in memory: if B's row
+ * marks the value as chosen, the row looks finished after a restart.
+ *
+ * So this class records on disk whether this node has that duty for any key. If it had when the node stopped, the class
+ * schedules anti-entropy with all other stores after the restart.
  */
 export class UnreplicatedValues {
   readonly #context: Dependencies;
@@ -55,8 +57,8 @@ export class UnreplicatedValues {
   async #write(text: string): Promise<void> {
     const { store, placement, self } = this.#context;
     if (this.#needsAntiEntropy) {
-      const others = placement.allStores().flatMap(({ name }) => (name === self.store ? [] : name));
-      await scheduleComparisons(store, others);
+      const otherStores = placement.allStores().flatMap(({ name }) => (name === self.store ? [] : name));
+      await scheduleComparisons(store, otherStores);
       this.#needsAntiEntropy = false;
     }
     await store.setMetadataEntry(this.#entryName, text);

@@ -18,14 +18,17 @@ import { ShownValues } from './shown-values.ts';
  * Decides which value of a register this node returns when it does not ask other replicas. This applies to eventual reads, including
  * those forwarded by nodes without a replica, and to listings. The node returns the latest value that it knows to be chosen, and never
  * an older one than it has returned before.
+ *
+ * A state's `isHearsay` means that its value was only copied from other replicas after a disk loss, and so is not a
+ * Paxos vote. It is cleared once the value is known to be chosen.
  */
 export class VisibleRegister {
   readonly #flags: ChosenFlags;
-  readonly #shown = new ShownValues();
+  readonly #returnedValues = new ShownValues();
 
   readonly #floorRound: (key: RecordKey) => number;
 
-  /** `floorRound` returns the highest round among the removed registers of the key's namespace. */
+  /** `floorRound` returns the highest round among the namespace's deleted keys whose rows this store has removed. */
   constructor(flags: ChosenFlags, floorRound: (key: RecordKey) => number) {
     this.#flags = flags;
     this.#floorRound = floorRound;
@@ -39,10 +42,10 @@ export class VisibleRegister {
     const { accepted, committed } = state;
     if (!accepted || accepted === committed) return state;
     if (this.#flags.has(key, accepted.ballot, flagBefore)) {
-      this.#shown.put(key, accepted);
+      this.#returnedValues.put(key, accepted);
       return { ...state, committed: accepted, isHearsay: false };
     }
-    const latest = this.#shown.latest(key, committed);
+    const latest = this.#returnedValues.latest(key, committed);
     if (latest === undefined || latest === committed) return state;
     // The value that was last returned may be from before the key was deleted and its row removed. Ignore it if the row has no chosen
     // value, and this store has removed registers with that round or a higher one.
@@ -52,7 +55,7 @@ export class VisibleRegister {
 
   /** Like `of`, for an encoded row. A row of an eventual namespace is returned unchanged. */
   ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array {
-    if (!isRegisterBytes(bytes) || (this.#flags.of(key) === undefined && !this.#shown.has(key))) return bytes;
+    if (!isRegisterBytes(bytes) || (this.#flags.of(key) === undefined && !this.#returnedValues.has(key))) return bytes;
     const state = decodeRegister(bytes);
     const visible = this.of(key, state);
     return visible === state ? bytes : encodeRegister(visible);
@@ -60,7 +63,8 @@ export class VisibleRegister {
 
   /**
    * Whether a listing may skip this row because it holds a chosen tombstone. The tombstone may be marked as chosen in the row, or only in
-   * this node's memory. `mayBeLeftOut` (replication/quorums/listing-proof.ts) explains why skipping is safe.
+   * this node's memory. A *settled* row is one that has the mark itself.
+   * `mayBeLeftOut` (replication/quorums/listing-proof.ts) explains why skipping is safe.
    */
   isDeleted(key: RecordKey, bytes: Uint8Array): boolean {
     if (!isRegisterBytes(bytes)) return false;

@@ -11,10 +11,13 @@ import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
 
 /**
- * An *attempt* is one try to commit a transaction. It proposes an intent for each of its keys, and has committed once
- * all are chosen. A key's *marker* is that intent, or the *commit marker* that remains once the intent is applied.
- * This class determines whether an attempt has committed or is dropped. It first *fences* each key: it finds or gets a
- * value chosen at or above the attempt's ballot, so that an intent still in flight cannot change the outcome.
+ * Determines whether an *attempt* (one try to commit a transaction) has committed, or is *dropped* (aborted).
+ * An attempt proposes an intent for each of its keys, and has committed once all are chosen.
+ *
+ * Suppose that key A has the intent and key B does not. B's intent may still be in flight. So each key is first
+ * *fenced*: a value is found or made chosen at or above the attempt's ballot, after which a late intent is rejected.
+ * The attempt has committed if every key then has its *marker*: the intent, or the *commit marker* that replaces it.
+ *
  * Any node may do this at any time, without the attempt's coordinator and without waiting for a timeout
  * (rule 4 in docs/internals/transactions.md).
  */
@@ -31,8 +34,8 @@ export class Decisions {
   /** `call.key` may be any key in the attempt's namespace. @throws QUORUM_UNAVAILABLE, RATE_LIMITED */
   decide(attempt: TransactionAttempt, call: OperationCall): Promise<AttemptStatus> {
     const { id } = attempt;
-    const known = this.#statusCache.of(id);
-    if (known) return Promise.resolve(known);
+    const cachedStatus = this.#statusCache.of(id);
+    if (cachedStatus) return Promise.resolve(cachedStatus);
     // Join a decision that is already running, because two concurrent decisions on one node would preempt each other's fences.
     const running = this.#running.get(id);
     if (running) return call.deadline.race(running, () => new Error('late')).catch(() => this.#decide(attempt, call));

@@ -88,8 +88,8 @@ export class IntentReads {
 
   /**
    * A linearizable read of the value that clients see, which takes the outcome of any intent into account.
-   * `droppedId` names an attempt that was known to be dropped before the read started. If the read still finds
-   * that attempt's intent, the attempt cannot have been resolved and forgotten.
+   * `droppedId` names an attempt that was known to be dropped before the read started. Its intent is ignored without
+   * reading the other keys: an attempt that had in fact committed and been cleaned up would have left no intent.
    */
   async read(call: OperationCall, droppedId?: string): Promise<RegisterValue | null> {
     const stored = await this.stored(call);
@@ -103,15 +103,17 @@ export class IntentReads {
   async shown(first: RegisterValue | null, call: OperationCall): Promise<RegisterValue | null> {
     const intent = first?.markers?.intent;
     if (!first || !intent) return first;
+    // `intent.next` is the value if the attempt commits. It is `undefined` if the attempt only reads this key.
     const hasCommitted = intent.next !== undefined && (await this.#hasCommitted(intent.attempt, call));
-    // A missing marker may also mean that the attempt has committed and was resolved since the first read, so read the key again in that case.
+    // If another key lacks its marker, the attempt may also have committed and been cleaned up since the first read.
+    // So read this key again.
     const stored = !intent.next || hasCommitted ? first : await this.stored(call);
     const value = hasCommitted ? resolved(first) : stored;
-    const open = stored?.markers?.intent;
-    if (!open || !this.#hasExpired(value)) return value;
+    const remainingIntent = stored?.markers?.intent;
+    if (!remainingIntent || !this.#hasExpired(value)) return value;
     // An expiry takes effect only once its tombstone is chosen, and no change may bypass an undecided
     // intent. So decide the attempt first.
-    await this.#collaborators.decisions.decide(open.attempt, call);
+    await this.#collaborators.decisions.decide(remainingIntent.attempt, call);
     return this.shown(await this.#collaborators.intentProposer.rewrite(call), call);
   }
 
@@ -122,13 +124,13 @@ export class IntentReads {
   async #hasCommitted({ id, keys }: TransactionAttempt, call: OperationCall): Promise<boolean> {
     const { statusCache } = this.#collaborators;
     if (isCommitted(statusCache.of(id))) return true;
-    const [namespace, own] = [namespaceIdOf(call.key), plainKeyOf(call.key)];
-    const others = keys.filter((key) => key !== own);
+    const [namespace, ownKey] = [namespaceIdOf(call.key), plainKeyOf(call.key)];
+    const otherKeys = keys.filter((key) => key !== ownKey);
     invariant(
-      others.length === keys.length - 1,
+      otherKeys.length === keys.length - 1,
       'rule 6 of transactions: an intent lists its own key, and lists it once',
     );
-    const values = await Promise.all(others.map((key) => this.stored({ ...call, key: recordKey(namespace, key) })));
+    const values = await Promise.all(otherKeys.map((key) => this.stored({ ...call, key: recordKey(namespace, key) })));
     if (!values.every((value) => hasMarker(value, id))) return false;
     statusCache.learn(id, 'committed');
     return true;
@@ -154,6 +156,7 @@ export class IntentReads {
     const state = await this.#collaborators.acceptor.held(key);
     const value = state.committed?.value ?? null;
     const floor = floorOf(this.#context.store, key);
+    // For a key without a value, the highest round of the namespace's removed rows (the floor) counts as promised.
     const promisedRound = state.accepted ? state.promised.round : Math.max(state.promised.round, floor.round);
     const removals = withRemovals && isAbsent(value) ? await this.#removals(key) : null;
     return { value, promisedRound, removals, accepted: state.accepted?.value ?? null };
@@ -171,6 +174,7 @@ export class IntentReads {
         result: undefined,
       }));
     const count = removalCountOf(store, id);
+    // A store that does not count toward quorums proves nothing. `epoch` is the version number of the layout.
     return count !== undefined && this.#context.status.isCounted
       ? `${store.id} ${catalog.layout.epoch} ${count}`
       : null;

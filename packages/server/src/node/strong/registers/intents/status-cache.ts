@@ -15,10 +15,13 @@ export class StatusCache {
 
   readonly of: StatusOf = (id) => this.#newer.get(id) ?? this.#older.get(id);
 
-  /** Records a status, unless a more definite one is known. A status only advances, in the order `dropped`, `committed`, `resolved`. */
+  /**
+   * Records a status, unless a more definite one is known. A status only advances, in this order: `dropped` (found not
+   * to have committed), `committed`, `resolved` (committed, and all its intents are applied).
+   */
   learn(id: string, status: AttemptStatus): void {
-    const known = this.of(id);
-    if (known && STATUSES.indexOf(known) >= STATUSES.indexOf(status)) return;
+    const cachedStatus = this.of(id);
+    if (cachedStatus && STATUSES.indexOf(cachedStatus) >= STATUSES.indexOf(status)) return;
     this.#newer.set(id, status);
     if (this.#newer.size < this.#statusesMax) return;
     this.#older = this.#newer;

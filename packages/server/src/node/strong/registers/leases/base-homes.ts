@@ -8,20 +8,25 @@ import type { Accept, PaxosReply, Question } from '@meridian/core/consensus/paxo
 const KEYS_MAX = 10_000;
 
 /**
- * A value's *home* is the store that wrote it, and a read lease may cover only the values of certain homes. An accept
- * names the home of the value that it replaces (`baseHome`), so that the proposer waits only for the lease holders
- * that may serve that value. This class caches the `baseHome` of recent accepts, so that a concurrent read need not
+ * A value's *home* is the store that wrote it, and a read lease may cover only the values of certain homes. If Tokyo's
+ * lease covers only values written in Tokyo, a write that replaces a value from Frankfurt need not wait for Tokyo.
+ * So an accept names the home of the value that it replaces (`baseHome`).
+ *
+ * This class caches the `baseHome` of recent accepts, so that a read that finds the new value need not
  * wait for all lease holders either. Evicting an entry is safe, because the read then just waits for all of them.
  */
 export class BaseHomes {
-  readonly #latest = new BoundedMap<RecordKey, Pick<Accept, 'ballot' | 'baseHome'>>(KEYS_MAX);
+  readonly #latestAccepts = new BoundedMap<RecordKey, Pick<Accept, 'ballot' | 'baseHome'>>(KEYS_MAX);
 
-  /** The `baseHome` of the proposal that the reply accepts or reports, if this message or an earlier one carried it. */
+  /**
+   * Call this after the acceptor has replied to a Paxos message (`question`). Returns the `baseHome` of the proposal
+   * that the reply accepts or reports, if this message or an earlier one carried it.
+   */
   after(key: RecordKey, question: Question | undefined, reply: PaxosReply): Home | undefined {
     if (reply.kind === 'refused' || reply.kind === 'stale-member') return undefined;
     if (question?.kind === 'accept' && question.baseHome !== undefined)
-      this.#latest.set(key, { ballot: question.ballot, baseHome: question.baseHome });
-    const latest = this.#latest.get(key);
+      this.#latestAccepts.set(key, { ballot: question.ballot, baseHome: question.baseHome });
+    const latest = this.#latestAccepts.get(key);
     const ballot = reply.kind === 'accepted' ? reply.ballot : reply.accepted?.ballot;
     return sameBallot(latest?.ballot, ballot) ? latest?.baseHome : undefined;
   }

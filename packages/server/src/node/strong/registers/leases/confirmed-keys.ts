@@ -27,14 +27,14 @@ export interface Confirmation {
 /** The keys that a read or a write has confirmed under this store's read leases. */
 export class ConfirmedKeys {
   readonly #context: Dependencies;
-  readonly #held: HeldLeases;
+  readonly #heldLeases: HeldLeases;
   /** To bound memory there are two maps: when the newer one is full, the older one is dropped. */
   #newer = new Map<RecordKey, Confirmation>();
   #older = new Map<RecordKey, Confirmation>();
 
-  constructor(context: Dependencies, held: HeldLeases) {
+  constructor(context: Dependencies, heldLeases: HeldLeases) {
     this.#context = context;
-    this.#held = held;
+    this.#heldLeases = heldLeases;
   }
 
   /**
@@ -42,15 +42,15 @@ export class ConfirmedKeys {
    * guarantees nothing about values that were accepted before it started or after it ended.
    */
   leasesFor(key: RecordKey): readonly Lease[] {
-    return this.#held.isReader ? this.#held.in(namespaceIdOf(key)) : NO_LEASES;
+    return this.#heldLeases.isReader ? this.#heldLeases.in(namespaceIdOf(key)) : NO_LEASES;
   }
 
   /** The key's confirmation, reduced to the leases that are still among the current `leases`. `undefined` if those do not form a quorum. */
   under(key: RecordKey, leases: readonly Lease[]): Confirmation | undefined {
     const confirmation = this.#newer.get(key) ?? this.#older.get(key);
     if (!confirmation) return undefined;
-    const lasting = confirmation.leases.filter((lease) => leases.includes(lease));
-    return this.#areEnough(key, lasting) ? { ballot: confirmation.ballot, leases: lasting } : undefined;
+    const remainingLeases = confirmation.leases.filter((lease) => leases.includes(lease));
+    return this.#areEnough(key, remainingLeases) ? { ballot: confirmation.ballot, leases: remainingLeases } : undefined;
   }
 
   /** Whether the leases that have this stored value in their scope form a quorum, as a local read requires. */

@@ -10,7 +10,7 @@ const LEASES_ENTRY = 'leases';
 const KEPT_MS = 60_000;
 
 /**
- * The durable list of (namespace, reader) pairs that may hold a read lease from this store.
+ * The durable list of the stores (*readers*) that may hold a read lease from this store, as (namespace, reader) pairs.
  * Invariant: a lease is granted only if its pair is on disk. So after a restart the store knows which
  * readers may still hold a lease, even if the namespace's settings have changed meanwhile.
  */
@@ -47,9 +47,9 @@ export class DurableGrantList {
     const { store, clock, log } = this.#context;
     for (const [pair, atMs] of this.#wanted) if (clock.monotonicMs() - atMs > KEPT_MS) this.#wanted.delete(pair);
     const pairs = [...this.#wanted.keys()];
-    const staying = pairs.filter((pair) => this.#durable.has(pair));
-    if (this.#isWriting || (staying.length === pairs.length && staying.length === this.#durable.size)) return;
-    this.#durable = new Set(staying);
+    const wantedOnDisk = pairs.filter((pair) => this.#durable.has(pair));
+    if (this.#isWriting || (wantedOnDisk.length === pairs.length && wantedOnDisk.length === this.#durable.size)) return;
+    this.#durable = new Set(wantedOnDisk);
     this.#isWriting = true;
     const written = store.setMetadataEntry(LEASES_ENTRY, JSON.stringify(pairs)).then(() => {
       this.#durable = new Set(pairs);

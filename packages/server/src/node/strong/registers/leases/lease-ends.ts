@@ -14,7 +14,9 @@ type Dependencies = Pick<NodeContext, 'calls' | 'peers' | 'self'>;
  */
 const CALLS_MAX = 64;
 
+/** The calls to end one lease. */
 interface Calls {
+  /** How many are in flight. */
   running: number;
   /**
    * The result of one shared call to end the lease, for all operations that found `CALLS_MAX` calls in flight. The shared call
@@ -51,13 +53,13 @@ export class LeaseEnds {
       return calls.next.promise;
     }
     calls.running += 1;
-    const isOver = await this.#ask(key, lease, requestId);
+    const hasExpired = await this.#ask(key, lease, requestId);
     calls.running -= 1;
     const { next } = calls;
     calls.next = undefined;
     next?.resolve(this.end(key, lease, requestId));
     if (calls.running === 0) this.#calls.delete(name);
-    return isOver;
+    return hasExpired;
   }
 
   async #ask(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {

@@ -13,12 +13,13 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'self'>;
 export function leaseHolders(
   { catalog, peers, self }: Dependencies,
   grants: Grantor,
-  held: HeldLeases,
+  heldLeases: HeldLeases,
 ): readonly LeaseHolders[] {
   return catalog.all().flatMap(({ id, name, localReads }) => {
     if (localReads === undefined) return [];
-    const others = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader.id))?.region ?? []);
-    const regions = [...new Set([...(held.in(id).length > 0 ? [self.region] : []), ...others])];
+    const holderRegions = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader.id))?.region ?? []);
+    const regions = [...new Set([...(heldLeases.in(id).length > 0 ? [self.region] : []), ...holderRegions])];
+    // With `home`, a region's lease covers only the values that were written in that region.
     return localReads === 'home' ? { name, isAtHome: true, regions } : { name, regions };
   });
 }

@@ -26,6 +26,7 @@ export interface LeaseResponse {
 interface KeptList {
   readonly id: string;
   readonly list: LeaseList;
+  /** The last response to this list. */
   answer: LeaseResponse | undefined;
   usedAtMs: number;
 }
@@ -71,7 +72,10 @@ export class LeaseLists {
   }
 }
 
-/** Makes one LEASE call per scope (the values that a lease covers), and returns each namespace's lease number. */
+/**
+ * Makes one LEASE call per scope (the values that a lease covers), and returns each namespace's lease number. `run` is
+ * the id of the reader's process, and `view` is its hash of the layout and the store ids.
+ */
 export async function numbersFor(
   [reader, run, view, groups]: LeaseList,
   ask: (call: LeaseCall, scope: LeaseScope) => LeaseResult | Promise<LeaseResult>,

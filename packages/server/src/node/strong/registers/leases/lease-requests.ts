@@ -15,7 +15,7 @@ import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { areEqual, type LeaseResponse, numbersFor, RENEWAL_ID_LENGTH } from './lease-lists.ts';
 
-interface Sent {
+interface SentList {
   readonly id: string;
   readonly list: LeaseList;
   /** The grantor's latest response to this list. Until there is a response, each call carries the full list. */
@@ -30,7 +30,7 @@ interface Sent {
 export class LeaseRequests {
   readonly #context: Pick<NodeContext, 'calls'>;
   readonly #random: Random;
-  readonly #sent = new Map<NodeName, Sent>();
+  readonly #sent = new Map<NodeName, SentList>();
 
   constructor(context: Pick<NodeContext, 'calls'>, random: Random) {
     this.#context = context;
@@ -50,10 +50,10 @@ export class LeaseRequests {
       this.#sent.set(node, sent);
     }
     // An "unchanged" result refers to the response that this call names. Another response may arrive while the call is in flight.
-    const named = sent.answer;
-    const call: RenewLeasesCall = [RENEW_LEASES, sent.id, named?.id ?? null, named ? null : list];
+    const lastResponse = sent.answer;
+    const call: RenewLeasesCall = [RENEW_LEASES, sent.id, lastResponse?.id ?? null, lastResponse ? null : list];
     const result = await this.#context.calls.call(node, 'lease', LEASE_HELD_MS, call, renewLeasesResult);
-    if (!result) return named?.numbers ?? [];
+    if (!result) return lastResponse?.numbers ?? [];
     const [id, numbers] = result;
     sent.answer = id === null ? undefined : { id, numbers };
     return numbers;

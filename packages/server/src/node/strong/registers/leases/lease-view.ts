@@ -35,8 +35,8 @@ export class LeaseView {
     if (this.#suspensions > 0 || catalog.layout.isChanging || !status.mayVote) return undefined;
     // Another process of this shared store may already have recorded a later layout or a newer store id than this one knows.
     if (store.shared && (recordedEpoch(store) > catalog.layout.epoch || !this.#stores.areIdsCurrent)) return undefined;
-    const others = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);
-    const ids = [store.id, ...others].sort((one, other) => (one < other ? -1 : 1));
+    const otherIds = peers.otherStores().map(([name]) => this.#stores.idOf(name) ?? name);
+    const ids = [store.id, ...otherIds].sort((one, other) => (one < other ? -1 : 1));
     return hashes.text(`${catalog.layout.epoch} ${ids.join(' ')}`).toString(36);
   }
 
@@ -45,13 +45,13 @@ export class LeaseView {
     const { peers } = this.#context;
     const reader = peers.get(node);
     if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
-    // Every write would have to wait for a slow reader.
+    // Deny the lease if the reader is slower than this node (a higher grade), because every write would wait for it.
     if (peers.gradeOf(reader) > peers.own.grade) return false;
     // Also deny the lease if a live peer has a broken or slow link to the reader. Each write from that
     // peer would wait, at worst until the lease expires.
-    const isHeldUp = ({ layout, slowLinks }: Peer) =>
+    const hasBadLinkToReader = ({ layout, slowLinks }: Peer) =>
       layout?.unreachable.includes(reader.storeName) || slowLinks.includes(node);
-    return ![...peers.all()].some((peer) => peers.isLive(peer) && isHeldUp(peer));
+    return ![...peers.all()].some((peer) => peers.isLive(peer) && hasBadLinkToReader(peer));
   }
 
   /** Runs `work`, and meanwhile keeps this store from granting or requesting leases. */

@@ -13,7 +13,9 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'metrics' | 'store'>;
 interface Collaborators {
   readonly proposer: Proposer;
   readonly acceptor: DurableAcceptor;
+  /** The read leases that this store holds. */
   readonly held: HeldLeases;
+  /** The keys that may be read locally under those leases. */
   readonly confirmed: ConfirmedKeys;
 }
 
@@ -56,15 +58,16 @@ export class LeasedReads {
       }
     }
     const result = await proposer.read(key, requestId, deadline);
+    // `found` has the replies and the ballot on which the quorum read's result rests.
     if (result.found && confirmed.cover(key, leases, result.value))
       void this.#confirm(key, result.found, leases, requestId);
     return result;
   }
 
   /**
-   * After a quorum read, allows later reads of the key to be local. That needs a quorum of this store and of replicas that granted `leases`
-   * and had accepted nothing newer than the read's result. If the read's replies do not make up that quorum, the granting replicas that
-   * have not replied are asked in the background.
+   * After a quorum read, allows later reads of the key to be local. A *witness* is a replica that had accepted nothing
+   * newer than the read's result. This store and the witnesses that granted `leases` must form a quorum. If the read's
+   * replies are too few for that, the granting replicas that have not replied are asked in the background.
    */
   async #confirm(
     key: RecordKey,

@@ -28,11 +28,13 @@ type Dependencies = Pick<
 
 /**
  * Builds the read leases that this store grants and holds, and its list of the other stores' ids. They are
- * built together because they depend on each other: a lease is valid only among the ids that its grantor
- * knew, and a new id counts only once the earlier leases have expired.
+ * built together because they depend on each other. When a peer's disk is replaced, the peer gets a new id, and has
+ * forgotten the leases that it granted. So this store drops the leases that it holds, and lets those that it has
+ * granted expire before the new id counts.
  */
 export function buildLeases(context: Dependencies, random: Random) {
   const knownStores = new KnownStores(context.store, context.peers, (id, write) => {
+    // `write` saves the peer's id, and is set only if the id is new.
     if (write) heldLeases.drop();
     return grants.meet(id, write);
   });

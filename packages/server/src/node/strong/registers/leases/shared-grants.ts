@@ -31,7 +31,7 @@ type Leases = readonly StoredLease[];
  * processes share no clock. Instead, each process measures from when it first saw a lease or a renewal.
  * Invariants:
  * 1. Every process reports a lease holder to proposers before the lease takes effect. Processes cache the list for up to
- * `LEASE_HELD_MS`, so a new lease is granted only after it has been in the list for `LEASE_KEPT_MS`.
+ * `LEASE_HELD_MS`, so a new lease is granted only after it has been in the list for the longer `LEASE_KEPT_MS`.
  * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_KEPT_MS`.
  */
 export class SharedGrants implements Grantor {
@@ -41,7 +41,7 @@ export class SharedGrants implements Grantor {
   #cachedEntry: { readonly text: string | undefined; readonly leases: Leases } = { text: undefined, leases: [] };
   /** When this process first saw each lease, and each renewal of a lease. */
   readonly #leasesSeenAtMs = new Map<string, number>();
-  /** When this process first saw each id of another store, and each epoch of the layout. */
+  /** When this process first saw each id of another store, and each epoch (version number) of the layout. */
   readonly #changesSeenAtMs = new Map<string, number>();
   /** Until when a reader gets no lease in a namespace, keyed by `pairOf`. */
   readonly #pausedUntilMs = new Map<string, number>();
@@ -72,17 +72,18 @@ export class SharedGrants implements Grantor {
   /**
    * Renews the leases of the store `reader`, and adds its new ones to the list. Returns a lease number per namespace,
    * or `null` where the lease is denied or not in effect yet. An empty result denies all of them.
+   * `view` is the reader's hash of the layout and the store ids.
    */
   async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
     // A reader that asks to renew a lease that has blocked a write gets no lease in that namespace for a while.
     for (const lease of this.#leases)
       if (lease.reader === reader && lease.isEnding) this.#pausedUntilMs.set(pairOf(lease), nowMs + PAUSE_MS);
-    const open = namespaces.filter(
+    const unpausedNamespaces = namespaces.filter(
       (namespace) => (this.#pausedUntilMs.get(pairOf({ namespace, reader })) ?? 0) <= nowMs,
     );
-    if (open.length === 0 || !this.#view.mayGrant(from, view)) return [];
-    const fresh = open.map((namespace) => ({
+    if (unpausedNamespaces.length === 0 || !this.#view.mayGrant(from, view)) return [];
+    const newLeases = unpausedNamespaces.map((namespace) => ({
       namespace,
       reader,
       scope,
@@ -91,15 +92,15 @@ export class SharedGrants implements Grantor {
       isEnding: false,
     }));
     const isRenewable = (lease: StoredLease): boolean => !lease.isEnding && isSameScope(lease.scope ?? 'all', scope);
-    const wanted = new Set(open);
+    const wanted = new Set(unpausedNamespaces);
     const isWanted = (lease: StoredLease): boolean => lease.reader === reader && wanted.has(lease.namespace);
-    const leases = await this.#change((before) => {
-      const stored = new Set(before.filter(isWanted).map(({ namespace }) => namespace));
+    const leases = await this.#updateLeases((oldLeases) => {
+      const listedNamespaces = new Set(oldLeases.filter(isWanted).map(({ namespace }) => namespace));
       return [
-        ...before.map((lease) =>
+        ...oldLeases.map((lease) =>
           isWanted(lease) && isRenewable(lease) ? { ...lease, renewals: lease.renewals + 1 } : lease,
         ),
-        ...fresh.filter(({ namespace }) => !stored.has(namespace)),
+        ...newLeases.filter(({ namespace }) => !listedNamespaces.has(namespace)),
       ];
     });
     // Check again: the transaction may have revealed that another process has recorded a replaced disk or a new layout.
@@ -117,12 +118,12 @@ export class SharedGrants implements Grantor {
 
   /** Stops renewing a lease whose holder blocks a proposer. Resolves once the lease has expired. */
   async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
-    const isMeant = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
+    const isLeaseToEnd = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
-    const leases = await this.#change((before) =>
-      before.map((one) => (isMeant(one) ? { ...one, isEnding: true } : one)),
+    const leases = await this.#updateLeases((oldLeases) =>
+      oldLeases.map((one) => (isLeaseToEnd(one) ? { ...one, isEnding: true } : one)),
     );
-    const lease = leases.find(isMeant);
+    const lease = leases.find(isLeaseToEnd);
     if (lease) await this.#sleep(this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease)));
     return id;
   }
@@ -135,10 +136,14 @@ export class SharedGrants implements Grantor {
     for (const name of this.#leasesSeenAtMs.keys()) if (!names.has(name)) this.#leasesSeenAtMs.delete(name);
     for (const [pair, untilMs] of this.#pausedUntilMs)
       if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(pair);
-    const over = new Set(leases.map(renewalOf).filter((renewal) => this.#leftMs(this.#leasesSeenAtMs, renewal) <= 0));
-    if (over.size === 0 || this.#isRemoving) return;
+    const expiredRenewals = new Set(
+      leases.map(renewalOf).filter((renewal) => this.#leftMs(this.#leasesSeenAtMs, renewal) <= 0),
+    );
+    if (expiredRenewals.size === 0 || this.#isRemoving) return;
     this.#isRemoving = true;
-    const removing = this.#change((before) => before.filter((lease) => !over.has(renewalOf(lease))));
+    const removing = this.#updateLeases((oldLeases) =>
+      oldLeases.filter((lease) => !expiredRenewals.has(renewalOf(lease))),
+    );
     inBackground(
       log,
       'removing leases',
@@ -186,7 +191,7 @@ export class SharedGrants implements Grantor {
   }
 
   /** Updates the list of leases in one transaction, and returns the new list. */
-  #change(change: (before: Leases) => Leases): Promise<Leases> {
+  #updateLeases(change: (oldLeases: Leases) => Leases): Promise<Leases> {
     const changing = this.#context.store.update([], (view) => {
       const result = change(leasesIn(view.metadataEntry(SHARED_LEASES_ENTRY)));
       return { writes: [], notes: new Map([[SHARED_LEASES_ENTRY, JSON.stringify(result)]]), result };

@@ -48,7 +48,7 @@ export class AskReplicas {
   /** How many Paxos messages to other nodes await a reply, counting one per key. */
   #pending = 0;
   /** These two fields cache the encoded and the shortened form of a batch, because the same batch goes to several replicas. */
-  readonly #bytesOf = new WeakMap<readonly Question[], Uint8Array>();
+  readonly #encodedBatches = new WeakMap<readonly Question[], Uint8Array>();
   #lastShortened: { readonly of: readonly Question[]; readonly short: ShortenedBatch | undefined } | undefined;
   /** The accepts of large values that are in flight, by key and replica. */
   readonly #largeInFlight = new Map<RecordKey, Map<StoreName, Promise<unknown>>>();
@@ -97,20 +97,20 @@ export class AskReplicas {
     const key = batch.keys[0] as RecordKey;
     const short = this.#shortenedFor(to, batch);
     for (
-      let earlier = this.#largeInFlight.get(key)?.get(to);
-      earlier;
-      earlier = this.#largeInFlight.get(key)?.get(to)
+      let earlierTransfer = this.#largeInFlight.get(key)?.get(to);
+      earlierTransfer;
+      earlierTransfer = this.#largeInFlight.get(key)?.get(to)
     ) {
-      await earlier;
+      await earlierTransfer;
       if (batch.timeout.isWanted?.() === false) return undefined;
     }
     const asking = this.#askPeer(to, batch, short);
     if (!isLarge(batch.questions[0] as Question)) return asking;
     const byReplica = this.#largeInFlight.get(key) ?? new Map<StoreName, Promise<unknown>>();
-    const end = (): void => {
+    const onTransferEnd = (): void => {
       if (byReplica.delete(to) && byReplica.size === 0) this.#largeInFlight.delete(key);
     };
-    this.#largeInFlight.set(key, byReplica.set(to, asking.then(end, end)));
+    this.#largeInFlight.set(key, byReplica.set(to, asking.then(onTransferEnd, onTransferEnd)));
     return asking;
   }
 
@@ -138,29 +138,31 @@ export class AskReplicas {
           registerResultWithReaders,
         ));
     // A reply's *readers* are the holders of read leases, for which the proposer must wait too.
-    const all = [...decodeReplies(bytes, questions)];
-    for (const [at, readers] of readersByReply ?? []) all[at] &&= withReaders(all[at], readers);
+    const replies = [...decodeReplies(bytes, questions)];
+    for (const [at, readers] of readersByReply ?? []) replies[at] &&= withReaders(replies[at], readers);
     if (bytes.length >= LARGE_BYTES)
-      for (const [at, reply] of all.entries())
+      for (const [at, reply] of replies.entries())
         if (reply && 'accepted' in reply) localStore.recent.onReceived(keys[at] as RecordKey, reply.accepted);
-    if (!short) return all;
-    for (const at of omittedIndexes ?? []) all[at] &&= withKnownValue(all[at], short.bases.get(at));
+    if (!short) return replies;
+    for (const at of omittedIndexes ?? []) replies[at] &&= withKnownValue(replies[at], short.bases.get(at));
     // A delta gets no reply if the replica lacks the value that the delta is based on.
-    const failedDeltas = short.known.flatMap(([at, isDelta]) => (isDelta && !all[at] ? at : []));
-    if (failedDeltas.length === 0) return all;
+    const failedDeltas = short.known.flatMap(([at, isDelta]) => (isDelta && !replies[at] ? at : []));
+    if (failedDeltas.length === 0) return replies;
     const pick = <Item>(items: readonly Item[]): Item[] => failedDeltas.map((at) => items[at] as Item);
     const fullBatch = { ...batch, keys: pick(keys), questions: pick(questions) };
     const resentReplies = await this.#askPeer(to, fullBatch, undefined).catch((): Replies => []);
-    // Ignore the rejection of a resent *offer* (an accept without a preceding prepare, which has a `base`). A rejection
-    // proves that an offer was never accepted only if the replica received the offer just once.
+    // Ignore the rejection of a resent *offer* (an accept without a preceding prepare, which has a `base`). The
+    // proposer would take it as proof that the offer was never accepted, but the replica may have accepted the first
+    // message.
     for (const [index, at] of failedDeltas.entries())
-      if (resentReplies[index]?.kind !== 'refused' || !(questions[at] as Accept).base) all[at] = resentReplies[index];
-    return all;
+      if (resentReplies[index]?.kind !== 'refused' || !(questions[at] as Accept).base)
+        replies[at] = resentReplies[index];
+    return replies;
   }
 
   #encoded(questions: readonly Question[]): Uint8Array {
-    const bytes = this.#bytesOf.get(questions) ?? encodeQuestions(questions);
-    this.#bytesOf.set(questions, bytes);
+    const bytes = this.#encodedBatches.get(questions) ?? encodeQuestions(questions);
+    this.#encodedBatches.set(questions, bytes);
     return bytes;
   }
 }

@@ -10,7 +10,7 @@ const ENTRY_BYTES = 400;
 /** The estimated memory of one entry in a value's list of applied requests, which detects retries. The list can have a thousand entries. */
 const REQUEST_BYTES = 160;
 
-interface Held {
+interface SizedEntry {
   readonly entry: BallotCacheEntry;
   readonly bytes: number;
 }
@@ -22,7 +22,7 @@ interface Held {
  * Invariant: a ballot leaves the cache before it is used, so that it is never proposed with two values.
  */
 export class BallotCache {
-  readonly #held = new AgedMap<RecordKey, Held>();
+  readonly #entries = new AgedMap<RecordKey, SizedEntry>();
   #bytes = 0;
   readonly #entriesMax: number;
 
@@ -32,35 +32,36 @@ export class BallotCache {
 
   /** Removes and returns the key's cached ballot. It may be used for one accept only, whatever the outcome of that accept. */
   take(key: RecordKey): BallotCacheEntry | undefined {
-    const held = this.#held.take(key);
-    this.#bytes -= held?.bytes ?? 0;
-    return held?.entry;
+    const sizedEntry = this.#entries.take(key);
+    this.#bytes -= sizedEntry?.bytes ?? 0;
+    return sizedEntry?.entry;
   }
 
   /** Drops the key's cached ballot if it is below `ballot`, because the replicas would reject it. */
   dropBelow(key: RecordKey, ballot: Ballot): void {
-    const held = this.#held.get(key);
-    if (held && compareBallots(held.entry.ballot, ballot) < 0) this.take(key);
+    const sizedEntry = this.#entries.get(key);
+    if (sizedEntry && compareBallots(sizedEntry.entry.ballot, ballot) < 0) this.take(key);
   }
 
   put(key: RecordKey, entry: BallotCacheEntry): void {
     const bytes = bytesOf(entry);
-    this.#bytes += bytes - (this.#held.get(key)?.bytes ?? 0);
-    this.#held.put(key, { entry, bytes });
-    while (this.#held.size > this.#entriesMax || this.#bytes > BYTES_MAX) this.take(this.#held.oldest as RecordKey);
+    this.#bytes += bytes - (this.#entries.get(key)?.bytes ?? 0);
+    this.#entries.put(key, { entry, bytes });
+    while (this.#entries.size > this.#entriesMax || this.#bytes > BYTES_MAX)
+      this.take(this.#entries.oldest as RecordKey);
   }
 
   proposalOf(key: RecordKey): BallotCacheEntry['proposal'] {
-    return this.#held.get(key)?.entry.proposal;
+    return this.#entries.get(key)?.entry.proposal;
   }
 
   /** The approximate size of the key's last value, if that is cached. */
   bytesOf(key: RecordKey): number {
-    return this.#held.get(key)?.bytes ?? ENTRY_BYTES;
+    return this.#entries.get(key)?.bytes ?? ENTRY_BYTES;
   }
 
   clear(): void {
-    this.#held.clear();
+    this.#entries.clear();
     this.#bytes = 0;
   }
 }

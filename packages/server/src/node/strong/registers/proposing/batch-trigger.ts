@@ -18,7 +18,7 @@ export class BatchTrigger {
   readonly #send: () => void;
   /** The request id of the first waiting message. `undefined` if no message is waiting. */
   #firstRequestId: string | undefined;
-  #sinceMs = 0;
+  #firstMessageAtMs = 0;
   #iterations = 0;
   #hasNewWrites = false;
   /**
@@ -33,10 +33,11 @@ export class BatchTrigger {
     this.#send = send;
   }
 
+  /** Called for each Paxos message that joins the batch. */
   onQuestion(requestId: string, isWrite: boolean): void {
     if (this.#firstRequestId === undefined) {
       this.#firstRequestId = requestId;
-      this.#sinceMs = this.#clock.monotonicMs();
+      this.#firstMessageAtMs = this.#clock.monotonicMs();
       this.#iterations = 0;
       this.#wasShared = this.#isShared;
       this.#isShared = false;
@@ -49,7 +50,11 @@ export class BatchTrigger {
   readonly #onIteration = (): void => {
     const expectsMore = this.#hasNewWrites && (this.#isShared || this.#wasShared);
     this.#hasNewWrites = false;
-    if (expectsMore && this.#iterations < ITERATIONS_MAX && this.#clock.monotonicMs() - this.#sinceMs < WAIT_MS_MAX) {
+    if (
+      expectsMore &&
+      this.#iterations < ITERATIONS_MAX &&
+      this.#clock.monotonicMs() - this.#firstMessageAtMs < WAIT_MS_MAX
+    ) {
       this.#iterations += 1;
       this.#clock.soon(this.#onIteration);
       return;

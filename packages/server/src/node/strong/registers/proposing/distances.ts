@@ -34,7 +34,7 @@ interface Rtts {
 export class Distances {
   readonly #context: Dependencies;
   readonly #rtts = new WeakMap<readonly Replica[], Cached<Rtts>>();
-  readonly #enough = new WeakMap<Members, Cached<Members>>();
+  readonly #firstToAsk = new WeakMap<Members, Cached<Members>>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -44,28 +44,29 @@ export class Distances {
    * The best-case round-trip time to the farthest replica, or 0 if none was measured. It uses the shortest time ever measured to each
    * replica. A recent measurement can be as long as an outage was, and would make competing proposers back off for that long.
    */
-  farthestMs(places: readonly Replica[]): number {
-    return this.#rttsTo(places).shortest.at(-1) ?? 0;
+  farthestMs(replicas: readonly Replica[]): number {
+    return this.#rttsTo(replicas).shortest.at(-1) ?? 0;
   }
 
   /** The best-case time to get replies from `required` replicas, by the shortest round trips ever measured. */
-  nearestMs(places: readonly Replica[], required: number): number {
-    return this.#rttsTo(places).shortest[required - 1] ?? 0;
+  nearestMs(replicas: readonly Replica[], required: number): number {
+    return this.#rttsTo(replicas).shortest[required - 1] ?? 0;
   }
 
   /**
    * The reply time of the slowest replica that is healthy or needed for a quorum, by the latest
    * measurements. A round's timeout is derived from it.
    */
-  slowestMs(places: readonly Replica[], required: number): number {
-    const { latest, slowestWellMs } = this.#rttsTo(places);
-    return Math.max(slowestWellMs, latest[required - 1] ?? this.farthestMs(places));
+  slowestMs(replicas: readonly Replica[], required: number): number {
+    const { latest, slowestWellMs } = this.#rttsTo(replicas);
+    return Math.max(slowestWellMs, latest[required - 1] ?? this.farthestMs(replicas));
   }
 
-  #rttsTo(places: readonly Replica[]): Rtts {
-    return this.#cached(this.#rtts, places, () => {
-      const peers = places.map(({ store }) => this.#context.peers.ofStore(store));
+  #rttsTo(replicas: readonly Replica[]): Rtts {
+    return this.#cached(this.#rtts, replicas, () => {
+      const peers = replicas.map(({ store }) => this.#context.peers.ofStore(store));
       const shortest = peers.map((peer) => peer?.nearestRttMs ?? 0).sort((one, other) => one - other);
+      // A grade rates a peer's health, from `WELL` upward. Peers that are down rate above `VERY_SLOW`.
       const latestUpTo = (grade: Grade): number[] =>
         peers
           .filter((peer) => !peer || this.#context.peers.gradeOf(peer) <= grade)
@@ -78,7 +79,7 @@ export class Distances {
   /** Chooses the replicas that a read asks first: the nearest `required` ones if all are near, and otherwise all. */
   enoughOf(members: Members, required: number): Members {
     if (members.length <= required) return members;
-    return this.#cached(this.#enough, members, () => this.#nearest(members)?.slice(0, required) ?? members);
+    return this.#cached(this.#firstToAsk, members, () => this.#nearest(members)?.slice(0, required) ?? members);
   }
 
   /** Sorts the replicas by distance, nearest first. Returns `undefined` if any of them is far away, slow or down. */
@@ -95,13 +96,16 @@ export class Distances {
     return near.sort((one, other) => one.rttMs - other.rttMs).map(({ member }) => member);
   }
 
-  /** Caches the result of `find` for `KEPT_MS`. The cache key is the array of replicas, which all keys with the same replicas share. */
-  #cached<Of extends object, Value>(known: WeakMap<Of, Cached<Value>>, of: Of, find: () => Value): Value {
+  /**
+   * Caches the result of `compute` for `KEPT_MS`. The cache key is the array of replicas, which all keys with the same
+   * replicas share.
+   */
+  #cached<Key extends object, Value>(cache: WeakMap<Key, Cached<Value>>, key: Key, compute: () => Value): Value {
     const nowMs = this.#context.clock.monotonicMs();
-    const before = known.get(of);
-    if (before && nowMs - before.atMs < KEPT_MS) return before.answer;
-    const value = find();
-    known.set(of, { atMs: nowMs, answer: value });
+    const cachedResult = cache.get(key);
+    if (cachedResult && nowMs - cachedResult.atMs < KEPT_MS) return cachedResult.answer;
+    const value = compute();
+    cache.set(key, { atMs: nowMs, answer: value });
     return value;
   }
 }

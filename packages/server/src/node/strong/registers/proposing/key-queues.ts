@@ -5,7 +5,7 @@ import type { Deadline } from '../../../runtime/deadline.ts';
 import { CHANGE_BYTES_PENDING_MAX, SMALL_BYTES, WRITES_PENDING_MAX } from '../../../runtime/limits.ts';
 import { hasWaitedTooLong, type QueuedRequest } from '../../../runtime/waiting.ts';
 
-/** How many changes of one key may be queued at this node. */
+/** How many *changes* (writes of a strong key through Paxos) of one key may be queued at this node. */
 export const WAITING_MAX = 1_000;
 
 /** A queued change that is taken out of the queue and proposed in one batch with the running change of its key. */
@@ -15,7 +15,7 @@ export interface Companion<Change, Result> {
   readonly settle: (batchResult: Promise<Result>) => void;
 }
 
-interface Waiting extends QueuedRequest {
+interface QueuedChange extends QueuedRequest {
   readonly begin: () => void;
   /** The change, if it may be batched with an earlier one. `undefined` if it must run alone. */
   readonly change: unknown;
@@ -44,7 +44,7 @@ interface WorkOptions {
 }
 
 /** An empty queue, shared by all keys that have one running change and none waiting, which is the usual case. It is never modified. */
-const EMPTY_QUEUE: Waiting[] = [];
+const EMPTY_QUEUE: QueuedChange[] = [];
 
 /**
  * Runs this node's changes of one key sequentially, in arrival order. If they ran concurrently, they would compete as Paxos
@@ -53,7 +53,7 @@ const EMPTY_QUEUE: Waiting[] = [];
 export class KeyQueues {
   readonly #clock: Clock;
   readonly #replicasOf: (key: RecordKey) => KeyReplicas;
-  readonly #waiting = new Map<RecordKey, Waiting[]>();
+  readonly #waiting = new Map<RecordKey, QueuedChange[]>();
   /** The number of running and queued changes, over all keys. */
   #pending = 0;
   #pendingBytes = 0;
@@ -74,8 +74,8 @@ export class KeyQueues {
     work: Work<Result>,
     { bytes = 0, change }: WorkOptions = {},
   ): Promise<Result> {
-    const isTooMuch = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
-    if (this.#pending >= WRITES_PENDING_MAX || isTooMuch) {
+    const exceedsBytesMax = bytes > SMALL_BYTES && this.#pendingBytes + bytes > CHANGE_BYTES_PENDING_MAX;
+    if (this.#pending >= WRITES_PENDING_MAX || exceedsBytesMax) {
       const details = { changesPending: this.#pending, bytesPending: this.#pendingBytes };
       return rateLimited('Too many changes are queued at this node.', details);
     }
@@ -97,7 +97,7 @@ export class KeyQueues {
    */
   async runOnAll<Result>(keys: readonly RecordKey[], deadline: Deadline, work: Work<Result>): Promise<Result> {
     const end = Promise.withResolvers<void>();
-    const firstIn = (key: RecordKey) =>
+    const untilFirstInQueue = (key: RecordKey) =>
       new Promise<void>((resolve, reject) => {
         const hold = (): Promise<void> => {
           resolve();
@@ -106,7 +106,7 @@ export class KeyQueues {
         this.run(key, deadline, hold).catch(reject);
       });
     try {
-      await Promise.all(keys.map(firstIn));
+      await Promise.all(keys.map(untilFirstInQueue));
       return await work();
     } finally {
       end.resolve();
@@ -129,11 +129,11 @@ export class KeyQueues {
   ): readonly Companion<Change, Result>[] {
     const waiting = this.#waiting.get(key) ?? EMPTY_QUEUE;
     const { roundMs } = this.#replicasOf(key);
-    const isFit = (next: Waiting | undefined): boolean =>
+    const mayJoinBatch = (next: QueuedChange | undefined): boolean =>
       next?.change !== undefined && next.deadline.leftMs > roundMs && next.deadline.leftMs <= 2 * leftMs;
-    const first = waiting.slice(0, countMax).findIndex((next) => !isFit(next));
+    const firstUnfitIndex = waiting.slice(0, countMax).findIndex((next) => !mayJoinBatch(next));
     return waiting
-      .splice(0, first === -1 ? countMax : first)
+      .splice(0, firstUnfitIndex === -1 ? countMax : firstUnfitIndex)
       .map(({ change, deadline, settle }) => ({ change: change as Change, deadline, settle }));
   }
 
@@ -144,36 +144,36 @@ export class KeyQueues {
     bytes: number,
     change: unknown,
   ): Promise<Result> {
-    const late = (): unknown => this.#lateness(key, deadline.timeoutMs);
+    const timeoutError = (): unknown => this.#timeoutError(key, deadline.timeoutMs);
     return new Promise((resolve, reject) => {
       const deliver = (result: Promise<Result>): void => {
         cancelTimer();
-        result.then(resolve, (error: unknown) => reject(hasFoundNoQuorum(error) ? late() : error));
+        result.then(resolve, (error: unknown) => reject(hasFoundNoQuorum(error) ? timeoutError() : error));
       };
-      const entry: Waiting = {
+      const entry: QueuedChange = {
         change,
         deadline,
         hadMs: deadline.leftMs,
         begin: () => {
-          const last = this.#waiting.get(key)?.at(-1) ?? entry;
+          const lastQueued = this.#waiting.get(key)?.at(-1) ?? entry;
           // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.
-          const isLate = () => deadline.leftMs <= this.#replicasOf(key).roundMs || hasWaitedTooLong(entry, last);
-          const begin = () => (isLate() ? Promise.reject(late()) : work());
+          const isLate = () => deadline.leftMs <= this.#replicasOf(key).roundMs || hasWaitedTooLong(entry, lastQueued);
+          const begin = () => (isLate() ? Promise.reject(timeoutError()) : work());
           deliver(this.#work(key, begin, bytes));
         },
-        settle: (batchResult) => deliver((batchResult as Promise<Result>).finally(() => this.#leave(bytes))),
+        settle: (batchResult) => deliver((batchResult as Promise<Result>).finally(() => this.#subtractPending(bytes))),
       };
       const cancelTimer = this.#clock.timer(deadline.leftMs, () => {
         this.#waiting.set(
           key,
           (this.#waiting.get(key) ?? EMPTY_QUEUE).filter((other) => other !== entry),
         );
-        this.#leave(bytes);
-        reject(late());
+        this.#subtractPending(bytes);
+        reject(timeoutError());
       });
-      const others = this.#waiting.get(key) ?? EMPTY_QUEUE;
-      if (others === EMPTY_QUEUE) this.#waiting.set(key, [entry]);
-      else others.push(entry);
+      const queue = this.#waiting.get(key) ?? EMPTY_QUEUE;
+      if (queue === EMPTY_QUEUE) this.#waiting.set(key, [entry]);
+      else queue.push(entry);
     });
   }
 
@@ -181,7 +181,7 @@ export class KeyQueues {
    * The error for a change that timed out in its queue. It is QUORUM_UNAVAILABLE if no quorum can be
    * reached, because that is then why the queue was slow. Otherwise it is RATE_LIMITED.
    */
-  #lateness(key: RecordKey, timeoutMs: number): unknown {
+  #timeoutError(key: RecordKey, timeoutMs: number): unknown {
     try {
       this.#replicasOf(key).ensureReachable('Nothing was written.');
     } catch (error) {
@@ -195,14 +195,14 @@ export class KeyQueues {
     try {
       return await work();
     } finally {
-      this.#leave(bytes);
+      this.#subtractPending(bytes);
       const next = this.#waiting.get(key)?.shift();
       if (next) next.begin();
       else this.#waiting.delete(key);
     }
   }
 
-  #leave(bytes: number): void {
+  #subtractPending(bytes: number): void {
     this.#pending -= 1;
     this.#pendingBytes -= bytes;
   }

@@ -8,10 +8,12 @@ import type { ReplicaSet } from './replica-set.ts';
 /** An operation that ended without a result. */
 interface FailedOperation {
   readonly replicas: ReplicaSet;
+  /** The replicas that responded. */
   readonly answered: readonly StoreName[];
   readonly isRead: boolean;
   /** Whether a change may have been applied. */
   readonly isDoubtful: boolean;
+  /** Whether this node's own store accepts writes. */
   readonly isWritableHere: boolean;
 }
 
@@ -34,10 +36,10 @@ export function operationFailure(operation: FailedOperation): MeridianError {
     const detail = `The request timed out because of contention on this key. ${outcome} Try again later.`;
     return new MeridianError('RATE_LIMITED', detail, details);
   }
-  const own = isRead || isWritableHere ? '' : 'The store of this node rejects writes. ';
-  if (isReachable && own === '') {
+  const localStoreNote = isRead || isWritableHere ? '' : 'The store of this node rejects writes. ';
+  if (isReachable && localStoreNote === '') {
     const detail = `Enough replicas can be reached, but only ${reached} of ${quorum.required} responded before the request timed out. ${outcome} Try again later, or allow more time.`;
     return new MeridianError('QUORUM_UNAVAILABLE', detail, details);
   }
-  return quorumUnavailable(quorum, reached, missing, own + outcome);
+  return quorumUnavailable(quorum, reached, missing, localStoreNote + outcome);
 }

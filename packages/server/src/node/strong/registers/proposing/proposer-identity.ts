@@ -6,6 +6,7 @@ import type { Store } from '../../../../ports/store.ts';
 import { StatusCache } from '../intents/status-cache.ts';
 import type { KnownStores } from '../known-stores.ts';
 
+/** The length of an *incarnation*: a random id for one run of the process. */
 const INCARNATION_LENGTH = 16;
 
 /** This node's identity as a Paxos proposer: its proposer id, its counter of rounds, and what it knows of transactions and of other stores' ids. */
@@ -13,29 +14,30 @@ export class ProposerIdentity {
   readonly rounds = new RoundNumbers();
   readonly statusCache: StatusCache;
   readonly #store: Store;
-  readonly #known: KnownStores;
+  readonly #knownStores: KnownStores;
   /** A random id of this run of the process. */
   readonly #incarnation: string;
   readonly #floors = new Map<NamespaceId, Floor>();
-  #own: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
+  #cachedId: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
 
-  constructor(store: Store, known: KnownStores, random: Random, statusesMax?: number) {
+  constructor(store: Store, knownStores: KnownStores, random: Random, statusesMax?: number) {
     this.statusCache = new StatusCache(statusesMax);
     this.#store = store;
-    this.#known = known;
+    this.#knownStores = knownStores;
     this.#incarnation = random.id(INCARNATION_LENGTH);
   }
 
   /** The proposer id. It changes with each start of the process and with each new id of the store, so that no ballot is used twice. */
   get id(): ProposerId {
     const { id } = this.#store;
-    if (this.#own?.store !== id) this.#own = { store: id, proposer: proposerIdFor(id, this.#incarnation) };
-    return this.#own.proposer;
+    if (this.#cachedId?.store !== id) this.#cachedId = { store: id, proposer: proposerIdFor(id, this.#incarnation) };
+    return this.#cachedId.proposer;
   }
 
   /**
-   * The highest floor in the key's namespace that has made another replica reject a proposal. A store's *floor* is the
-   * highest round and version of the deleted keys that it has removed. Proposals for keys without a row must exceed it.
+   * A store's *floor* is the highest round and version of the deleted keys that it has removed from a namespace. It
+   * rejects proposals for keys without a row unless they exceed it. Returns the highest floor in the key's namespace
+   * that this node has learned from other replicas' rejections.
    */
   floorElsewhere(key: RecordKey): Floor {
     return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
@@ -46,6 +48,6 @@ export class ProposerIdentity {
   }
 
   idOf(name: StoreName): StoreId | undefined {
-    return this.#known.idOf(name);
+    return this.#knownStores.idOf(name);
   }
 }

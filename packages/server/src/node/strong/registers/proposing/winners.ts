@@ -8,12 +8,14 @@ const KEYS_MAX = 1_000;
 const SLACK_MS = 20;
 
 /**
- * Tracks other proposers' latest writes to the keys that this node is changing, to distinguish two kinds of lost
- * proposals. A write that finished before the losing request started was not contention: its notice was merely still
- * in flight. A write that finished later was contention, and more is likely to follow.
+ * Tracks other proposers' latest writes to the keys that this node is changing, to tell why a proposal was rejected.
+ * Suppose that a request starts here at 100 ms, and its proposal loses to a write from Tokyo.
+ * - If Tokyo's write finished at 50 ms, the news was merely still in flight. This node was stale, and can retry at
+ *   once.
+ * - If it finished at 150 ms, the two writes competed, and more contention is likely to follow.
  */
 export class Winners {
-  readonly #latest = new BoundedMap<RecordKey, { readonly ballot: Ballot; readonly atMs: number }>(KEYS_MAX);
+  readonly #latestWrites = new BoundedMap<RecordKey, { readonly ballot: Ballot; readonly atMs: number }>(KEYS_MAX);
   readonly #rivals = new BoundedMap<RecordKey, ProposerId>(KEYS_MAX);
 
   /** Records the ballot that a replica had promised when it rejected one of this node's ballots. */
@@ -28,29 +30,32 @@ export class Winners {
 
   /** `atMs` is approximately when the ballot's proposer found it chosen, by this node's monotonic clock. */
   onChosen(key: RecordKey, ballot: Ballot, atMs: number): void {
-    this.#latest.set(key, { ballot, atMs });
+    this.#latestWrites.set(key, { ballot, atMs });
   }
 
   hasWon(key: RecordKey, ballot: Ballot): boolean {
-    const latest = this.#latest.get(key);
+    const latest = this.#latestWrites.get(key);
     return latest !== undefined && sameBallot(latest.ballot, ballot);
   }
 
   /**
    * Whether an offer that all replicas declined was merely stale rather than contended, for a request that started at
-   * `sinceMs`. An *offer* is a proposal that skips the prepare at remote replicas, and builds on the local value.
+   * `requestStartMs`. An *offer* is a proposal that skips the prepare at remote replicas, and builds on the local
+   * value.
    */
-  wasOfferOnlyStale(key: RecordKey, sinceMs: number): boolean {
-    const latest = this.#latest.get(key);
-    return !latest || latest.atMs <= sinceMs + SLACK_MS;
+  wasOfferOnlyStale(key: RecordKey, requestStartMs: number): boolean {
+    const latest = this.#latestWrites.get(key);
+    return !latest || latest.atMs <= requestStartMs + SLACK_MS;
   }
 
   /**
    * Like `wasOfferOnlyStale`, for a rejected ballot that this node had cached from its previous write. A rival's
    * unfinished prepare causes such a rejection too, so a higher ballot must also be known to be chosen.
    */
-  wasCachedBallotOnlyStale(key: RecordKey, sinceMs: number, ballot: Ballot): boolean {
-    const latest = this.#latest.get(key);
-    return latest !== undefined && compareBallots(latest.ballot, ballot) > 0 && this.wasOfferOnlyStale(key, sinceMs);
+  wasCachedBallotOnlyStale(key: RecordKey, requestStartMs: number, ballot: Ballot): boolean {
+    const latest = this.#latestWrites.get(key);
+    return (
+      latest !== undefined && compareBallots(latest.ballot, ballot) > 0 && this.wasOfferOnlyStale(key, requestStartMs)
+    );
   }
 }
