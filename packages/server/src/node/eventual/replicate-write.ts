@@ -53,6 +53,7 @@ export interface ReplicatedWrite {
 export interface StoredWrite {
   readonly key: RecordKey;
   readonly stored: LocalWriteResult;
+  /** How the request has been served so far: by which node, and with how many replicas and messages. */
   readonly served: Served;
   /** Whether the quorum is taken over the replicas of all regions, rather than those of this region. */
   readonly isEverywhere: boolean;
@@ -81,11 +82,11 @@ export function confirmersOf(
   // For a write that needs only a majority within this region, this store counts even while it is being bootstrapped.
   const isUp = ({ store }: Replica): boolean =>
     (store === context.self.store && !isEverywhere) || isReachable(context, store, quorum.required);
-  const isPrompt = ({ store }: Replica): boolean =>
+  const isResponsive = ({ store }: Replica): boolean =>
     isEverywhere || store === context.self.store || context.peers.gradeOfStore(store) !== VERY_SLOW;
-  if (hasQuorum(quorum, replicas, (replica) => isUp(replica) && isPrompt(replica))) return { replicas, quorum };
-  const widened = isEverywhere ? undefined : withStandIns(context, key, quorum);
-  if (widened && widened.replicas.filter(isUp).length >= quorum.required) return widened;
+  if (hasQuorum(quorum, replicas, (replica) => isUp(replica) && isResponsive(replica))) return { replicas, quorum };
+  const withOtherRegions = isEverywhere ? undefined : withStandIns(context, key, quorum);
+  if (withOtherRegions && withOtherRegions.replicas.filter(isUp).length >= quorum.required) return withOtherRegions;
   const missing = replicas.filter((replica) => !isUp(replica));
   throw quorumUnavailable(
     quorum,
@@ -113,9 +114,12 @@ export async function replicateStored(
   const { catalog } = context;
   let { served } = write;
   if (quorum.required > 1) {
-    served = (await byClaims(claims, write, replicas, quorum)) ?? (await byCalls(context, write, { replicas, quorum }));
+    served =
+      (await awaitStreams(claims, write, replicas, quorum)) ??
+      (await replicateByRpc(context, write, { replicas, quorum }));
   }
-  // If the layout changed in the meantime, replicate to the new quorum too, because a later read may query only the new replicas.
+  // If a layout change has meanwhile given the key other replicas (the old ones are no longer "in force"), replicate to
+  // the new quorum too, because a later read may query only the new replicas.
   for (let asked = replicas, needed = quorum; write.isEverywhere && !catalog.isInForce(write.key, asked, needed); ) {
     asked = catalog.replicas(write.key);
     needed = catalog.quorum(asked);
@@ -128,12 +132,13 @@ export async function replicateStored(
  * Waits for the replication streams to deliver the write to a quorum, as the replicas' claims show. `undefined` if the
  * streams cannot do that, or take too long.
  */
-function byClaims(
+function awaitStreams(
   claims: AwaitedClaims,
   { key, stored: { store, sequence, bytes }, served, request: { deadline } }: StoredWrite,
   replicas: readonly Replica[],
   quorum: Quorum,
 ): Promise<Served | undefined> | undefined {
+  // Without a sequence, nothing new was stored. `layouts` is set if a layout change requires two majorities.
   if (sequence === undefined || quorum.layouts) return undefined;
   const startedAtMs = deadline.spentMs;
   const write = {
@@ -164,14 +169,14 @@ function byClaims(
 }
 
 /** Replicates by RPC. For a quorum within a region, other regions are also tried once the region's own replicas have failed or are slow. */
-function byCalls(context: Dependencies, write: StoredWrite, confirmers: Confirmers): Promise<Served> {
+function replicateByRpc(context: Dependencies, write: StoredWrite, confirmers: Confirmers): Promise<Served> {
   const ask = ({ replicas, quorum }: Confirmers) => replicateOnce(context, write, write.served, replicas, quorum);
-  const widened = withStandIns(context, write.key, confirmers.quorum);
-  if (write.isEverywhere || widened.replicas.length <= confirmers.replicas.length) return ask(confirmers);
+  const withOtherRegions = withStandIns(context, write.key, confirmers.quorum);
+  if (write.isEverywhere || withOtherRegions.replicas.length <= confirmers.replicas.length) return ask(confirmers);
   const hedgeDelayMs = Math.min(REGION_HEDGE_DELAY_MS, write.request.deadline.leftMs / 4);
   return firstSuccess(
     context.clock,
-    [confirmers, widened].map((some) => ({ hedgeDelayMs, run: () => ask(some) })),
+    [confirmers, withOtherRegions].map((some) => ({ hedgeDelayMs, run: () => ask(some) })),
   );
 }
 
@@ -203,8 +208,8 @@ async function replicateOnce(
 function notConfirmed({ quorum, durable }: QuorumWrite, missing: readonly Replica[]): MeridianError {
   const required = requiredBeyond(quorum, durable.size);
   const missingRegions = regionsOf(missing);
-  const what = `${durable.size} of ${required} required replicas confirmed the write. Not confirmed by: ${missingRegions.join(', ')}.`;
-  return outcomeUnknown(what, { required, reached: durable.size, missingRegions });
+  const summary = `${durable.size} of ${required} required replicas confirmed the write. Not confirmed by: ${missingRegions.join(', ')}.`;
+  return outcomeUnknown(summary, { required, reached: durable.size, missingRegions });
 }
 
 /**
@@ -228,7 +233,11 @@ export function replicateWrite(context: Dependencies, input: WriteToReplicate): 
       write = next;
       if (isWriteDecided(write) || isWriteImpossible(write)) resolve({ write, hops: [...hops] });
     };
-    const follow = <Result>(store: StoreName, merged: Promise<Result>, onDurable: (result: Result) => void): void => {
+    const trackMerge = <Result>(
+      store: StoreName,
+      merged: Promise<Result>,
+      onDurable: (result: Result) => void,
+    ): void => {
       merged.then(
         (result) => {
           onDurable(result);
@@ -242,9 +251,9 @@ export function replicateWrite(context: Dependencies, input: WriteToReplicate): 
       if (write.durable.has(store)) continue;
       if (store === self.store && !context.status.mayVote) onOutcome(addWriteFailure(write, store));
       else if (store === self.store)
-        follow(store, storeWithin(context, deadline.leftMs, localStore.merge([{ key, bytes }])), () => undefined);
+        trackMerge(store, storeWithin(context, deadline.leftMs, localStore.merge([{ key, bytes }])), () => undefined);
       else
-        follow(store, mergeAt(context, store, input), ({ node, region }) => {
+        trackMerge(store, mergeAt(context, store, input), ({ node, region }) => {
           const ms = roundMs(clock.monotonicMs() - startedAtMs);
           hops.push({ node, region, round: input.round, atMs, ms });
         });

@@ -7,9 +7,9 @@ import { attemptAt, type ReplicaRead } from '../routing/replica-reads.ts';
 import type { HedgedAttempt } from '../runtime/timing.ts';
 
 /**
- * The extra time, beyond its round trip, given to a replica in this region whose last ping did not show all of the
- * session's writes. Then the next replica is asked too. The replica responds immediately unless it really lacks a
- * write, so a client that has moved here from another region loses only this much time.
+ * A replica in this region may have all of a session's writes, although its last ping did not show them. If so, it
+ * responds immediately. So it is asked early, but gets only this long beyond its round trip before the next replica is
+ * asked too. A client that has moved here from another region then loses little time.
  */
 const NEAR_WAIT_MS = 10;
 
@@ -30,21 +30,21 @@ export function sessionAttempts(
   const live = liveReplicas(context, read.key);
   // A replica in this region that is ordered after a distant replica is very slow or incomplete, and keeps its position.
   const firstFar = live.findIndex(({ region }) => region !== context.self.region);
-  const near = firstFar < 0 ? live : live.slice(0, firstFar);
-  const far = live.slice(near.length);
+  const nearReplicas = firstFar < 0 ? live : live.slice(0, firstFar);
+  const distantReplicas = live.slice(nearReplicas.length);
   const attempt = (peer: Peer) => attemptAt(context, peer, read);
   const briefAttempt = (peer: Peer) => ({ ...attempt(peer), hedgeDelayMs: 1.5 * (peer.rttMs ?? 0) + NEAR_WAIT_MS });
   return [
-    ...near.filter(covers).map(attempt),
-    ...near.filter((peer) => !covers(peer)).map(briefAttempt),
-    ...far.filter(covers).map(attempt),
-    ...far.filter((peer) => !covers(peer)).map(attempt),
+    ...nearReplicas.filter(covers).map(attempt),
+    ...nearReplicas.filter((peer) => !covers(peer)).map(briefAttempt),
+    ...distantReplicas.filter(covers).map(attempt),
+    ...distantReplicas.filter((peer) => !covers(peer)).map(attempt),
   ];
 }
 
 /**
- * The sequence up to which the peer has reported having the writes of store `id`. The pseudo-id `SETTLED` stands for
- * writes that every store had, which any bootstrapped peer therefore has.
+ * The sequence up to which the peer has reported having the writes of store `id`. In a token, the pseudo-id `SETTLED`
+ * replaces writes that had already reached every store. Any bootstrapped peer has those, and reports 1 instead of 0.
  */
 function reportedBy(peer: Peer, id: StoreId): number {
   if (id === SETTLED) return Number(peer.isBootstrapped);

@@ -25,10 +25,11 @@ interface Comparisons {
 
 /**
  * Tracks how far each other store has merged all writes (its claims), which determines when a tombstone
- * may be removed. Each ping of a store is a *report* of its claims. Removal relies on a report (it *counts*) only once
- * this store has merged everything that the report covers, so that any write concurrent with the delete has arrived.
- * The last writes of a store that is down may have reached only some stores. Those writes cannot affect a
- * key that the store does not hold, so for such keys a report counts without them.
+ * may be removed. Each ping of a store is a *report* of its claims.
+ * Example: B reports that it has merged a delete, and C's writes up to 40. One of C's writes may be concurrent with the
+ * delete. So removal relies on the report (it is *counted*) only once this store also has C's writes up to 40.
+ * If C is down, its last writes may never arrive here. They cannot affect a key that C does not hold, so for those keys
+ * the report is counted without them.
  */
 export class ClaimReports {
   readonly #context: Dependencies;
@@ -36,7 +37,7 @@ export class ClaimReports {
   readonly #reports = new Map<StoreName, Reports>();
   /** A vector that treats all writes of the stores that are down as merged. */
   #down = EMPTY_VECTOR;
-  /** Like `#reports`, but ignoring the writes of the stores that are down. Valid for keys that those do not hold. */
+  /** Like `#reports`, but ignoring the writes of the stores that are down. Valid for keys with no replica there. */
   readonly #reportsIgnoringDown = new Map<StoreName, Reports>();
 
   constructor(context: Dependencies, comparisons: Comparisons) {
@@ -48,7 +49,7 @@ export class ClaimReports {
   onTick(): void {
     const { peers, appliedSequences } = this.#context;
     const claims = appliedSequences.allClaims();
-    const uncompared = this.#comparisons.pendingStores();
+    const storesAwaitingComparison = this.#comparisons.pendingStores();
     const down = this.#downStores();
     if (!sameVector(down, this.#down)) this.#reportsIgnoringDown.clear();
     this.#down = down;
@@ -56,9 +57,9 @@ export class ClaimReports {
     for (const [store] of peers.otherStores()) {
       const peer = peers.ofStore(store);
       if (!peer) continue;
-      const isUncompared = uncompared.includes(store);
-      this.#update(this.#reports, peer, claims, isUncompared);
-      if (down.size > 0) this.#update(this.#reportsIgnoringDown, peer, ignoringDown, isUncompared);
+      const awaitsComparison = storesAwaitingComparison.includes(store);
+      this.#update(this.#reports, peer, claims, awaitsComparison);
+      if (down.size > 0) this.#update(this.#reportsIgnoringDown, peer, ignoringDown, awaitsComparison);
     }
   }
 
@@ -70,14 +71,14 @@ export class ClaimReports {
     return new Map(ids.map((id) => [id, ALL_WRITES]));
   }
 
-  #update(reports: Map<StoreName, Reports>, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): void {
+  #update(reports: Map<StoreName, Reports>, peer: Peer, ownClaims: VersionVector, awaitsComparison: boolean): void {
     reports.set(
       peer.storeName,
-      this.#withLatestReport(reports.get(peer.storeName) ?? NO_REPORTS, peer, ownClaims, isUncompared),
+      this.#withLatestReport(reports.get(peer.storeName) ?? NO_REPORTS, peer, ownClaims, awaitsComparison),
     );
   }
 
-  #withLatestReport(before: Reports, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): Reports {
+  #withLatestReport(earlierReports: Reports, peer: Peer, ownClaims: VersionVector, awaitsComparison: boolean): Reports {
     const report = claimsOf(peer);
     // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
@@ -87,8 +88,8 @@ export class ClaimReports {
     // `pastMs`: its promise never to extend the TTL of a value that had expired by that time.
     // A value's TTL may already have been extended by a lost disk's write that reached the peer
     // but not this store. Only the comparison would bring that write here.
-    const latest = isUncompared ? { ...report, pastMs: 0 } : report;
-    return addReport(before, latest, merged);
+    const latest = awaitsComparison ? { ...report, pastMs: 0 } : report;
+    return addReport(earlierReports, latest, merged);
   }
 
   /**

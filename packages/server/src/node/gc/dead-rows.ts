@@ -44,24 +44,25 @@ export function sortDeadRows(
 ) {
   const ownClaims = appliedSequences.allClaims();
   const ownReport = { id: store.id, claims: ownClaims, pastMs: recordedPromise(store).pastMs };
-  const isLost = (id: StoreId) =>
+  const isLostDisk = (id: StoreId) =>
     id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);
   const hasLostWrite = (vector: VersionVector) =>
-    [...vector].some(([id, sequence]) => sequenceIn(ownClaims, id) < sequence && isLost(id));
+    [...vector].some(([id, sequence]) => sequenceIn(ownClaims, id) < sequence && isLostDisk(id));
   const removable: RemovableRow[] = [];
   const waiting: WaitingRow[] = [];
   for (const row of rows) {
     const namespace = catalog.byId(namespaceIdOf(row.key));
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
-    const endMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
+    // 0 for a deleted row, which needs no expiry promise.
+    const expiryMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
     // A peer's report may ignore the writes of stores that are down, unless one of them is a replica of the key. So
     // pass all replicas, including one that was retired a moment ago, whose writes the reports may still ignore.
     const replicas = catalog.replicas(row.key);
     const waitsFor = catalog
       .replicasRequiredForGc(row.key)
       .map(({ store: name }) => name)
-      .filter((name) => !allowsRemoval(name === self.store ? ownReport : reports.of(name, replicas), vector, endMs));
+      .filter((name) => !allowsRemoval(name === self.store ? ownReport : reports.of(name, replicas), vector, expiryMs));
     if (waitsFor.length === 0) removable.push({ ...row, vector });
     else waiting.push({ ...row, waitsFor, hasLostWrite: hasLostWrite(vector) });
   }

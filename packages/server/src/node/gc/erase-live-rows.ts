@@ -22,18 +22,19 @@ const KEYS_NAMED_MAX = 100;
 
 /**
  * Blanks the replaced fields of all keys, and reports the keys that still store data that no read
- * returns. `upTo` is the sequence at which the erasure started.
+ * returns. `startSequence` is the sequence at which the erasure started.
  */
-export async function eraseLiveRows(context: Dependencies, upTo: Sequence): Promise<Unerased> {
+export async function eraseLiveRows(context: Dependencies, startSequence: Sequence): Promise<Unerased> {
   const { catalog, clock, lifecycle, store } = context;
   const keys: Unerased['keys'][number][] = [];
   let keyCount = 0;
   for (const namespace of catalog.all())
     for await (const rows of pagesOf(store, namespace.id, PAGE, clock)) {
       if (lifecycle.isStopping) throw new Error('the node is stopping');
-      for (const { key } of await erasePage(context, namespace, rows, upTo))
+      for (const { key } of await erasePage(context, namespace, rows, startSequence))
         if (keyCount++ < KEYS_NAMED_MAX) keys.push({ namespace: namespace.name, key: plainKeyOf(key) });
     }
+  // `restores` names the hidden namespaces that a backup is being restored into (`isFilling`).
   return { keyCount, keys, restores: catalog.restorable().flatMap(({ name, isFilling }) => (isFilling ? name : [])) };
 }
 
@@ -42,31 +43,33 @@ async function erasePage(
   { clusterClock, store, valueCompressor: { synchronous } }: Dependencies,
   { conflict }: Namespace,
   rows: readonly StoredRow[],
-  upTo: Sequence,
+  startSequence: Sequence,
 ): Promise<readonly StoredRow[]> {
-  const showing = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: synchronous.decompress };
-  const shown = (bytes: Uint8Array) => new ShownKey(decodeRecord(bytes), showing);
+  const viewOptions = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: synchronous.decompress };
+  const readersViewOf = (bytes: Uint8Array) => new ShownKey(decodeRecord(bytes), viewOptions);
   const hasHiddenData = ({ record, sequence }: StoredRow): boolean => {
     if (!isReadable(record)) return true;
-    if (isRegisterBytes(record)) return sequence <= upTo && hasTwoValues(record);
-    return (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > showing.nowMs && mayHaveHiddenData(shown(record));
+    if (isRegisterBytes(record)) return sequence <= startSequence && hasTwoValues(record);
+    return (
+      (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > viewOptions.nowMs && mayHaveHiddenData(readersViewOf(record))
+    );
   };
-  const found = rows.filter(hasHiddenData);
-  if (found.length === 0) return [];
-  const keys = found.map(({ key }) => key);
-  const after = await store.update(keys, (view) => {
-    const present = found.flatMap((row, at) => {
+  const rowsWithHiddenData = rows.filter(hasHiddenData);
+  if (rowsWithHiddenData.length === 0) return [];
+  const keys = rowsWithHiddenData.map(({ key }) => key);
+  const rowsAfterErasure = await store.update(keys, (view) => {
+    const existingRows = rowsWithHiddenData.flatMap((row, at) => {
       const bytes = view.record(at);
       if (!bytes) return [];
-      const erased = !isRegisterBytes(bytes) && isReadable(bytes) && withoutReplaced(shown(bytes), synchronous);
+      const erased = !isRegisterBytes(bytes) && isReadable(bytes) && withoutReplaced(readersViewOf(bytes), synchronous);
       return { ...row, record: erased ? encodeRecord(erased) : bytes, isChanged: Boolean(erased) };
     });
     return {
-      writes: present.flatMap(({ key, record, isChanged }) => (isChanged ? { key, record } : [])),
-      result: present,
+      writes: existingRows.flatMap(({ key, record, isChanged }) => (isChanged ? { key, record } : [])),
+      result: existingRows,
     };
   });
-  return after.filter(hasHiddenData);
+  return rowsAfterErasure.filter(hasHiddenData);
 }
 
 /**

@@ -25,12 +25,15 @@ interface Collaborators {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
   /**
-   * `markerSweep` removes the markers (such as intents) that transactions leave on strong keys. `chosenFlags` records
-   * on disk that Paxos has chosen a value. `watchPresent` returns a test of whether their current backlog is done.
+   * Removes the markers (such as intents) that transactions leave on strong keys. `watchPresent` takes a snapshot of
+   * the work that is pending now, and returns a function that says whether all of that work has been done.
    */
   readonly markerSweep: { watchPresent(): () => boolean };
+  /** Records in a strong key's row that Paxos has chosen its value. `watchPresent` works as above. */
   readonly chosenFlags: { watchPresent(): () => boolean };
+  /** Deletes the rows of dropped namespaces. */
   readonly purge: Purge;
+  /** Rewrites the store's files, which still contain the bytes of removed rows. */
   readonly leftoverBytes: { eraseNow(): Promise<void> };
 }
 
@@ -40,19 +43,20 @@ const POLL_INTERVAL_MS = 1_000;
  * An erasure stops waiting if no row has been removed for this long. That is more than the longest
  * interval between garbage collection passes.
  */
-const STUCK_MS = 70_000;
+const NO_PROGRESS_MS = 70_000;
 /** The same timeout while some rows wait for a store that is down. That is one normal interval between passes. */
-const ABSENT_MS = 12_000;
+const NO_PROGRESS_WITH_STORE_DOWN_MS = 12_000;
 /**
  * How long an erasure waits for transactions' markers to be removed, which is enough for any one transaction. A key
  * has markers for longer only if new transactions keep using it.
  */
-const SETTLE_MS = 30_000;
+const MARKER_WAIT_MS = 30_000;
 
 /**
- * Physically erases the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its
- * usual rules, except that it skips the retention period that lets watchers see deletions. Then the old values of
- * updated fields are blanked in live keys, and the store rewrites its files.
+ * Physically erases the bytes of deleted and expired keys from this node's store. An operator requests two steps:
+ * - `remove` waits until garbage collection has removed the rows of those keys. The usual rules apply, except for the
+ *   retention period that lets watchers see deletions.
+ * - `erase` does the same, then blanks the old values of updated fields in live keys, and rewrites the store's files.
  * Replicas merge their ledgers, so an erasure is complete only when every node has done it.
  */
 export class Erasure implements ErasureService {
@@ -111,11 +115,12 @@ export class Erasure implements ErasureService {
     const { catalog, store } = this.#context;
     const { keptRows, leftoverBytes, purge } = this.#collaborators;
     await store.shared?.refresh();
-    const upTo = store.sequence;
+    const startSequence = store.sequence;
     const problems = catalog.layout.isChanging ? ['the layout is changing'] : [];
+    // Suspend the retention period of deleted and expired rows, so that garbage collection may remove them now.
     keptRows.isWaived = true;
     try {
-      await this.#untilSettled();
+      await this.#untilFormerValuesDropped();
       const behind = await this.#untilReplicated();
       if (behind.length > 0) problems.push(`its writes have not reached ${behind.join(', ')}`);
       for (const id of catalog.dropped()) await purge.removeAll(id);
@@ -125,7 +130,7 @@ export class Erasure implements ErasureService {
     }
     if (step === 'erase') {
       this.#state = { ...this.#state, phase: 'rewriting' };
-      const unerased = await eraseLiveRows(this.#context, upTo);
+      const unerased = await eraseLiveRows(this.#context, startSequence);
       this.#state = { ...this.#state, unerased };
       store.shared?.forgetRows();
       await leftoverBytes.eraseNow();
@@ -140,11 +145,11 @@ export class Erasure implements ErasureService {
    * Waits for strong keys to drop their former values. A row keeps its former value until a transaction's markers are
    * gone, and the next value is marked as chosen.
    */
-  async #untilSettled(): Promise<void> {
+  async #untilFormerValuesDropped(): Promise<void> {
     const { clock } = this.#context;
-    for (const part of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
-      const [isSettled, endMs] = [part.watchPresent(), clock.monotonicMs() + SETTLE_MS];
-      while (!isSettled() && clock.monotonicMs() < endMs) await sleep(clock, POLL_INTERVAL_MS);
+    for (const backlog of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
+      const [isBacklogDone, endMs] = [backlog.watchPresent(), clock.monotonicMs() + MARKER_WAIT_MS];
+      while (!isBacklogDone() && clock.monotonicMs() < endMs) await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 
@@ -155,19 +160,19 @@ export class Erasure implements ErasureService {
   async #untilReplicated(): Promise<readonly StoreName[]> {
     const { catalog, clock, lifecycle, peers, store } = this.#context;
     const [{ id, sequence }, startedAtMs] = [store, clock.monotonicMs()];
-    const hasAll = ({ applied }: Peer) => sequenceIn(applied, id) >= sequence;
+    const hasAllWrites = ({ applied }: Peer) => sequenceIn(applied, id) >= sequence;
     for (;;) {
       const behind = peers
         .otherStores()
-        .flatMap(([name, nodes]) => (catalog.layout.isRetiredAndAway(name) || nodes.some(hasAll) ? [] : name));
-      const waitMs = behind.every((name) => peers.isStoreLive(name)) ? STUCK_MS : ABSENT_MS;
+        .flatMap(([name, nodes]) => (catalog.layout.isRetiredAndAway(name) || nodes.some(hasAllWrites) ? [] : name));
+      const waitMs = behind.every((name) => peers.isStoreLive(name)) ? NO_PROGRESS_MS : NO_PROGRESS_WITH_STORE_DOWN_MS;
       if (behind.length === 0 || lifecycle.isStopping || clock.monotonicMs() - startedAtMs > waitMs) return behind;
       await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 
   /**
-   * Waits for the dead rows to be removed. Keys that are deleted or expire in the meantime are not
+   * Waits for the deleted and expired rows to be removed. Keys that are deleted or expire in the meantime are not
    * waited for, so that this ends under any load.
    */
   async #untilRemoved(): Promise<void> {
@@ -175,40 +180,49 @@ export class Erasure implements ErasureService {
     const atMs = Math.floor(clusterClock.wallMs());
     let answersUntilMs = 0;
     await this.#eachPage(TIME_MS_MAX, (rows) => {
+      // `unseenFromMs` is 0 for a deleted row. A deleted register keeps its responses for retries until `deadFromMs`.
       for (const { record } of rows)
         if (isRegisterBytes(record) && unseenFromMs(record) === 0)
           answersUntilMs = Math.max(answersUntilMs, deadFromMs(record) ?? 0);
       return this.#dropLedgers(rows, atMs);
     });
     this.#responsesUntilMs = answersUntilMs > atMs ? answersUntilMs : null;
-    const upTo: Sequence = store.sequence;
-    let [fewest, lastProgressMs] = [Number.POSITIVE_INFINITY, 0];
+    const startSequence: Sequence = store.sequence;
+    let [fewestKeysLeft, lastProgressMs] = [Number.POSITIVE_INFINITY, 0];
     for (;;) {
       let keysLeft = 0;
       await this.#eachPage(atMs, async (rows) => {
         // The catalog holds no client data, and keeps its rows.
-        const ofClients = rows.filter(({ key }) => !isInCatalog(key));
-        keysLeft += ofClients.filter(({ sequence, record }) => sequence <= upTo || deadFromMs(record) !== 0).length;
+        const clientRows = rows.filter(({ key }) => !isInCatalog(key));
+        // Count the rows from before this wait, and all expired rows. `deadFromMs` is the expiry time, or 0 if deleted.
+        keysLeft += clientRows.filter(
+          ({ sequence, record }) => sequence <= startSequence || deadFromMs(record) !== 0,
+        ).length;
       });
       this.#state = { ...this.#state, keysLeft };
-      if (keysLeft < fewest) [fewest, lastProgressMs] = [keysLeft, clock.monotonicMs()];
+      if (keysLeft < fewestKeysLeft) [fewestKeysLeft, lastProgressMs] = [keysLeft, clock.monotonicMs()];
       const waitsForDownStore = this.status().waitingFor.some((name) => !peers.isStoreLive(name));
-      if (keysLeft === 0 || clock.monotonicMs() - lastProgressMs > (waitsForDownStore ? ABSENT_MS : STUCK_MS)) return;
+      if (
+        keysLeft === 0 ||
+        clock.monotonicMs() - lastProgressMs > (waitsForDownStore ? NO_PROGRESS_WITH_STORE_DOWN_MS : NO_PROGRESS_MS)
+      )
+        return;
       await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 
+  /** Pages through the rows that are deleted, or expire by `atMs`. */
   async #eachPage(atMs: number, onPage: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
     const { clock, lifecycle, store } = this.#context;
-    let place: DeadPlace | undefined;
+    let position: DeadPlace | undefined;
     do {
       if (lifecycle.isStopping) throw new Error('the node is stopping');
       const startedAtMs = clock.monotonicMs();
-      const page = await store.deadRows(atMs, place, PAGE);
+      const page = await store.deadRows(atMs, position, PAGE);
       await onPage(page.rows);
-      place = page.next;
+      position = page.next;
       await restAfter(clock, startedAtMs);
-    } while (place !== undefined);
+    } while (position !== undefined);
   }
 
   /**
@@ -231,6 +245,6 @@ export class Erasure implements ErasureService {
 function withoutLedger(bytes: Uint8Array | undefined, atMs: number): Uint8Array | undefined {
   const record = bytes && !isRegisterBytes(bytes) ? decodeStored(bytes) : undefined;
   if (!record || record.ledger.length === 0) return undefined;
-  const bare = encodeRecord({ ...record, ledger: [] });
-  return (deadFromMs(bare) ?? Number.POSITIVE_INFINITY) <= atMs ? bare : undefined;
+  const ledgerlessRecord = encodeRecord({ ...record, ledger: [] });
+  return (deadFromMs(ledgerlessRecord) ?? Number.POSITIVE_INFINITY) <= atMs ? ledgerlessRecord : undefined;
 }

@@ -46,16 +46,16 @@ export class ExpiryPromises {
    * in the future because the clock was set back, lowers it instead.
    */
   #alignWithPeers(): Promise<void> {
-    return this.#isAhead ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#wantedMs);
+    return this.#isPromiseInFuture ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#wantedMs);
   }
 
   #isDue(): boolean {
     const { clusterClock, status } = this.#context;
     if (!clusterClock.isAgreed || !status.mayVote) return false;
-    return this.#isAhead || this.#wantedMs > this.pastMs;
+    return this.#isPromiseInFuture || this.#wantedMs > this.pastMs;
   }
 
-  get #isAhead(): boolean {
+  get #isPromiseInFuture(): boolean {
     return this.pastMs > this.#context.clusterClock.wallMs();
   }
 
@@ -70,7 +70,9 @@ export class ExpiryPromises {
    */
   async raiseTo(pastMs: number): Promise<void> {
     if (pastMs <= this.pastMs) return;
-    await this.#change((before) => (pastMs > before.pastMs ? { ...before, pastMs } : undefined));
+    await this.#updatePromise((currentPromise) =>
+      pastMs > currentPromise.pastMs ? { ...currentPromise, pastMs } : undefined,
+    );
   }
 
   /**
@@ -83,8 +85,8 @@ export class ExpiryPromises {
   }
 
   #lowerTo(pastMs: number): Promise<void> {
-    return this.#change((before, view) =>
-      pastMs < before.pastMs ? afterClockWentBack(before, pastMs, view.applied) : undefined,
+    return this.#updatePromise((currentPromise, view) =>
+      pastMs < currentPromise.pastMs ? afterClockWentBack(currentPromise, pastMs, view.applied) : undefined,
     );
   }
 
@@ -95,10 +97,17 @@ export class ExpiryPromises {
   }
 
   /** Updates the expiry promise on disk in one transaction. `change` returns the new promise, or `undefined` to leave it as it is. */
-  #change(change: (before: ExpiryPromise, view: UpdateView) => ExpiryPromise | undefined): Promise<void> {
+  #updatePromise(
+    change: (currentPromise: ExpiryPromise, view: UpdateView) => ExpiryPromise | undefined,
+  ): Promise<void> {
     return this.#context.store.update([], (view) => {
-      const after = change(recordedPromise(view), view);
-      return { writes: [], notes: after ? promiseEntry(after) : new Map(), leadsToRemoval: true, result: undefined };
+      const newPromise = change(recordedPromise(view), view);
+      return {
+        writes: [],
+        notes: newPromise ? promiseEntry(newPromise) : new Map(),
+        leadsToRemoval: true,
+        result: undefined,
+      };
     });
   }
 }

@@ -59,7 +59,7 @@ const TASK = 'removal';
 interface Pass {
   readonly startedAtMs: number;
   readonly waiting: WaitingRows;
-  /** The number of rows that were removed, or that will be removable within seconds. */
+  /** The number of rows that were removed, or will be removable within seconds (`onTheirWay`, for registers). */
   useful: number;
   /** The number of rows that were read but not removed, and that the next pass must read again. */
   futile: number;
@@ -153,9 +153,10 @@ export class GarbageCollector {
     const isAssignedHere = this.#collaborators.linkOwner.isDoneHere(TASK);
     if (isAssignedHere && this.#mayRemove()) {
       this.#collaborators.keptRows.sample();
-      const end = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
+      const lastDeletedPageStart = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
+      // Rows that had expired by `dueMs` may be removed. It is 0 while the cluster time is unknown.
       const { dueMs } = this.#collaborators.promises;
-      if (dueMs > 0) await this.#scanSection(this.#skippedExpiredPages, dueMs, end, pass);
+      if (dueMs > 0) await this.#scanSection(this.#skippedExpiredPages, dueMs, lastDeletedPageStart, pass);
     } else if (isAssignedHere && (await this.#hasDeadRows())) return;
     this.#waiting = pass.waiting;
     // The lag grows only if most removals failed. A few always fail, because clients write the keys again.
@@ -171,7 +172,7 @@ export class GarbageCollector {
   /**
    * Whether `store` is another store that is down and not retired. Removal must wait for such a store, which cannot report any progress.
    */
-  #isAbsent(store: StoreName): boolean {
+  #isDown(store: StoreName): boolean {
     const { peers, catalog, self } = this.#context;
     return store !== self.store && !catalog.layout.isRetiredAndAway(store) && !peers.isStoreLive(store);
   }
@@ -181,26 +182,26 @@ export class GarbageCollector {
    * the rows that had expired by `atMs`. Returns the start position of the last page.
    */
   async #scanSection(
-    skipped: WaitingPages,
+    skippedPages: WaitingPages,
     atMs: number,
     from: DeadPlace | undefined,
     pass: Pass,
   ): Promise<DeadPlace | undefined> {
     const { clock, store } = this.#context;
-    skipped.beginPass();
-    let [place, rowsMax] = [from, PAGE.rowsMax];
+    skippedPages.beginPass();
+    let [position, rowsMax] = [from, PAGE.rowsMax];
     while (this.#mayRemove()) {
       const [startedAtMs, sequence, useful] = [clock.monotonicMs(), store.sequence, pass.useful];
-      place = skipped.skip(place, pass.waiting);
-      const page = skipped.trim(await this.#pageFrom(atMs, place, rowsMax));
-      // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, because this pass has already
-      // handled them.
+      position = skippedPages.skip(position, pass.waiting);
+      const page = skippedPages.trim(await this.#pageFrom(atMs, position, rowsMax));
+      // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, whose
+      // `deadFromMs` is 0, because this pass has already handled them.
       const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => deadFromMs(record) !== 0);
       const { waiting, mayBeDue } = await this.#removePage(rows, atMs, pass);
       pass.waiting.join(waiting);
       if (page.next === undefined) break;
-      if (mayBeDue) skipped.add({ after: place, next: page.next, rows: waiting, mayBeDue });
-      place = page.next;
+      if (mayBeDue) skippedPages.add({ after: position, next: page.next, rows: waiting, mayBeDue });
+      position = page.next;
       const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.useful > useful;
       const { min, max } = ROWS_WHEN_BEHIND;
       rowsMax = isBehind ? Math.min(Math.max(min, 2 * (store.sequence - sequence)), max) : PAGE.rowsMax;
@@ -209,7 +210,7 @@ export class GarbageCollector {
         rows.length * (rows.some(({ record }) => isRegisterBytes(record)) ? WORK_MS.register : WORK_MS.record);
       await restAfter(clock, Math.max(startedAtMs, clock.monotonicMs() - workMs));
     }
-    return place;
+    return position;
   }
 
   /**
@@ -223,45 +224,48 @@ export class GarbageCollector {
   ): Promise<{ readonly waiting: WaitingRows; readonly mayBeDue?: () => boolean }> {
     const { keptRows, promises } = this.#collaborators;
     const upTo = this.#collaborators.mayRemoveUpTo();
+    // `retained` rows are still within their retention period, and `old` rows are past it.
     const byAge = Map.groupBy(rows, (row) => keptRows.has(row));
-    const [kept, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
+    const [retained, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
     const backedUp = old.filter(({ sequence }) => sequence <= upTo);
     // An expired row may be removed only after every replica, this store included, has promised not to extend its TTL. The other
     // replicas raise their promises to match, and a later pass removes the rows that are waiting for them.
+    // This store's promise so far covers the rows that had expired by `pastMs`.
     const { pastMs } = promises;
     if (backedUp.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
       await promises.raiseTo(atMs);
     const { left, isDone } = await this.#removeFrom(backedUp, atMs, pass);
     const notBackedUp = old.filter(({ sequence }) => sequence > upTo);
     const waiting = new WaitingRows();
-    waiting.add([...kept, ...notBackedUp].map((row) => ({ ...row, waitsFor: [] })));
+    waiting.add([...retained, ...notBackedUp].map((row) => ({ ...row, waitsFor: [] })));
     waiting.add(left);
-    const isStuck = left.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isAbsent(name)));
+    // The rows that are `left` have a long wait ahead if each needs a lost disk's write, or a store that is down.
+    const isStuck = left.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isDown(name)));
     if (!isDone || !isStuck) {
       pass.futile += left.length;
       return { waiting };
     }
-    const absent = [...new Set(left.flatMap(({ waitsFor }) => waitsFor))].filter((name) => this.#isAbsent(name));
+    const downStores = [...new Set(left.flatMap(({ waitsFor }) => waitsFor))].filter((name) => this.#isDown(name));
     const firstNotBackedUp = notBackedUp.reduce(
       (first, { sequence }) => Math.min(first, sequence),
       Number.POSITIVE_INFINITY,
     );
-    return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(kept), absent, firstNotBackedUp) };
+    return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(retained), downStores, firstNotBackedUp) };
   }
 
   /**
    * Returns a test of whether a skipped page must be scanned again, because what its rows waited for may have happened.
    * This is a separate method, so that the returned closure does not keep the page's rows in memory.
    */
-  #endOfWait(kept: KeptWait, absent: readonly StoreName[], firstNotBackedUp: number): () => boolean {
+  #endOfWait(retained: KeptWait, downStores: readonly StoreName[], firstNotBackedUp: number): () => boolean {
     const { catalog, clock } = this.#context;
     const { fingerprint } = catalog;
-    const againAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, kept.slackMs);
+    const rescanAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, retained.slackMs);
     return () =>
-      clock.monotonicMs() >= againAtMs ||
+      clock.monotonicMs() >= rescanAtMs ||
       catalog.fingerprint !== fingerprint ||
-      kept.isOver() ||
-      absent.some((store) => !this.#isAbsent(store)) ||
+      retained.isOver() ||
+      downStores.some((store) => !this.#isDown(store)) ||
       firstNotBackedUp <= this.#collaborators.mayRemoveUpTo();
   }
 
@@ -270,20 +274,20 @@ export class GarbageCollector {
    * larger page, because removing a page's registers costs a round trip to all replicas. Registers within
    * their retention period do not enlarge a page, because each pass rereads the last page.
    */
-  async #pageFrom(atMs: number, place: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
+  async #pageFrom(atMs: number, position: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
     const { store } = this.#context;
     const rows: StoredRow[] = [];
     let bytes = 0;
-    let next = place;
-    let wanted = rowsMax > PAGE.rowsMax ? rowsMax : 0;
+    let next = position;
+    let rowsWanted = rowsMax > PAGE.rowsMax ? rowsMax : 0;
     do {
-      const page = await store.deadRows(atMs, next, { ...PAGE, rowsMax: Math.max(rowsMax, wanted - rows.length) });
+      const page = await store.deadRows(atMs, next, { ...PAGE, rowsMax: Math.max(rowsMax, rowsWanted - rows.length) });
       rows.push(...page.rows);
       for (const { record } of page.rows) bytes += record.length;
       next = page.next;
       if (page.rows.some((row) => isRegisterBytes(row.record) && !this.#collaborators.keptRows.has(row)))
-        wanted = Math.max(wanted, REGISTERS_AT_ONCE);
-    } while (next !== undefined && rows.length < wanted && bytes < PAGE.bytesMax);
+        rowsWanted = Math.max(rowsWanted, REGISTERS_AT_ONCE);
+    } while (next !== undefined && rows.length < rowsWanted && bytes < PAGE.bytesMax);
     return { rows, next };
   }
 
@@ -294,15 +298,15 @@ export class GarbageCollector {
     pass: Pass,
   ): Promise<{ readonly left: readonly WaitingRow[]; readonly isDone: boolean }> {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
-    const ofRegisters = await this.#collaborators.registerGc.removeFrom(registers, () => this.#mayRemove());
-    this.#removedCount += ofRegisters.removed;
-    pass.failed += ofRegisters.failed;
+    const registerOutcome = await this.#collaborators.registerGc.removeFrom(registers, () => this.#mayRemove());
+    this.#removedCount += registerOutcome.removed;
+    pass.failed += registerOutcome.failed;
     const classified = sortDeadRows(this.#context, this.#collaborators.reports, rows);
     const confirmed = await confirmOverdue(this.#context, this.#collaborators.reports, classified.waiting, atMs);
     const removable = [...classified.removable, ...confirmed];
     const confirmedKeys = new Set(confirmed.map(({ key }) => key));
-    const left = [...classified.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...ofRegisters.left];
-    pass.useful += ofRegisters.removed + ofRegisters.onTheirWay + removable.length;
+    const left = [...classified.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...registerOutcome.left];
+    pass.useful += registerOutcome.removed + registerOutcome.onTheirWay + removable.length;
     const removals: Promise<boolean>[] = [];
     for (let at = 0; at < removable.length; at += REMOVAL_BATCH_ROWS)
       removals.push(this.#removeRecords(removable.slice(at, at + REMOVAL_BATCH_ROWS), atMs));
@@ -339,6 +343,7 @@ export class GarbageCollector {
       removed.map((row) => ({ ...row, expiredAtMs: deadFromMs(row.record) })),
       this.#context.catalog,
     );
+    // Update the metadata entries (`notes`) that summarize, per namespace, which records this store has removed.
     const notes = this.#context.localStore.removedSummaries.after(view, summary, this.#context.clusterClock.wallMs());
     return { writes, notes, result: removed };
   }

@@ -53,7 +53,9 @@ interface Collaborators {
   readonly linkOwner: LinkOwner;
   /** The sequence up to which all backups have copied the store. They need the later tombstones. */
   readonly backedUpTo: () => Sequence;
+  /** Deletes the rows of dropped namespaces. */
   readonly purge: Purge;
+  /** Rewrites the store's files, which still contain the bytes of removed rows. */
   readonly leftoverBytes: { eraseNow(): Promise<void> };
 }
 
@@ -86,6 +88,7 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     pendingStores: () => repair.pending.pendingStores(),
   });
   const removedKeys = new RemovedKeys(clock);
+  // Asks the other replicas of a strong key whether its tombstone may be removed.
   const questions = new TombstoneQuestions(context, knownStores);
   const registerGc = new RegisterGc(context, { throttle, proposer, chosenFlags, questions, removedKeys, keptMs });
   const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
@@ -106,14 +109,14 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     removal,
     throttle,
     removedKeys,
-    async removeAbsent(heldData, mayLack) {
+    async removeAbsent(hadDataBefore, mayFinishWithout) {
       // A store that had data before the bootstrap may hold values that were deleted since, so it runs anti-entropy.
       // So does a disk that started empty, if it may have copied such values from a retired or rolled-back store.
       const mayHaveCopiedDeleted =
         [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
         hasReadRenewedStore(context.store);
-      if (heldData || mayHaveCopiedDeleted) await repair.compareInBootstrap();
-      await learnRemovals(context, mayLack);
+      if (hadDataBefore || mayHaveCopiedDeleted) await repair.compareInBootstrap();
+      await learnRemovals(context, mayFinishWithout);
       await promises.adoptHighestPromise();
     },
     calls: {

@@ -29,6 +29,7 @@ const PRECISION = 1 / 8;
 interface Age {
   readonly id: NamespaceId;
   readonly sequence: Sequence;
+  /** When the row's last value expired. 0 for a deleted row and for any register. */
   readonly expiredAtMs: number;
 }
 
@@ -64,11 +65,11 @@ export class KeptRows {
     const { store, clusterClock, clock, catalog, log } = this.#context;
     const nowMs = clusterClock.wallMs();
     // Drop samples that lie in the future, because the clock has gone back or the database has been restored.
-    const known = (
+    const validSamples = (
       this.#samples ?? (JSON.parse(store.metadataEntry(METADATA_NAME) ?? '[]') as readonly Sample[])
     ).filter(([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence);
-    if (known.at(-1)?.[SEQUENCE] !== store.sequence) known.push([nowMs, store.sequence]);
-    this.#samples = thinned(known, nowMs);
+    if (validSamples.at(-1)?.[SEQUENCE] !== store.sequence) validSamples.push([nowMs, store.sequence]);
+    this.#samples = thinned(validSamples, nowMs);
     const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
     if (!isDue || catalog.held().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
     this.#storedAtMs = clock.monotonicMs();
@@ -81,7 +82,7 @@ export class KeptRows {
 
   /** Whether the row is still within its retention period. */
   has(row: StoredRow): boolean {
-    return this.#isYoung(ageOf(row));
+    return this.#isRetained(ageOf(row));
   }
 
   /**
@@ -90,12 +91,12 @@ export class KeptRows {
    */
   waitOf(rows: readonly StoredRow[]): KeptWait {
     const byNamespace = Map.groupBy(rows, ({ key }) => namespaceIdOf(key));
-    const firsts = [...byNamespace.values()].map(([first]) => ageOf(first as StoredRow));
-    const keepMs = firsts.length === 0 ? 0 : Math.min(...firsts.map(({ id }) => this.#keepMsOf(id)));
-    return { slackMs: PRECISION * keepMs, isOver: () => !firsts.every((age) => this.#isYoung(age)) };
+    const firstRowAges = [...byNamespace.values()].map(([first]) => ageOf(first as StoredRow));
+    const keepMs = firstRowAges.length === 0 ? 0 : Math.min(...firstRowAges.map(({ id }) => this.#keepMsOf(id)));
+    return { slackMs: PRECISION * keepMs, isOver: () => !firstRowAges.every((age) => this.#isRetained(age)) };
   }
 
-  #isYoung({ id, sequence, expiredAtMs }: Age): boolean {
+  #isRetained({ id, sequence, expiredAtMs }: Age): boolean {
     const keepMs = this.#keepMsOf(id);
     if (keepMs === 0) return false;
     // An erasure or a full disk overrides retention, although watchers that miss a deletion must then start over.
@@ -119,11 +120,17 @@ function ageOf({ key, sequence, record }: StoredRow): Age {
   return { id: namespaceIdOf(key), sequence, expiredAtMs: isRegisterBytes(record) ? 0 : (deadFromMs(record) ?? 0) };
 }
 
+/** Drops each sample whose neighbours are close together, relative to their age. So old samples are sparser. */
 function thinned(samples: readonly Sample[], nowMs: number): readonly Sample[] {
-  const kept: Sample[] = [];
+  const keptSamples: Sample[] = [];
   for (const [at, sample] of samples.entries()) {
-    const [before, after] = [kept.at(-1), samples[at + 1]];
-    if (!before || !after || after[AT_MS] - before[AT_MS] > PRECISION * (nowMs - after[AT_MS])) kept.push(sample);
+    const [previousSample, nextSample] = [keptSamples.at(-1), samples[at + 1]];
+    if (
+      !previousSample ||
+      !nextSample ||
+      nextSample[AT_MS] - previousSample[AT_MS] > PRECISION * (nowMs - nextSample[AT_MS])
+    )
+      keptSamples.push(sample);
   }
-  return kept;
+  return keptSamples;
 }

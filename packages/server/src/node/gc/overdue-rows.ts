@@ -23,6 +23,7 @@ const TIMEOUT_MS = 10_000;
  * will. Normally this store checks the first condition by merging all writes that a replica made before its
  * promise. A full disk cannot merge anything. So this function fetches the key from each replica that has promised,
  * and checks that the replica has no write to the key that this store lacks.
+ * `dueMs` is the cutoff for normal removal, which applies to the rows that had expired by then.
  */
 export async function confirmOverdue(
   context: Dependencies,
@@ -36,12 +37,13 @@ export async function confirmOverdue(
     .filter((row) => row.waitsFor.every((store) => hasPromised(context, reports, store, row)));
   const possiblyChanged = new Set<RecordKey>();
   for (const store of new Set(overdue.flatMap(({ waitsFor }) => waitsFor))) {
-    const asked = overdue.filter(({ waitsFor }) => waitsFor.includes(store));
-    for (const key of await mayBeChangedAt(context, store, asked)) possiblyChanged.add(key);
+    const rowsToCheck = overdue.filter(({ waitsFor }) => waitsFor.includes(store));
+    for (const key of await mayBeChangedAt(context, store, rowsToCheck)) possiblyChanged.add(key);
   }
   return overdue.filter(({ key }) => !possiblyChanged.has(key));
 }
 
+/** When the record's last value expires. 0 if the record is deleted. */
 function expiryMsOf(record: Uint8Array): number {
   return deadFromMs(record) ?? Number.POSITIVE_INFINITY;
 }
@@ -49,9 +51,9 @@ function expiryMsOf(record: Uint8Array): number {
 /** Whether `store` is known to have merged all writes of the row, and has promised in its latest ping not to extend the row's TTL. */
 function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
   const peer = peers.ofStore(store);
-  const counted = reports.of(store);
-  if (!peer || !counted || !peers.isLive(peer) || !peer.isBootstrapped || peer.storeId !== counted.id) return false;
-  return descends(counted.claims, row.vector) && peer.promisedPastMs >= expiryMsOf(row.record);
+  const report = reports.of(store);
+  if (!peer || !report || !peers.isLive(peer) || !peer.isBootstrapped || peer.storeId !== report.id) return false;
+  return descends(report.claims, row.vector) && peer.promisedPastMs >= expiryMsOf(row.record);
 }
 
 /**

@@ -96,6 +96,7 @@ interface Collaborators {
   readonly chosenFlags: Strong['chosenFlags'];
   readonly questions: TombstoneQuestions;
   readonly removedKeys: RemovedKeys;
+  /** The minimum time for which a tombstone is retained. */
   readonly keptMs: number;
 }
 
@@ -109,13 +110,13 @@ interface Collaborators {
 export class RegisterGc {
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
-  readonly #old: OldRows;
-  readonly #veryOld = new OldRows(PROMISES_KEPT_MS_MAX);
+  readonly #pastRetention: OldRows;
+  readonly #pastPromiseRetention = new OldRows(PROMISES_KEPT_MS_MAX);
 
   constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
     this.#collaborators = collaborators;
-    this.#old = new OldRows(collaborators.keptMs);
+    this.#pastRetention = new OldRows(collaborators.keptMs);
   }
 
   /**
@@ -128,14 +129,16 @@ export class RegisterGc {
     mayRemove: () => boolean,
   ): Promise<Outcome & { readonly onTheirWay: number; readonly failed: number }> {
     const { clock, store, links } = this.#context;
-    for (const old of [this.#old, this.#veryOld]) old.sample(clock.monotonicMs(), store.sequence);
+    for (const old of [this.#pastRetention, this.#pastPromiseRetention])
+      old.sample(clock.monotonicMs(), store.sequence);
     // Keep promise-only rows longer while large requests are arriving. If such a row were removed, a higher floor could
     // supersede its promise, and the store would reject the value that is still in flight.
-    const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#veryOld : this.#old).upTo;
+    const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#pastPromiseRetention : this.#pastRetention)
+      .upTo;
     const left: WaitingRow[] = [];
     const groups = new Map<string, Group>();
     const expired: RecordKey[] = [];
-    let young = 0;
+    let recentTombstones = 0;
     for (const row of rows) {
       const namespace = this.#context.catalog.byId(namespaceIdOf(row.key));
       // Skip the catalog's definitions, which are never removed, and rows of dropped namespaces, which are purged separately.
@@ -143,14 +146,14 @@ export class RegisterGc {
       const state = this.#context.localStore.addChosen(row.key, decodeRegister(row.record));
       const tombstone = removableProposal(state);
       if (state.accepted?.value?.body) expired.push(row.key);
-      if (tombstone && row.sequence > this.#old.upTo) young += 1;
-      const isEarly =
-        row.sequence > (state.accepted ? this.#old.upTo : promisesUpTo) ||
+      if (tombstone && row.sequence > this.#pastRetention.upTo) recentTombstones += 1;
+      const isTooRecent =
+        row.sequence > (state.accepted ? this.#pastRetention.upTo : promisesUpTo) ||
         (tombstone?.value && this.#holdsRetryResults(tombstone.value));
-      if (isEarly || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
+      if (isTooRecent || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
-    const removable = [...groups.values()].filter(({ stores }) => this.#absentOf(stores).length === 0);
+    const removable = [...groups.values()].filter(({ stores }) => this.#downStoresOf(stores).length === 0);
     this.#collaborators.throttle.onPage([
       ...expired,
       ...removable.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
@@ -162,7 +165,7 @@ export class RegisterGc {
       left: [...left, ...unremoved],
       failed: failed + unremoved.filter(({ waitsFor }) => waitsFor.length === 0).length,
       removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
-      onTheirWay: replaced + young,
+      onTheirWay: replaced + recentTombstones,
     };
   }
 
@@ -195,43 +198,45 @@ export class RegisterGc {
     return { replaced: assignedKeys.length - failed, failed };
   }
 
-  #absentOf(stores: readonly StoreName[]): readonly StoreName[] {
+  #downStoresOf(stores: readonly StoreName[]): readonly StoreName[] {
     const { peers, self } = this.#context;
     return stores.filter((store) => store !== self.store && !peers.isStoreLive(store));
   }
 
   async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
-    const absent = this.#absentOf(stores);
+    const downStores = this.#downStoresOf(stores);
     const members = this.#collaborators.questions.membersOf(stores);
     // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the
     // other replicas. Its promise is preserved by raising the namespace's floor, the ballot that the store
     // treats as promised for every key without a row.
-    const asked = tombstones.filter(({ ballot }) => ballot !== undefined);
-    const agreed = new Map(members && absent.length === 0 ? await this.#agreed(id, members, asked) : []);
+    const tombstonesToAsk = tombstones.filter(({ ballot }) => ballot !== undefined);
+    const agreed = new Map(
+      members && downStores.length === 0 ? await this.#askForAgreement(id, members, tombstonesToAsk) : [],
+    );
     const removable = tombstones.filter((tombstone) => tombstone.ballot === undefined || agreed.has(tombstone));
-    const isCurrent = (): boolean => mayRemove() && this.#isCurrent(members, stores);
+    const isCurrent = (): boolean => mayRemove() && this.#haveSameDisks(members, stores);
     const removed = new Set<Tombstone>();
     for (let at = 0; at < removable.length; at += REMOVAL_BATCH_SIZE)
       for (const one of await this.#remove(id, removable.slice(at, at + REMOVAL_BATCH_SIZE), agreed, isCurrent))
         removed.add(one);
     const left = tombstones.filter((tombstone) => !removed.has(tombstone));
-    return { left: left.map(({ row }) => ({ ...row, waitsFor: absent })), removed: removed.size };
+    return { left: left.map(({ row }) => ({ ...row, waitsFor: downStores })), removed: removed.size };
   }
 
   /** Whether the stores still have the disks (`members`) that were asked about the removal. */
-  #isCurrent(members: Members | undefined, stores: readonly StoreName[]): boolean {
-    const now = this.#collaborators.questions.membersOf(stores);
-    return members?.every(({ id }, at) => id === now?.[at]?.id) ?? false;
+  #haveSameDisks(members: Members | undefined, stores: readonly StoreName[]): boolean {
+    const currentMembers = this.#collaborators.questions.membersOf(stores);
+    return members?.every(({ id }, at) => id === currentMembers?.[at]?.id) ?? false;
   }
 
-  async #agreed(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<Agreed> {
+  async #askForAgreement(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<Agreed> {
     // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A floor is the Paxos ballot that
     // counts as promised for every key without a row. A store with a much higher floor than the others would reject their ballots for new
     // keys.
     const ownFloor = floorOfNamespace(this.#context.store, id);
     const floor = highestFloor([ownFloor, ...tombstones.map(({ state }) => floorFor(state))]);
-    const asked = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
-    const agreements = await this.#collaborators.questions.ask(members, floor, asked);
+    const tombstonesToAsk = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
+    const agreements = await this.#collaborators.questions.ask(members, floor, tombstonesToAsk);
     return new Map(
       agreements.flatMap((round, at) => (round === undefined ? [] : [[tombstones[at] as Tombstone, round]])),
     );
@@ -273,14 +278,15 @@ export class RegisterGc {
     if (view.store !== store.id || !isCurrent()) return { writes: [], result: [] };
     const floors: Floor[] = [];
     const removed = tombstones.filter((tombstone, at) => {
-      const { row, ballot, state: scanned } = tombstone;
+      const { row, ballot, state: scannedState } = tombstone;
       const bytes = view.record(at);
       const state = bytes && localStore.addChosen(row.key, decodeRegister(bytes));
+      // `missed` is set if this replica may have missed a chosen value of the key.
       if (!state || state.missed) return false;
       if (ballot ? !sameBallot(removableProposal(state)?.ballot, ballot) : state.accepted) return false;
-      // A new promise means that a change is in progress. The floor would reject that change, and its
+      // A new promise means that a Paxos write is in progress. The floor would reject that write, and its
       // proposer could not tell whether it took effect.
-      if (!sameBallot(state.promised, scanned.promised)) return false;
+      if (!sameBallot(state.promised, scannedState.promised)) return false;
       floors.push(floorAfterRemoval(state, agreed.get(tombstone) ?? 0));
       return true;
     });
@@ -289,10 +295,12 @@ export class RegisterGc {
     const rows = removed.map(({ row }) => ({
       ...row,
       vector: EMPTY_VECTOR,
+      // Set if the row on disk still has a value, and this node knew only in memory that the key was deleted.
       unshownAtMs: decodeRegister(row.record).committed?.value?.body ? this.#context.clusterClock.wallMs() : undefined,
     }));
     return {
       writes: removed.map(({ row }) => ({ key: row.key, record: null })),
+      // Metadata entries: the summary of removed keys, the raised floor, and the namespace's count of removals.
       notes: new Map([
         ...localStore.removedSummaries.after(view, removedOf(rows)),
         ...raisedFloor(view, id, highestFloor(floors)),

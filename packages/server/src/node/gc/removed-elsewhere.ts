@@ -62,6 +62,7 @@ export async function handleRemovedCall(
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
     const { round, version } = floorOfNamespace(store, id);
+    // `seen` is the version vector that covers the namespace's removed records.
     const { seen = EMPTY_VECTOR, scope } = localStore.removedFrom(id) ?? {};
     const summary = [[round, version], vectorEntries(seen)] as const;
     return scope && protocol >= REMOVAL_SCOPES_SINCE ? ([...summary, encodeScope(scope)] as const) : summary;
@@ -111,28 +112,30 @@ export async function adoptPeerFloors(
       { stores: unreachable },
     );
   // Ask only peers that have writes, because no other peer can have removed anything. So a new cluster sends no messages here.
-  const serving = others.flatMap((name) => sourceOf(context, name) ?? []);
-  const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
-  if (asked.length === 0) return;
+  const reachablePeers = others.flatMap((name) => sourceOf(context, name) ?? []);
+  const nodesToAsk = reachablePeers.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
+  if (nodesToAsk.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
   const responses = await Promise.all(
-    asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
+    nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
   );
   await store.update([], (view) => {
     const metadata = new Map<string, string>();
-    const seenIn = new Map<NamespaceId, Removed>();
+    const removedByNamespace = new Map<NamespaceId, Removed>();
     ids.forEach((id, at) => {
-      const theirs = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
-      const floors = theirs.map(([[round, version]]) => ({ round, version }));
+      const peerSummaries = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
+      const floors = peerSummaries.map(([[round, version]]) => ({ round, version }));
       for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) metadata.set(name, text);
       localStore.removedRegisters.forget(id);
       // A write must not appear to supersede writes that this store has never merged. The first write of a key starts from the version
       // vector of all removed records. So cap the vector that the peers report at this store's claims.
-      const all = joinRemoved(theirs.map(([, seen, scope]) => ({ seen: vectorOf(seen), scope: decodeScope(scope) })));
+      const all = joinRemoved(
+        peerSummaries.map(([, seen, scope]) => ({ seen: vectorOf(seen), scope: decodeScope(scope) })),
+      );
       const seen = meet(all.seen, view.applied);
-      if (seen.size > 0) seenIn.set(id, { upTo: NO_SEQUENCE, seen, scope: all.scope });
+      if (seen.size > 0) removedByNamespace.set(id, { upTo: NO_SEQUENCE, seen, scope: all.scope });
     });
-    for (const [name, text] of localStore.removedSummaries.after(view, seenIn)) metadata.set(name, text);
+    for (const [name, text] of localStore.removedSummaries.after(view, removedByNamespace)) metadata.set(name, text);
     return { writes: [], notes: metadata, result: undefined };
   });
 }
@@ -179,8 +182,9 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
 }
 
 /**
- * For a register that too few replicas lack to prove its removal: whether it may have been removed nevertheless. That
- * is possible if one of the remaining replicas was once retired, because removal does not wait for a retired store.
+ * Whether a register may have been garbage-collected, although the replicas in `absentFrom` are too few to prove it.
+ * Example: of the replicas A, B and C, only A confirms that it lacks the key. If B was once retired, the key may have
+ * been removed without B, because removal does not wait for a retired store.
  */
 function mayHaveMissedRemoval(
   { catalog }: Dependencies,
@@ -192,8 +196,9 @@ function mayHaveMissedRemoval(
 }
 
 /**
- * Filters out the registers that are above the floor of a store that lacks them, because that store has merely missed them. This
- * store's own floor cannot decide that: it also covers the promises that this store made while it was disconnected.
+ * Keeps only the registers that the stores in `absentFrom` can have removed. Example: a register has ballot 9, and a
+ * store that lacks it has floor 5. That store has removed nothing above ballot 5, so it has merely missed the register.
+ * This store's own floor is of no use here: it also covers the promises that this store made while it was disconnected.
  */
 async function belowFloors(
   { calls, peers }: Dependencies,
@@ -201,15 +206,15 @@ async function belowFloors(
   rows: readonly StoredRow[],
   absentFrom: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
 ): Promise<readonly StoredRow[]> {
-  let left = rows;
+  let remainingRows = rows;
   for (const name of new Set(rows.flatMap(({ key }) => [...(absentFrom.get(key) ?? [])]))) {
     const { node } = peers.ofStore(name) as Peer;
     const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], scopedRemovedResult);
     const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
-    const isAbove = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
-    left = left.filter((row) => !(absentFrom.get(row.key)?.has(name) && isAbove(row)));
+    const isAboveFloor = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
+    remainingRows = remainingRows.filter((row) => !(absentFrom.get(row.key)?.has(name) && isAboveFloor(row)));
   }
-  return left;
+  return remainingRows;
 }
 
 /**
@@ -237,16 +242,17 @@ async function remove(context: Dependencies, id: NamespaceId, removable: readonl
     // Another node of a shared store may have finished the bootstrap. The store has accepted values since, which its peers may still lack.
     if (bootstrap.isBootstrapped()) return { writes: [], result: undefined };
     const unchanged = removable.filter(({ record }, at) => {
-      const now = view.record(at);
-      return now !== undefined && sameBytes(now, record);
+      const currentBytes = view.record(at);
+      return currentBytes !== undefined && sameBytes(currentBytes, record);
     });
     // This disk may have made the Paxos promises in these rows, so it must keep them after the rows are gone. Raise the floor to cover
     // them. The floor is the ballot that counts as promised for every key without a row.
     const floor = highestFloor(unchanged.map(({ record }) => floorFor(decodeRegister(record))));
     const writes = unchanged.map(({ key }) => ({ key, record: null }));
     localStore.removedRegisters.forget(id);
-    const untraced = writes.length > 0 ? [untracedRemoval(clusterClock.wallMs())] : [];
-    return { writes, notes: new Map([...raisedFloor(view, id, floor), ...untraced]), result: undefined };
+    // No tombstones tell the backup of these removals. So add the metadata entry that makes the next backup a full one.
+    const fullBackupRequest = writes.length > 0 ? [untracedRemoval(clusterClock.wallMs())] : [];
+    return { writes, notes: new Map([...raisedFloor(view, id, floor), ...fullBackupRequest]), result: undefined };
   });
   storeChunks.onRemoved(keys);
 }
@@ -274,6 +280,7 @@ async function storesWithoutKeys(
     );
     sharedKeys.forEach((key, at) => {
       if (areAbsent[at] !== true) absentFrom.delete(key);
+      // A missing key proves nothing at a store that has merged no writes, or has lost some rows ("incomplete").
       else if (claims.length > 0 && !context.incompleteStores.has(id)) absentFrom.get(key)?.add(name);
     });
   }

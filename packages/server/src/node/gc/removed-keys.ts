@@ -15,6 +15,7 @@ export interface RemovedKey {
 
 interface Entry extends RemovedKey {
   readonly atMs: number;
+  /** The time of the removal on the logical clock of `RemovedKeys`. */
   readonly moment: number;
 }
 
@@ -29,10 +30,10 @@ export class RemovedKeys {
   #entries: Entry[] = [];
   #bytes = 0;
   /** A logical clock that ticks with each removal and each read, to order the two. */
-  #moment = 0;
-  #noticedUpTo = NO_SEQUENCE;
-  #evictedUpTo = NO_SEQUENCE;
-  #evictedAt = 0;
+  #logicalTime = 0;
+  #highestRemovedSequence = NO_SEQUENCE;
+  #highestEvictedSequence = NO_SEQUENCE;
+  #lastEvictedRemovalTime = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -40,11 +41,11 @@ export class RemovedKeys {
 
   add(removed: readonly RemovedKey[]): void {
     const atMs = this.#clock.monotonicMs();
-    const moment = ++this.#moment;
+    const moment = ++this.#logicalTime;
     for (const entry of removed) {
       this.#entries.push({ ...entry, atMs, moment });
       this.#bytes += bytesOf(entry);
-      this.#noticedUpTo = Math.max(this.#noticedUpTo, entry.sequence) as Sequence;
+      this.#highestRemovedSequence = Math.max(this.#highestRemovedSequence, entry.sequence) as Sequence;
     }
     this.#evictOld();
   }
@@ -55,14 +56,14 @@ export class RemovedKeys {
    * entries.
    */
   noticed(upTo: Sequence): void {
-    if (upTo <= this.#noticedUpTo) return;
-    this.#noticedUpTo = upTo;
-    this.#markEvicted(upTo, ++this.#moment);
+    if (upTo <= this.#highestRemovedSequence) return;
+    this.#highestRemovedSequence = upTo;
+    this.#markEvicted(upTo, ++this.#logicalTime);
   }
 
   #markEvicted(upTo: Sequence, moment: number): void {
-    this.#evictedUpTo = Math.max(this.#evictedUpTo, upTo) as Sequence;
-    this.#evictedAt = Math.max(this.#evictedAt, moment);
+    this.#highestEvictedSequence = Math.max(this.#highestEvictedSequence, upTo) as Sequence;
+    this.#lastEvictedRemovalTime = Math.max(this.#lastEvictedRemovalTime, moment);
   }
 
   #evictOld(): void {
@@ -82,7 +83,7 @@ export class RemovedKeys {
    * `after`, as `readSince`.
    */
   now(): number {
-    return ++this.#moment;
+    return ++this.#logicalTime;
   }
 
   /**
@@ -93,9 +94,9 @@ export class RemovedKeys {
    */
   after(after: Sequence, readSince: number): readonly RemovedKey[] | undefined {
     this.#evictOld();
-    if (after < this.#evictedUpTo && readSince < this.#evictedAt) return undefined;
-    const above = this.#entries.filter(({ sequence }) => sequence > after);
-    return above.sort((left, right) => left.sequence - right.sequence);
+    if (after < this.#highestEvictedSequence && readSince < this.#lastEvictedRemovalTime) return undefined;
+    const laterEntries = this.#entries.filter(({ sequence }) => sequence > after);
+    return laterEntries.sort((left, right) => left.sequence - right.sequence);
   }
 }
 

@@ -1,10 +1,10 @@
 /** The number of short-lived keys per node that are exempt from throttling. They add only seconds of garbage collection work. */
-const FREE_KEYS = 10_000;
+const EXEMPT_KEYS = 10_000;
 /**
  * Once garbage collection has been behind for this long, even keys with a long TTL or none are throttled. Clients may
  * be deleting them through another node, or shortening their TTL.
  */
-const LASTING_MS = 300_000;
+const THROTTLE_ALL_AFTER_MS = 300_000;
 
 /**
  * How an operation affects the garbage collection workload: the TTL in milliseconds of the key that it
@@ -18,9 +18,9 @@ export type KeyEffect = number | 'delete' | undefined;
  */
 export class ThrottlePeriod {
   readonly #sinceMs: number;
-  #freeKeys = FREE_KEYS;
+  #exemptKeysLeft = EXEMPT_KEYS;
   /** The number of deletes in this period that no new key has been matched with yet. */
-  #deletes = 0;
+  #unmatchedDeletes = 0;
 
   /** `sinceMs` is the time of garbage collection's last pause. */
   constructor(sinceMs: number) {
@@ -28,16 +28,17 @@ export class ThrottlePeriod {
   }
 
   /**
-   * Records an operation, and returns whether to throttle it. A new key is throttled if its TTL is
-   * shorter than this period so far, or if it follows a delete: each delete makes one new key count as short-lived.
+   * Records an operation, and returns whether to throttle it. Only short-lived new keys are throttled.
+   * Example: after 60 s of backlog, a key with a TTL of 30 s counts as short-lived, and one with an hour does not. But
+   * each delete makes one later key count as short-lived whatever its TTL, because clients are replacing their keys.
    */
   limits(effect: KeyEffect, nowMs: number): boolean {
-    if (effect === 'delete') this.#deletes += 1;
+    if (effect === 'delete') this.#unmatchedDeletes += 1;
     if (typeof effect !== 'number') return false;
-    if (Math.min(effect, LASTING_MS) > nowMs - this.#sinceMs) {
-      if (this.#deletes === 0) return false;
-      this.#deletes -= 1;
+    if (Math.min(effect, THROTTLE_ALL_AFTER_MS) > nowMs - this.#sinceMs) {
+      if (this.#unmatchedDeletes === 0) return false;
+      this.#unmatchedDeletes -= 1;
     }
-    return this.#freeKeys-- <= 0;
+    return this.#exemptKeysLeft-- <= 0;
   }
 }

@@ -62,9 +62,9 @@ export class TombstoneQuestions {
    */
   async ask(members: Members, floor: Floor, tombstones: readonly AskedTombstone[]): Promise<readonly Agreement[]> {
     const { self, peers } = this.#context;
-    const others = members.filter(({ name }) => name !== self.store);
+    const otherMembers = members.filter(({ name }) => name !== self.store);
     const responses = await Promise.all(
-      others.map(async ({ name, id }) => {
+      otherMembers.map(async ({ name, id }) => {
         const peer = peers.ofStore(name);
         return peer?.storeId === id ? this.#askOne(peer, members, floor, tombstones) : [];
       }),
@@ -83,13 +83,13 @@ export class TombstoneQuestions {
   ): Promise<readonly Agreement[]> {
     const { calls } = this.#context;
     const names = members.map(({ name, id }) => [name, id] as const);
-    const askSome = async (some: readonly AskedTombstone[]): Promise<readonly Agreement[]> => {
-      const asked = some.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
-      const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], asked];
+    const askBatch = async (batch: readonly AskedTombstone[]): Promise<readonly Agreement[]> => {
+      const keysWithBallots = batch.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
+      const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], keysWithBallots];
       const response = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
       const [id, agreed = [], promisedRound] = response ?? [];
-      if (id !== storeId || agreed.length !== some.length) return some.map(() => undefined);
-      const rejected = some.filter((_tombstone, at) => !agreed[at]);
+      if (id !== storeId || agreed.length !== batch.length) return batch.map(() => undefined);
+      const rejected = batch.filter((_tombstone, at) => !agreed[at]);
       const rows = rejected.map(({ key, ballot, value }) => chosenRow(key, ballot, value));
       // A failure can be ignored: the replica will reject the removal again in the next pass, and the tombstones are then resent.
       await sendRows(calls, node, rows, OPTIONS).catch(() => undefined);
@@ -97,7 +97,7 @@ export class TombstoneQuestions {
     };
     const responses: Promise<readonly Agreement[]>[] = [];
     for (let at = 0; at < tombstones.length; at += KEYS_MAX)
-      responses.push(askSome(tombstones.slice(at, at + KEYS_MAX)));
+      responses.push(askBatch(tombstones.slice(at, at + KEYS_MAX)));
     return (await Promise.all(responses)).flat();
   }
 
@@ -113,6 +113,7 @@ export class TombstoneQuestions {
       tombstones.map(([key]) => key),
       (view): UpdateDecision<readonly [agreed: readonly boolean[], promisedRound: number]> => {
         // Agree to nothing while the layout changes, because other stores may be copying these keys.
+        // Nor may a store agree while it does not count toward quorums (`isCounted`), or after its id has changed.
         if (view.store !== id || catalog.layout.isChanging || !this.#context.status.isCounted)
           return { writes: [], result: [[], 0] };
         const floor = { round, version };
@@ -127,8 +128,8 @@ export class TombstoneQuestions {
           const bytes = view.record(at);
           const state = bytes && decodeRegister(bytes);
           promisedRound = Math.max(promisedRound, promisedRoundOf(state, floorOf(view, key)));
-          const promising = promisingFloor(state, floor);
-          if (promising) writes.push({ key, record: encodeRegister(promising) });
+          const stateWithRaisedPromise = promisingFloor(state, floor);
+          if (stateWithRaisedPromise) writes.push({ key, record: encodeRegister(stateWithRaisedPromise) });
           return true;
         });
         const metadata = new Map(

@@ -18,17 +18,17 @@ export interface WaitingPage {
  */
 export class WaitingPages {
   /** The waiting pages from the previous pass that the current pass has not reached yet, last page first. */
-  #ahead: WaitingPage[] = [];
+  #pagesAhead: WaitingPage[] = [];
   /** The waiting pages that the current pass has skipped or found so far, in scan order. */
-  #passed: WaitingPage[] = [];
+  #pagesPassed: WaitingPage[] = [];
 
   beginPass(): void {
-    this.#ahead = this.#passed.filter((page) => !page.mayBeDue()).reverse();
-    this.#passed = [];
+    this.#pagesAhead = this.#pagesPassed.filter((page) => !page.mayBeDue()).reverse();
+    this.#pagesPassed = [];
   }
 
   add(page: WaitingPage): void {
-    this.#passed.push(page);
+    this.#pagesPassed.push(page);
   }
 
   /**
@@ -36,20 +36,20 @@ export class WaitingPages {
    * position from which the pass must continue reading.
    */
   skip(from: DeadPlace | undefined, waiting: WaitingRows): DeadPlace | undefined {
-    let place = from;
-    for (let page = this.#ahead.at(-1); page && !isAfter(page.after, place); page = this.#ahead.at(-1)) {
-      this.#ahead.pop();
-      if (!isAfter(page.next, place)) continue;
-      this.#passed.push(page);
+    let position = from;
+    for (let page = this.#pagesAhead.at(-1); page && !isAfter(page.after, position); page = this.#pagesAhead.at(-1)) {
+      this.#pagesAhead.pop();
+      if (!isAfter(page.next, position)) continue;
+      this.#pagesPassed.push(page);
       waiting.join(page.rows);
-      place = page.next;
+      position = page.next;
     }
-    return place;
+    return position;
   }
 
   /** Truncates a freshly read page at the start of the next waiting page. */
   trim(page: DeadPage): DeadPage {
-    const end = this.#ahead.at(-1)?.after;
+    const end = this.#pagesAhead.at(-1)?.after;
     if (end === undefined || (page.next !== undefined && !isAfter(page.next, end))) return page;
     const last = parseDeadPlace(end);
     const isBefore = (row: DeadOrder): boolean => compareDeadOrder(row, last) <= 0;
@@ -61,7 +61,7 @@ export class WaitingPages {
 }
 
 /** `undefined` stands for the start of the scan. */
-function isAfter(place: DeadPlace | undefined, other: DeadPlace | undefined): boolean {
-  if (place === undefined || other === undefined) return place !== undefined;
-  return compareDeadOrder(parseDeadPlace(place), parseDeadPlace(other)) > 0;
+function isAfter(position: DeadPlace | undefined, other: DeadPlace | undefined): boolean {
+  if (position === undefined || other === undefined) return position !== undefined;
+  return compareDeadOrder(parseDeadPlace(position), parseDeadPlace(other)) > 0;
 }

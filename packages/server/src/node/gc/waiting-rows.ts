@@ -7,7 +7,7 @@ import type { WaitingRow } from './dead-rows.ts';
 type WaitingForStore = GcHealth['waitingFor'][number];
 
 /** A row has no timestamp if its key never had a value, as after a failed transaction. It then counts as having just started to wait. */
-const UNKNOWN = Number.POSITIVE_INFINITY;
+const UNKNOWN_TIME = Number.POSITIVE_INFINITY;
 
 /**
  * Counts the deleted and expired rows that cannot be removed yet: in total, and per store that they wait for. A row can wait for several.
@@ -24,8 +24,8 @@ export class WaitingRows {
       this.bytes += bytes;
       for (const store of waitsFor) {
         // Rows arrive in the order in which they were deleted or expired, so the first row for a store has waited longest.
-        const firstMs = this.#byStore.get(store)?.sinceMs ?? UNKNOWN;
-        const sinceMs = firstMs === UNKNOWN ? diedAtMs(record) || UNKNOWN : firstMs;
+        const firstMs = this.#byStore.get(store)?.sinceMs ?? UNKNOWN_TIME;
+        const sinceMs = firstMs === UNKNOWN_TIME ? deletedOrExpiredAtMs(record) || UNKNOWN_TIME : firstMs;
         this.#count({ store, keys: 1, bytes, sinceMs });
       }
     }
@@ -44,12 +44,12 @@ export class WaitingRows {
   }
 
   byStore(nowMs: number): readonly WaitingForStore[] {
-    return [...this.#byStore.values()].map((sum) => (sum.sinceMs === UNKNOWN ? { ...sum, sinceMs: nowMs } : sum));
+    return [...this.#byStore.values()].map((sum) => (sum.sinceMs === UNKNOWN_TIME ? { ...sum, sinceMs: nowMs } : sum));
   }
 }
 
-/** When a record became garbage: the time at which its last value expired, or the time of its last delete, whichever is later. */
-function diedAtMs(record: Uint8Array): number {
+/** When the record's last value expired, or when it was last deleted, whichever is later. 0 if neither happened. */
+function deletedOrExpiredAtMs(record: Uint8Array): number {
   const deletes =
     decodeStored(record)
       ?.siblings.map(plainOf)

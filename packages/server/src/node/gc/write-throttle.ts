@@ -11,7 +11,7 @@ const BEHIND_MS = 10_000;
 /** A namespace with fewer rows than this in a page is not the cause of the backlog. */
 const ROWS_MIN = 256;
 /**
- * The number of processed rows that earns writers one new key. A deleted or expired key is processed
+ * Writers may create one new key per this many collected rows. A deleted or expired key is processed
  * twice at each of its replicas, and each replica may have its own writers.
  */
 const ROWS_PER_NEW_KEY = 16;
@@ -20,7 +20,7 @@ const KEYS_PER_SECOND_MIN = 100;
 const WAIT_MS_MAX = 2_000;
 const POLL_MS = 50;
 /** A peer's report expires after a few heartbeats, so that a dead peer does not keep writers throttled. */
-const REPORT_MS = 2_000;
+const REPORT_EXPIRY_MS = 2_000;
 
 /**
  * Throttles the creation of keys in strong namespaces whose keys are deleted or expire faster than they are garbage-collected.
@@ -35,7 +35,7 @@ export class WriteThrottle {
   /** Rises while garbage collection works on registers that are due, and falls while it works on other rows. */
   #busyMs = 0;
   #isBusy = false;
-  #keysLeft = 0;
+  #allowance = 0;
   /** The allowance of new keys accrued since the last report. */
   #keysToReport = 0;
   readonly #peersBehind = new Map<NodeName, { readonly namespaces: readonly NamespaceId[]; readonly atMs: number }>();
@@ -50,19 +50,19 @@ export class WriteThrottle {
    * Called before garbage collection processes a page, with the keys of the page's registers that are
    * due. Rows that are only waiting do not throttle writers.
    */
-  onPage(due: readonly RecordKey[]): void {
+  onPage(dueKeys: readonly RecordKey[]): void {
     this.#update();
-    const many = [...Map.groupBy(due, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
-    for (const [id] of many) this.#namespaces.add(id);
-    this.#isBusy = many.length > 0;
-    this.#earn(due.length / ROWS_PER_NEW_KEY);
+    const backloggedNamespaces = [...Map.groupBy(dueKeys, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
+    for (const [id] of backloggedNamespaces) this.#namespaces.add(id);
+    this.#isBusy = backloggedNamespaces.length > 0;
+    this.#earn(dueKeys.length / ROWS_PER_NEW_KEY);
   }
 
   /** Ends the throttling that this node's own backlog causes. Called when garbage collection has time to pause. */
   release(): void {
     this.#namespaces.clear();
     [this.#busyMs, this.#isBusy, this.#keysToReport] = [0, false, 0];
-    if (this.#peersBehind.size === 0) this.#keysLeft = 0;
+    if (this.#peersBehind.size === 0) this.#allowance = 0;
   }
 
   /** Returns the report for the next heartbeat, if garbage collection is behind on this node. */
@@ -77,7 +77,7 @@ export class WriteThrottle {
   /** Handles the report of a peer that is behind. If this node is keeping up, its writers get the average allowance of all such peers. */
   onReport(node: NodeName, [namespaces, keys]: AnnouncedThrottle): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
-    if (!this.#isBehind) this.#keysLeft += keys / this.#peersBehind.size;
+    if (!this.#isBehind) this.#allowance += keys / this.#peersBehind.size;
   }
 
   isThrottling(id: NamespaceId): boolean {
@@ -107,18 +107,18 @@ export class WriteThrottle {
    */
   async take(id: NamespaceId, keys: number, deadline: Deadline): Promise<void> {
     const wait = deadline.share(1 / 2, WAIT_MS_MAX);
-    for (; keys > 0 && this.isThrottling(id) && this.#keysLeft <= 0; await sleep(this.#clock, POLL_MS))
+    for (; keys > 0 && this.isThrottling(id) && this.#allowance <= 0; await sleep(this.#clock, POLL_MS))
       if (wait.isOver)
         throw new MeridianError(
           'RATE_LIMITED',
           'This namespace gets new keys faster than its expired and deleted ones can be removed. Nothing was written. Try again later.',
         );
-    this.#keysLeft -= keys;
+    this.#allowance -= keys;
   }
 
   /** Refunds the allowance for keys that turned out to exist already. */
   refund(keys: number): void {
-    this.#keysLeft += keys;
+    this.#allowance += keys;
   }
 
   get #isBehind(): boolean {
@@ -126,7 +126,7 @@ export class WriteThrottle {
   }
 
   #earn(keys: number): void {
-    this.#keysLeft += keys;
+    this.#allowance += keys;
     this.#keysToReport += keys;
   }
 
@@ -136,7 +136,7 @@ export class WriteThrottle {
     this.#busyMs = Math.min(Math.max(0, this.#busyMs + (this.#isBusy ? ms : -ms)), 2 * BEHIND_MS);
     if (this.#isBehind) this.#earn((KEYS_PER_SECOND_MIN * ms) / 1_000);
     for (const [node, { atMs }] of this.#peersBehind)
-      if (this.#updatedAtMs - atMs > REPORT_MS) this.#peersBehind.delete(node);
+      if (this.#updatedAtMs - atMs > REPORT_EXPIRY_MS) this.#peersBehind.delete(node);
     for (const id of this.#periods.keys())
       if (!this.#namespaces.has(id) && !this.#isBehindAtPeer(id)) this.#periods.delete(id);
   }

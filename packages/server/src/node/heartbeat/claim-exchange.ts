@@ -41,8 +41,14 @@ export class ClaimExchange {
   onPing(peer: Peer, ping: Ping): VersionVector | undefined {
     const update = extraOf(ping, EXTRA.claims, announcedClaims);
     if (!update) return vectorSince(peer.applied, ping[PING_FIELD.claims]);
-    const [number, since, changes] = update;
-    const received = afterUpdate(this.#received.get(peer), { number, since, all: ping[PING_FIELD.claims], changes });
+    // `changes` lists the claims that differ from those of the earlier update numbered `since`.
+    const [updateNumber, since, changes] = update;
+    const received = afterUpdate(this.#received.get(peer), {
+      number: updateNumber,
+      since,
+      all: ping[PING_FIELD.claims],
+      changes,
+    });
     if (received) this.#received.set(peer, received);
     return received?.claims;
   }
@@ -53,7 +59,7 @@ export class ClaimExchange {
   }
 
   onPong(peer: Peer, pong: Pong): void {
-    const number = extraOf(pong, EXTRA.claims, confirmedClaims);
-    if (number !== undefined) this.#confirmed.set(peer, number);
+    const updateNumber = extraOf(pong, EXTRA.claims, confirmedClaims);
+    if (updateNumber !== undefined) this.#confirmed.set(peer, updateNumber);
   }
 }

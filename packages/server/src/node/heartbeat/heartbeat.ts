@@ -162,6 +162,7 @@ export class Heartbeat {
       peer.node,
       withExtras(ping, [
         [EXTRA.claims, [number, since, changes]],
+        // How many notices of chosen Paxos values this node has sent on this connection.
         ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
         ...state,
         ...gradesFor(this.#context, peer),
@@ -184,16 +185,17 @@ export class Heartbeat {
     const { identity } = this.#collaborators.replication;
     const [, wallMs, storeId, sequence, isBootstrapped] = ping;
     const claims = this.#claims.onPing(peer, ping);
-    const renewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
+    const permitRenewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
     this.#context.links.send(
       peer.node,
-      withExtras<Pong>([PONG, wallMs], [...this.#claims.confirmation(peer), ...renewal]),
+      withExtras<Pong>([PONG, wallMs], [...this.#claims.confirmation(peer), ...permitRenewal]),
     );
     learnLosses(this.#context, ping);
+    // Record the stores that the peer reports as incomplete, which means that they have lost some rows.
     learnIncomplete(this.#context, ping);
     if (!claims) return;
     deliverReports(this.#context, this.#collaborators.throttle, peer, ping);
-    const isFirst = peer.clockAheadMs === undefined;
+    const isFirstPing = peer.clockAheadMs === undefined;
     clusterClock.onPing(peer, wallMs);
     if (peer.storeId !== storeId) {
       // The peer's hello was lost: its ping names a store id that this node has not received. Treat the ping
@@ -212,16 +214,21 @@ export class Heartbeat {
     peer.hasDifferentPlacement = this.#hasDifferentPlacement(peer);
     if (this.#helloHandler.fenceIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
+    // A timeline identifies the history of a shared database, and changes when a standby is promoted.
     if (peers.sharesStore(peer)) followTimelineIn(this.#context, peer.node, ping);
+    // Check whether the peer knows of writes by this store that its disk lacks, as after a rollback.
     identity.compareWith(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
     peers.refresh(peer, appliedSequences.appliedOf);
     appliedSequences.onProgress();
     this.#context.catchUp.onProgress();
-    if (isFirst) identity.onMet(false);
+    if (isFirstPing) identity.onMet(false);
   }
 
-  /** Whether the peer's cluster file places keys differently. That matters only until a layout has been agreed. */
+  /**
+   * Whether the peer's cluster file places keys differently. That matters only until a layout has been agreed, that is,
+   * while the epoch (the layout's version) is 0.
+   */
   #hasDifferentPlacement({ layout, progress }: Peer): boolean {
     const { catalog, layoutFingerprint } = this.#context;
     const areFilesInUse = catalog.layout.epoch === 0 && progress.epoch === 0;

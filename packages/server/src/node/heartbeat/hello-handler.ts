@@ -20,7 +20,7 @@ export class HelloHandler {
   readonly #context: Dependencies;
   readonly #collaborators: HelloCollaborators;
   /** The peers whose store differs from the one in the cluster file, so that each is logged only once. */
-  readonly #misplaced = new Set<NodeName>();
+  readonly #peersWithWrongStore = new Set<NodeName>();
 
   constructor(context: Dependencies, collaborators: HelloCollaborators) {
     this.#context = context;
@@ -32,19 +32,20 @@ export class HelloHandler {
     const { identity, receiver } = this.#collaborators.replication;
     const [, storeName] = hello;
     if (storeName !== peer.storeName) {
-      this.#reportMisplaced(peer, storeName);
+      this.#reportWrongStore(peer, storeName);
       return;
     }
-    const isFirst = !peers.hasAnyHello;
+    const isFirstHelloOfAnyPeer = !peers.hasAnyHello;
     const formerId = peers.recordHello(peer, hello) ?? this.#formerIdOf(peer);
     if (this.fenceIfLost(peer)) return;
+    // Check whether the peer knows of writes by this store that its disk lacks, as after a rollback.
     identity.compareWith(peer);
     if (!peers.sharesStore(peer)) {
       receiver.follow(peer);
       // The peer's disk was lost, or is older than the state that its peers last saw.
       if (formerId !== undefined) this.#collaborators.repair.pending.onStoreReplaced(peer, formerId);
     }
-    identity.onMet(isFirst);
+    identity.onMet(isFirstHelloOfAnyPeer);
   }
 
   /** Fences the peer if an operator has declared its disk, or this store's disk, lost. Returns whether it is fenced. */
@@ -54,9 +55,9 @@ export class HelloHandler {
     return peer.isFenced;
   }
 
-  #reportMisplaced({ node, storeName }: Peer, theirs: StoreName): void {
-    if (this.#misplaced.has(node)) return;
-    this.#misplaced.add(node);
+  #reportWrongStore({ node, storeName }: Peer, theirs: StoreName): void {
+    if (this.#peersWithWrongStore.has(node)) return;
+    this.#peersWithWrongStore.add(node);
     const details = { peer: node, theirs, ours: storeName };
     this.#context.log.error(
       { event: 'peer.store_mismatch', ...details },

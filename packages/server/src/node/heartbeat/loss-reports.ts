@@ -1,5 +1,6 @@
 // Builds and reads the ping fields that tell all nodes about lost data. A *loss* says that keys may be gone with the
-// disks of some stores, and its `mark` is an upper bound on the affected namespaces' base version at that time.
+// disks of some stores. Once an operator accepts the loss, the affected namespaces issue key versions above its `mark`.
+// Its `placedBy` identifies the key placement at that time, and `shutOut` lists the ids of the fenced disks.
 // An *incomplete* store has lost some rows, so a key that it lacks has not necessarily been deleted.
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
@@ -17,7 +18,7 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
 export function lossFields(losses: readonly Loss[]): Extras {
-  const lost = losses.map(({ stores, namespaces, mark, placedBy, shutOut: fenced = [] }) => [
+  const lossEntries = losses.map(({ stores, namespaces, mark, placedBy, shutOut: fenced = [] }) => [
     stores,
     namespaces,
     mark,
@@ -26,7 +27,7 @@ export function lossFields(losses: readonly Loss[]): Extras {
   ]);
   const marks = rollbackMarks(losses);
   return [
-    ...(lost.length === 0 ? [] : [[EXTRA.losses, lost] as const]),
+    ...(lossEntries.length === 0 ? [] : [[EXTRA.losses, lossEntries] as const]),
     ...(marks.length === 0 ? [] : [[EXTRA.rollbackMarks, marks] as const]),
   ];
 }
@@ -43,6 +44,7 @@ export function incompleteFields({
 }: Pick<NodeContext, 'bootstrap' | 'incompleteStores' | 'peers' | 'store'>): Extras {
   const mayBeInUse = (id: StoreId): boolean =>
     id === store.id || peers.nodesOf(storeNameOf(id)).some(({ storeId = id }) => storeId === id);
+  // `currentUpTo` is set only while this store is copying its data again (a refill).
   const isRefilled = (id: StoreId): boolean =>
     storeNameOf(id) === storeNameOf(store.id) && bootstrap.currentUpTo !== undefined;
   const ids = incompleteStores.ids().filter((id) => mayBeInUse(id) || isRefilled(id));
@@ -61,7 +63,7 @@ export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>
   const reported = extraOf(ping, EXTRA.losses, announcedLosses);
   if (!reported) return;
   const marks = extraOf(ping, EXTRA.rollbackMarks, announcedMarks) ?? [];
-  const lost = reported.map(([stores, namespaces, mark, placedBy, fenced]) => ({
+  const lossEntries = reported.map(([stores, namespaces, mark, placedBy, fenced]) => ({
     stores,
     namespaces,
     mark,
@@ -69,5 +71,5 @@ export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>
     shutOut: fenced,
     isRollback: marks.includes(mark),
   }));
-  inBackground(log, 'recording a loss', losses.learn(lost));
+  inBackground(log, 'recording a loss', losses.learn(lossEntries));
 }

@@ -38,34 +38,40 @@ export function ownState(
     .slice(0, PROBLEMS_MAX)
     .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
   const warnings = warningsOf(context);
+  // Whether other stores may lack records or registers that this store's replication stream does not carry.
   const { records, registers } = context.unstreamed();
-  const troubled = troubledLinks(context);
+  const badLinks = troubledLinks(context);
   const { rollback } = bootstrap;
-  const always: Extras = [
+  const commonFields: Extras = [
     [EXTRA.monotonic, Math.floor(context.clock.monotonicMs())],
     [EXTRA.versions, upgrade.announced()],
+    // The protocol version that every store already requires.
     [EXTRA.neededByAll, upgrade.neededByAll],
+    // This store will never extend the TTL of a value that had expired by this time.
     [EXTRA.promise, recordedPromise(store).pastMs],
     [EXTRA.layout, layout],
     ...(state === 'serving' ? [] : [[EXTRA.state, state] as const]),
     ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
     ...(warnings.length === 0 ? [] : [[EXTRA.warnings, warnings] as const]),
-    ...(troubled.length === 0 ? [] : [[EXTRA.troubledLinks, troubled] as const]),
+    ...(badLinks.length === 0 ? [] : [[EXTRA.troubledLinks, badLinks] as const]),
+    // This node has recently failed to tell a replica that Paxos chose a value.
     ...(peers.hasUnannounced ? [[EXTRA.untold, true] as const] : []),
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
     ...(isLeaving && status.isStoreOffered ? [[EXTRA.isLeaving, true] as const] : []),
     ...(lacksFormerData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
+    // Identifies the history of a shared database, which changes when a standby is promoted.
     ...timelineFields(context),
     ...lossFields(losses),
     ...incompleteFields(context),
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
   ];
-  if (catalog.layout.epoch === 0) return always;
+  // The epoch is the version of the agreed layout. It is 0 until a layout has been agreed.
+  if (catalog.layout.epoch === 0) return commonFields;
   const { epoch, isDone } = layoutProgress(store, catalog.layout.epoch);
-  const progress: Extras = [...always, [EXTRA.epoch, [epoch, isDone]]];
-  if (!catalog.layout.isChanging) return progress;
+  const withLayoutProgress: Extras = [...commonFields, [EXTRA.epoch, [epoch, isDone]]];
+  if (!catalog.layout.isChanging) return withLayoutProgress;
   const { keys, bytes } = rebalancing.copiedHere();
-  return [...progress, [EXTRA.copied, [keys, bytes]]];
+  return [...withLayoutProgress, [EXTRA.copied, [keys, bytes]]];
 }

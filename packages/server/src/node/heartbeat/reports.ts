@@ -25,9 +25,9 @@ export function collectReports(
   const usage = requestLimits?.report();
   const namespaces = quotas.report();
   const alerts = alertNews?.announce();
-  const throttled = throttle.report();
+  const throttleReport = throttle.report();
   const toAll: Extras = [
-    ...(throttled ? [[EXTRA.throttle, throttled] as const] : []),
+    ...(throttleReport ? [[EXTRA.throttle, throttleReport] as const] : []),
     ...(namespaces.length === 0 ? [] : [[EXTRA.namespaceBytes, namespaces] as const]),
     ...(alerts ? [[EXTRA.alerts, alerts] as const] : []),
   ];
@@ -46,6 +46,6 @@ export function deliverReports(
   if (namespaces) quotas.onReport(node, namespaces);
   const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
   if (alerts) alertNews.onAnnounced(node, alerts);
-  const throttled = extraOf(ping, EXTRA.throttle, announcedThrottle);
-  if (throttled) throttle.onReport(node, throttled);
+  const throttleReport = extraOf(ping, EXTRA.throttle, announcedThrottle);
+  if (throttleReport) throttle.onReport(node, throttleReport);
 }

@@ -35,8 +35,10 @@ export function ensureAtomic(
     throw new NotAtomic('size', `One atomic operation may use at most ${keysMax} keys. Nothing was done.`);
   const { catalog } = context;
   if (catalog.isSoleRegionalReplicaOf(namespace)) return;
-  const stored = keys.map((key) => recordKey(namespace.id, key));
-  if (haveOneDecider(context, stored)) return;
+  const recordKeys = keys.map((key) => recordKey(namespace.id, key));
+  // In an eventual namespace, one store must apply the whole operation. So all keys need the same *decider*: the
+  // replica in this region that runs a key's read-modify-writes.
+  if (haveOneDecider(context, recordKeys)) return;
   const remedy =
     namespace.partitionBy === 'tag'
       ? 'Give them the same hash tag, as in "{cart7}.items" and "{cart7}.total", or use'

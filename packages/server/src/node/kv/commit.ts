@@ -8,7 +8,7 @@ import type { KeyWrite } from '../store/writes/next-record.ts';
 /** A client's request to operate on some keys of one namespace. `write.ts` executes it. */
 export interface ClientCommit {
   /**
-   * - `each`: changes to distinct keys, which succeed or fail independently.
+   * - `each`: writes to distinct keys, which succeed or fail independently.
    * - `step`: operations on distinct keys, which take effect atomically (`service/several-keys.ts`).
    * - `transaction`: also atomic, but only in a strong namespace, and a key may appear several times (`service/transactions.ts`).
    */
@@ -25,7 +25,7 @@ export interface CommitOperation extends KeyOperation {
   readonly edits?: readonly Edit[] | undefined;
 }
 
-/** An operation in the form that is sent to the replicas. Without a change, it only reads or checks its key. */
+/** An operation in the form that is sent to the replicas. Without a mutation, it only reads or checks its key. */
 export interface PreparedOperation extends KeyWrite<Mutation | undefined> {
   /** The operation before its value was compressed. Used to recognize a retried request. */
   readonly asked: KeyOperation;

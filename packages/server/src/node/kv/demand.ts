@@ -22,13 +22,13 @@ export class Demand implements DemandService {
   readonly #counts = new Map<string, OperationCounts>();
   /** Sample counts by namespace and key, for the current and the previous period. */
   #periods = [new Map<string, number>(), new Map<string, number>()] as const;
-  #sinceMs: readonly [current: number, before: number];
-  #untilSample = 1;
+  #periodStartsMs: readonly [current: number, before: number];
+  #accessesUntilSample = 1;
   #randomState = 1;
 
   constructor(context: Pick<NodeContext, 'catalog' | 'clock'>) {
     this.#context = context;
-    this.#sinceMs = [context.clock.monotonicMs(), context.clock.monotonicMs()];
+    this.#periodStartsMs = [context.clock.monotonicMs(), context.clock.monotonicMs()];
   }
 
   count(namespace: string, kind: keyof OperationCounts, count: number): void {
@@ -52,10 +52,10 @@ export class Demand implements DemandService {
    * decrements the count of every other key. So rare keys are evicted, and frequent keys stay.
    */
   onUse(namespace: string, key: string): void {
-    if (--this.#untilSample > 0) return;
+    if (--this.#accessesUntilSample > 0) return;
     // Irregular strides prevent a client that cycles through its keys from always being sampled on the same key.
     this.#randomState = (Math.imul(this.#randomState, 1_664_525) + 1_013_904_223) >>> 0;
-    this.#untilSample = 1 + ((this.#randomState >>> 16) % (2 * SAMPLED_ONE_IN - 1));
+    this.#accessesUntilSample = 1 + ((this.#randomState >>> 16) % (2 * SAMPLED_ONE_IN - 1));
     this.#rotatePeriods();
     const [samples] = this.#periods;
     const name = `${namespace}\0${key}`;
@@ -67,19 +67,19 @@ export class Demand implements DemandService {
   }
 
   #rotatePeriods(): void {
-    const [nowMs, [sinceMs]] = [this.#context.clock.monotonicMs(), this.#sinceMs];
+    const [nowMs, [sinceMs]] = [this.#context.clock.monotonicMs(), this.#periodStartsMs];
     if (nowMs - sinceMs < PERIOD_MS) return;
     const isRecent = nowMs - sinceMs < 2 * PERIOD_MS;
-    const [ended] = this.#periods;
-    this.#periods = [new Map(), isRecent ? ended : new Map()];
-    this.#sinceMs = [nowMs, isRecent ? sinceMs : nowMs];
+    const [endedPeriod] = this.#periods;
+    this.#periods = [new Map(), isRecent ? endedPeriod : new Map()];
+    this.#periodStartsMs = [nowMs, isRecent ? sinceMs : nowMs];
   }
 
   hottestKeys(): readonly HotKey[] {
     this.#rotatePeriods();
     const { catalog, clock } = this.#context;
     const [current, previous] = this.#periods;
-    const [, previousSinceMs] = this.#sinceMs;
+    const [, previousSinceMs] = this.#periodStartsMs;
     const seconds = Math.max(1, (clock.monotonicMs() - previousSinceMs) / 1_000);
     const sums = new Map(previous);
     for (const [name, count] of current) sums.set(name, count + (sums.get(name) ?? 0));

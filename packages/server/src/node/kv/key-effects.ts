@@ -6,7 +6,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { ClientCommit } from './commit.ts';
 import { withTtl } from './ttl.ts';
 
-const NEVER = Number.POSITIVE_INFINITY;
+const NO_EXPIRY = Number.POSITIVE_INFINITY;
 
 /**
  * Classifies each operation for `WriteThrottle`, which limits new keys while garbage collection is behind. The effect
@@ -20,11 +20,12 @@ export function keyEffectsOf(
   clock: WallClock,
 ): readonly KeyEffect[] {
   return operations.map(({ action }) => {
+    // The actions 'get' and 'check' write nothing.
     if (typeof action === 'string') return undefined;
     if (action.kind === 'delete') return 'delete';
     if (conditions?.ifMatch !== undefined) return undefined;
-    if (action.kind !== 'edit') return withTtl(action.value, action.value, namespace, clock).ttlMs ?? NEVER;
-    const { ttlMs = 1_000 * (namespace.defaultTtlSeconds ?? NEVER) } = action.edit;
-    return createsKey(action.edit) ? (ttlMs ?? NEVER) : undefined;
+    if (action.kind !== 'edit') return withTtl(action.value, action.value, namespace, clock).ttlMs ?? NO_EXPIRY;
+    const { ttlMs = 1_000 * (namespace.defaultTtlSeconds ?? NO_EXPIRY) } = action.edit;
+    return createsKey(action.edit) ? (ttlMs ?? NO_EXPIRY) : undefined;
   });
 }

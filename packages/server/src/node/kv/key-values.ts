@@ -25,6 +25,7 @@ interface Dependencies {
   readonly reads: Reads;
   readonly writes: Writes;
   readonly updates: Updates;
+  /** Caches the results of recent writes by write id, so that a duplicated request is applied once. */
   readonly recent: RecentWrites;
   readonly locks: KeyLocks;
 }
@@ -79,7 +80,7 @@ export class KeyValues implements KeyValueService {
     mutations: readonly KeyMutation[],
     options: RequestOptions,
   ): Promise<readonly Outcome<KeyWriteResult>[]> {
-    return allForClient(mutations, await this.#commit(namespace, mutations, options), options);
+    return toClientOutcomes(mutations, await this.#commit(namespace, mutations, options), options);
   }
 
   /** Returns the results of an earlier request with the same write id. Writes nothing. */
@@ -88,12 +89,16 @@ export class KeyValues implements KeyValueService {
     mutations: readonly KeyMutation[],
     options: RequestOptions,
   ): Promise<readonly Outcome<KeyWriteResult>[]> {
-    return allForClient(mutations, await this.#dependencies.recent.resultOf(namespace, mutations, options), options);
+    return toClientOutcomes(
+      mutations,
+      await this.#dependencies.recent.resultOf(namespace, mutations, options),
+      options,
+    );
   }
 
   update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result> {
-    const decide: KeysUpdater<Result>['decide'] = async ([found], settings) => {
-      const { result, mutation, edits } = await updater.decide(found as KeyReadResult, settings);
+    const decide: KeysUpdater<Result>['decide'] = async ([readResult], settings) => {
+      const { result, mutation, edits } = await updater.decide(readResult as KeyReadResult, settings);
       return { result, writes: [{ key, mutation, edits }] };
     };
     return this.#dependencies.updates.run(namespace, { read: [key] }, { decide, schedule: updater.schedule }, options);
@@ -101,27 +106,28 @@ export class KeyValues implements KeyValueService {
 
   #writeOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<KeyWriteResult> {
     return this.#commit(namespace, [mutation], options).then(({ outcomes }) =>
-      resultOf(forClient(mutation.key, mutation.action, outcomes[0] as Outcome<KeyWriteResult>, options)),
+      resultOf(toClientOutcome(mutation.key, mutation.action, outcomes[0] as Outcome<KeyWriteResult>, options)),
     );
   }
 
-  #commit(namespace: string, all: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
+  #commit(namespace: string, mutations: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
     const { writes, recent, locks } = this.#dependencies;
-    const commit = (operations = all): Promise<CommitResult> => {
+    const commit = (operations = mutations): Promise<CommitResult> => {
       const committing = writes.commit(namespace, { kind: 'each', operations }, options);
-      return operations.some(countsFields)
+      return operations.some(incrementsFields)
         ? committing.then((result) => withNamedSums(operations, result))
         : committing;
     };
-    if (options.writeId) return recent.once(namespace, all, options, commit);
+    if (options.writeId) return recent.once(namespace, mutations, options, commit);
     if (!options.isOrderedWithUpdates) return commit();
+    // A shared lock keeps this write from landing in the middle of a read-modify-write of the same key.
     const lockRequest = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
-    const keys = all.map(({ key }) => key);
+    const keys = mutations.map(({ key }) => key);
     return locks.hold(lockRequest, keys, () => commit());
   }
 }
 
-function countsFields({ action }: KeyMutation): boolean {
+function incrementsFields({ action }: KeyMutation): boolean {
   return action.kind === 'edit' && action.edit.kind === 'increment-fields';
 }
 
@@ -138,18 +144,18 @@ function withNamedSums(operations: readonly KeyMutation[], result: CommitResult)
   return { ...result, outcomes };
 }
 
-function allForClient(
+function toClientOutcomes(
   mutations: readonly KeyMutation[],
   { outcomes }: CommitResult,
   options: RequestOptions,
 ): readonly Outcome<KeyWriteResult>[] {
   return mutations.map(({ key, action }, at) =>
-    forClient(key, action, outcomes[at] as Outcome<KeyWriteResult>, options),
+    toClientOutcome(key, action, outcomes[at] as Outcome<KeyWriteResult>, options),
   );
 }
 
 /** A create that found a value, and an edit that found none, wrote nothing. Both are reported to the client as errors. */
-function forClient(
+function toClientOutcome(
   key: string,
   mutation: Mutation<PutValue>,
   outcome: Outcome<KeyWriteResult>,

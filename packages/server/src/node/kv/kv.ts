@@ -41,7 +41,9 @@ type Dependencies = Pick<
 >;
 
 interface Collaborators {
+  /** `decidedReads` reads a key at the replica that runs its read-modify-writes in this region. */
   readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
+  /** `changes` are Paxos writes. `relaxedReads` may be stale. `view` interprets this store's rows of strong keys. */
   readonly strong: Pick<
     Strong,
     'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'optimisticReads' | 'hotKeys' | 'view'
@@ -49,6 +51,7 @@ interface Collaborators {
   readonly namespaces: Namespaces;
   readonly catalogMonitor: CatalogMonitor;
   readonly throttle: Gc['throttle'];
+  /** Returns the sequence up to which all other stores have acknowledged this store's writes. */
   readonly deliveredTo: () => Sequence;
   readonly random: Random;
   readonly meter: Meter | undefined;
@@ -61,6 +64,7 @@ export interface Kv {
   readonly listing: Listing;
   readonly tokens: Tokens;
   readonly slowRequests: SlowRequests;
+  /** The client load on this node: operation counts per namespace, and the hottest keys. */
   readonly demand: Demand;
   readonly quotaCheck: QuotaCheck;
   readonly strongKeyValues: StrongKeyValues;
@@ -93,6 +97,7 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
     preparer: new Preparer(context, tokens, quotaCheck),
     reads,
     recordWrites,
+    // Tracks the writes that have reached every store, so that stored session tokens can omit them.
     settled: new SettledWrites(context, collaborators.deliveredTo),
     strong,
     strongTransactions: new StrongTransactions(context, strong, transactions, optimisticReads),

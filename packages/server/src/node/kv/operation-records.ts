@@ -41,6 +41,7 @@ export class OperationRecords {
   readonly #context: Dependencies;
   readonly #meter: Meter | undefined;
   readonly #slowRequests: SlowRequests;
+  /** The client load on this node: operation counts per namespace, and the hottest keys. */
   readonly demand: Demand;
 
   constructor(context: Dependencies, meter: Meter | undefined, slowRequests: SlowRequests, demand: Demand) {
@@ -52,7 +53,8 @@ export class OperationRecords {
 
   add({ requestId, traceId, trace, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
-    // The caller of a tentative step retries it in smaller parts. No client sees its rejection, so it is not recorded.
+    // `isTentative` means that the caller will retry a rejected step in smaller parts. No client sees that rejection,
+    // so it is not recorded.
     if (isTentative && REJECTIONS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;
@@ -94,6 +96,7 @@ export class OperationRecords {
     for (const { key } of operations) this.demand.onUse(namespace, key);
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
+    // A step is part of a multi-key update if it reads for one (`forUpdate`), or checks that its keys are unchanged.
     if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {
       if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
       this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });

@@ -58,7 +58,7 @@ export class Preparer {
     const prepared = mapAll(withChecks(commit), (operation) => this.#prepareOrFail(scope, operation));
     if (prepared instanceof Promise || namespace.quotaBytes !== undefined)
       return this.#withQuotaCheck(scope, commit, prepared);
-    return admitted(prepared, commit, request);
+    return withRejectionsApplied(prepared, commit, request);
   }
 
   #prepareOrFail(
@@ -73,13 +73,16 @@ export class Preparer {
     }
   }
 
-  #prepare(scope: CommitScope, given: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
+  #prepare(scope: CommitScope, clientOperation: CommitOperation): PreparedOperation | Promise<PreparedOperation> {
     const { namespace, checks, request } = scope;
-    const found = checks?.get(given.key);
-    const asked = found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, given, found) : given;
+    // `found` is what a read-modify-write read of this key. `asked` is the operation before its value is compressed.
+    const found = checks?.get(clientOperation.key);
+    const asked =
+      found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, clientOperation, found) : clientOperation;
     const { action } = asked;
     if (typeof action === 'string') return this.#prepared(scope, asked, found, undefined, undefined);
 
+    // With `rejectsOverlap`, the write must fail if the key was written after the client's read.
     if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
     if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
     const value = valueIn(action);
@@ -90,7 +93,7 @@ export class Preparer {
     if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStore(namespace, action);
     return mutation instanceof Promise
-      ? mutation.then((later) => this.#prepared(scope, asked, found, later, rejection))
+      ? mutation.then((compressed) => this.#prepared(scope, asked, found, compressed, rejection))
       : this.#prepared(scope, asked, found, mutation, rejection);
   }
 
@@ -134,7 +137,10 @@ export class Preparer {
     const { kind, value } = asked;
     const compressed = valueCompressor.compress(value);
     return compressed instanceof Promise
-      ? compressed.then((later) => ({ kind, value: withTtl(later, value, namespace, clusterClock) }))
+      ? compressed.then((compressedValue) => ({
+          kind,
+          value: withTtl(compressedValue, value, namespace, clusterClock),
+        }))
       : { kind, value: withTtl(compressed, value, namespace, clusterClock) };
   }
 
@@ -147,22 +153,27 @@ export class Preparer {
     const prepared = await preparing;
     const valid = prepared.filter((operation): operation is PreparedOperation => !(operation instanceof Error));
     const groups = commit.kind === 'each' ? valid.map((operation) => [operation]) : [valid];
-    const leavesRecord = commit.kind === 'transaction' && request.conditions?.idempotencyKey !== undefined;
+    const writesIdempotencyRecord = commit.kind === 'transaction' && request.conditions?.idempotencyKey !== undefined;
     const checking = groups.map(async (group) => {
-      const rejection = await this.#quotaCheck.rejectionOfOperations(namespace, group, request, leavesRecord);
+      const rejection = await this.#quotaCheck.rejectionOfOperations(
+        namespace,
+        group,
+        request,
+        writesIdempotencyRecord,
+      );
       for (const operation of group) operation.refusal ??= rejection;
     });
     await Promise.all(checking);
-    return admitted(prepared, commit, request);
+    return withRejectionsApplied(prepared, commit, request);
   }
 }
 
 function withChecks({ operations, checks }: ClientCommit): readonly CommitOperation[] {
   if (!checks) return operations;
   if (checks.size === operations.length && operations.every(({ key }) => checks.has(key))) return operations;
-  const unwritten = new Set(checks.keys());
-  for (const { key } of operations) unwritten.delete(key);
-  return [...operations, ...Array.from(unwritten, (key) => ({ key, action: 'check' as const }))];
+  const unwrittenKeys = new Set(checks.keys());
+  for (const { key } of operations) unwrittenKeys.delete(key);
+  return [...operations, ...Array.from(unwrittenKeys, (key) => ({ key, action: 'check' as const }))];
 }
 
 /**
@@ -170,7 +181,7 @@ function withChecks({ operations, checks }: ClientCommit): readonly CommitOperat
  * rejection stays pending, because a retry of an applied write must still get its original result.
  * @throws the first failure of an atomic commit
  */
-function admitted(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {
+function withRejectionsApplied(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {
   if (prepared.every(isAccepted)) return prepared;
   return prepared.map((operation) => {
     const outcome = operation instanceof Error || mayBeRetry(request) ? operation : (operation.refusal ?? operation);
@@ -196,12 +207,12 @@ function rejectInEventual(
   conditions: WriteConditions | undefined,
 ): void {
   if (conditions) {
-    const isOfKey = conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined;
-    const what = isOfKey ? '"Idempotency-Key"' : '"If-Match" and "If-None-Match"';
-    const instead = isOfKey || conditions.ifMatch !== undefined ? 'Use' : 'Create with POST, or use';
+    const isAboutIdempotencyKey = conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined;
+    const headerNames = isAboutIdempotencyKey ? '"Idempotency-Key"' : '"If-Match" and "If-None-Match"';
+    const advice = isAboutIdempotencyKey || conditions.ifMatch !== undefined ? 'Use' : 'Create with POST, or use';
     throw new MeridianError(
       'CONDITION_NEEDS_STRONG_NAMESPACE',
-      `In an eventual namespace ${what} would be checked against one replica only. ${instead} a namespace of mode strong.`,
+      `In an eventual namespace ${headerNames} would be checked against one replica only. ${advice} a namespace of mode strong.`,
     );
   }
   if (

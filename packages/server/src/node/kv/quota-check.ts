@@ -76,24 +76,26 @@ export class QuotaCheck {
   }
 
   /**
-   * Like `rejectionOf`, for operations that take effect together. With `leavesRecord` they also need
+   * Like `rejectionOf`, for operations that take effect together. With `writesIdempotencyRecord` they also need
    * space for an idempotency record, unless they only delete.
    */
   async rejectionOfOperations(
     namespace: Namespace,
     operations: readonly PreparedOperation[],
     options: RequestOptions,
-    leavesRecord: boolean,
+    writesIdempotencyRecord: boolean,
   ): Promise<MeridianError | undefined> {
     const planned = operations.flatMap(plannedWritesOf);
-    const growing = planned.filter(({ isDelete }) => !isDelete);
+    const nonDeletes = planned.filter(({ isDelete }) => !isDelete);
     // A transaction can name a key several times. The key's space is freed only once, and only if the key is not also written.
     const deleted = new Map(planned.map((write) => [write.key, write]));
-    for (const { key } of growing) deleted.delete(key);
-    const record = leavesRecord ? [{ key: recordKey(namespace.id, IDEMPOTENCY_RECORD_PREFIX), valueBytes: 0 }] : [];
-    return growing.length === 0
+    for (const { key } of nonDeletes) deleted.delete(key);
+    const record = writesIdempotencyRecord
+      ? [{ key: recordKey(namespace.id, IDEMPOTENCY_RECORD_PREFIX), valueBytes: 0 }]
+      : [];
+    return nonDeletes.length === 0
       ? undefined
-      : this.rejectionOf(namespace, [...growing, ...deleted.values(), ...record], options);
+      : this.rejectionOf(namespace, [...nonDeletes, ...deleted.values(), ...record], options);
   }
 
   async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
@@ -102,13 +104,16 @@ export class QuotaCheck {
         ? await this.#currentStrongValue(write, request)
         : await this.#replacedValues(write, namespace, request);
     const wallMs = this.#context.clusterClock.wallMs();
-    const live = replaced.filter((value) => isLive(value, wallMs));
-    if (live.length === 0) return write.isDelete ? 0 : bytesOf(write);
-    const replacedBytes = live.reduce((sum, value) => sum + plainBytesOf(value), 0);
+    const liveValues = replaced.filter((value) => isLive(value, wallMs));
+    if (liveValues.length === 0) return write.isDelete ? 0 : bytesOf(write);
+    const replacedBytes = liveValues.reduce((sum, value) => sum + plainBytesOf(value), 0);
     if (write.isDelete) return -bytesOf({ ...write, valueBytes: replacedBytes });
     if (!write.edits) return Math.max(0, write.valueBytes - replacedBytes);
-    const decompressing = { ...this.#context.valueCompressor.synchronous, compress: (value: TypedBytes) => value };
-    const edited = applyEditsInOrder(live[0] as PlainValue, write.edits, wallMs, decompressing);
+    const decompressOnlyCodec = {
+      ...this.#context.valueCompressor.synchronous,
+      compress: (value: TypedBytes) => value,
+    };
+    const edited = applyEditsInOrder(liveValues[0] as PlainValue, write.edits, wallMs, decompressOnlyCodec);
     // An edit that will be rejected anyway needs no space.
     return typeof edited === 'string' || !edited.value ? 0 : Math.max(0, plainBytesOf(edited.value) - replacedBytes);
   }
@@ -133,6 +138,7 @@ export class QuotaCheck {
   }
 }
 
+/** Empty for the actions 'get' and 'check'. Uses `asked`, the operation before its value was compressed. */
 function plannedWritesOf({ key, asked: { action }, context, update }: PreparedOperation): readonly PlannedWrite[] {
   if (typeof action === 'string') return [];
   const edits = editsOf(action, update);

@@ -45,8 +45,8 @@ export interface ReadCollaborators {
  * Runs every read of one key, and every snapshot read of several keys, in stages:
  * 1. **Resolve** the namespace. In a strong namespace, `kv/strong-key-values.ts` runs the next two stages.
  * 2. **Fetch** the key's record from as many replicas as the level requires (`eventual/record-reads.ts`).
- * 3. **Build** the result: the record's live values with its partial updates (changes) applied, and the tokens that the
- * client sends back in later requests.
+ * 3. **Build** the result: the record's live values with its partial updates (CRDT entries) applied, and the tokens
+ * that the client sends back in later requests.
  * 4. **Decompress** values that are stored compressed, unless the client accepts them compressed.
  * Each stage returns synchronously if it need not wait. Most reads are served immediately by the
  * node's own store, and promises would take longer than the read itself.
@@ -67,9 +67,9 @@ export class Reads {
     return this.#measured(name, 1, request, () =>
       namespace
         ? this.#readIn(namespace, plainKey, request)
-        : this.#collaborators.namespaces.find(name, request).then((found) => {
+        : this.#collaborators.namespaces.find(name, request).then((foundNamespace) => {
             ensureMayRead(this.#context);
-            return this.#readIn(found, plainKey, request);
+            return this.#readIn(foundNamespace, plainKey, request);
           }),
     );
   }
@@ -104,9 +104,9 @@ export class Reads {
         mayTakeLong(outcome.record) ? buildInTimeSlice(outcome, at) : build(outcome, at);
       const fetched = this.#collaborators.decidedReads.readTogether(keys, request, count);
       if (!(fetched instanceof Promise)) return mapAll(fetched, toReadResult);
-      return fetched.then((later) => {
+      return fetched.then((resolved) => {
         ensureMayRead(this.#context);
-        return mapAll(later, toReadResult);
+        return mapAll(resolved, toReadResult);
       });
     });
   }
@@ -137,7 +137,7 @@ export class Reads {
       if (!(result instanceof Promise)) this.#record(name, count, request, 'ok');
       else
         result.then(
-          (later) => this.#record(name, count, request, 'ok', 'head' in later ? later.head : undefined),
+          (resolved) => this.#record(name, count, request, 'ok', 'head' in resolved ? resolved.head : undefined),
           (error: unknown) => this.#record(name, 1, request, codeOf(error)),
         );
       return result;
@@ -163,9 +163,9 @@ export class Reads {
     if (!(result instanceof Promise)) return this.#decompress(result, request);
     if (request.onSmallRead && countsAllRegions(levelIn(namespace, request)))
       void this.#notifyIfSmall(key, request.onSmallRead);
-    return result.then((later) => {
+    return result.then((resolved) => {
       ensureMayRead(this.#context);
-      return this.#decompress(later, request);
+      return this.#decompress(resolved, request);
     });
   }
 
@@ -189,6 +189,7 @@ export class Reads {
     request: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
     const { recordReads, decidedReads } = this.#collaborators;
+    // A read that is ordered with read-modify-writes, or asks for a reservation (`turn`), goes to the key's decider.
     const fetched =
       request.maxStalenessMs === undefined
         ? (request.isOrderedWithUpdates || request.turn !== undefined ? decidedReads : recordReads).read(
@@ -198,7 +199,7 @@ export class Reads {
           )
         : recordReads.readFresh(key, token, request);
     return fetched instanceof Promise
-      ? fetched.then((later) => this.#buildResult(namespace, key, token, later, request))
+      ? fetched.then((resolved) => this.#buildResult(namespace, key, token, resolved, request))
       : this.#buildResult(namespace, key, token, fetched, request);
   }
 
@@ -224,11 +225,12 @@ export class Reads {
   ): readonly SeenValue[] {
     const viewOptions = viewOptionsOf(this.#context, namespace, record);
     try {
+      // `takesFields`: the reader wants only the winning value, with the entries of a hash or set as separate fields.
       return request.takesFields
         ? seenWithFields(this.#context, record, viewOptions, request.onDecompress)
         : seenValues(this.#context, this.#collaborators.tokens, key, record, viewOptions);
     } catch (error) {
-      // Field changes are decoded lazily, so corruption in them is first detected here.
+      // The CRDT entries of fields are decoded lazily, so corruption in them is first detected here.
       if (!(error instanceof MalformedBytes)) throw error;
       this.#context.localStore.onCorrupt(key);
       throw corruptRecord(key);
@@ -250,14 +252,14 @@ function resultWith(
   head: ResultHead,
   values: readonly SeenValue[] | Promise<readonly SeenValue[]>,
 ): KeyReadResult | Promise<KeyReadResult> {
-  return values instanceof Promise ? values.then((later) => ({ head, values: later })) : { head, values };
+  return values instanceof Promise ? values.then((resolved) => ({ head, values: resolved })) : { head, values };
 }
 
 function isCompressed({ plainBytes }: SeenValue): boolean {
   return plainBytes !== undefined;
 }
 
-/** Whether a record has changes to apply, or so many bytes to decompress or parse that other clients should not wait for it. */
+/** Whether a record has CRDT entries to apply, or so many bytes to decode that other clients should not wait for it. */
 function mayTakeLong(record: VersionedRecord | undefined): boolean {
   return record !== undefined && (!isPlainRecord(record) || plainBytesIn(record) > QUICK_BYTES_MAX);
 }

@@ -13,6 +13,7 @@ export const RECENT_WRITES_MIN = 8_192;
 /** The approximate memory use of one result. A result with a longer text counts as several. */
 const RESULT_BYTES = 1_024;
 
+/** Holds a cached result. It is `undefined` if the write has not run, or its result was not worth caching. */
 interface Slot {
   result: Promise<CommitResult> | undefined;
 }
@@ -35,9 +36,9 @@ interface Part extends Slot {
 
 type Commit = (operations: readonly KeyMutation[]) => Promise<CommitResult>;
 
-/** One client's entries, keyed by sequence. */
+/** One client's entries, keyed by sequence. A further entry with the same sequence is keyed by "<sequence> <check>". */
 type Entries = Map<number | string, Entry>;
-/** Entries keyed by client. */
+/** The entries added during one period, keyed by client. The cache evicts a whole generation at a time. */
 type Generation = Map<string, Entries>;
 
 /**
@@ -70,7 +71,7 @@ export class RecentWrites {
     commit: Commit,
   ): Promise<CommitResult> {
     if (!writeId) return commit(operations);
-    const check = checkOf(namespace, writeId, operations, batchPart);
+    const check = identityHashOf(namespace, writeId, operations, batchPart);
     const entry = this.#find(writeId, check) ?? {
       check,
       fingerprint: writeId.fingerprint,
@@ -82,14 +83,14 @@ export class RecentWrites {
     this.#keep(writeId, entry);
     if (writeId.isRetry) return commit(operations);
     if (batchPart !== undefined) return this.#onceEach(entry, operations, commit);
-    const isStored = writeId.ticket !== undefined && operations[0]?.action.kind !== 'delete';
-    entry.result = commit(operations).then((result) => this.#onResult(entry, result, isStored));
+    const isRecordedInRegister = writeId.ticket !== undefined && operations[0]?.action.kind !== 'delete';
+    entry.result = commit(operations).then((result) => this.#onResult(entry, result, isRecordedInRegister));
     return entry.result;
   }
 
   /**
    * Looks up the result of a write that is in progress or has finished, without running it. A write that ended in a
-   * retryable rejection counts as unknown: the client may have resent it, and that copy can still arrive.
+   * retryable rejection counts as unknown: the client may have resent it, and that duplicate can still arrive.
    * @throws UnknownWrite, ReusedWriteId
    */
   resultOf(
@@ -98,8 +99,8 @@ export class RecentWrites {
     { writeId, batchPart, conditions }: RequestOptions,
   ): Promise<CommitResult> {
     if (!writeId || writeId.isRetry || conditions?.idempotencyKey !== undefined) throw new UnknownWrite();
-    const entry = this.#find(writeId, checkOf(namespace, writeId, operations, batchPart));
-    if (entry?.parts) return gathered(entry.parts, operations);
+    const entry = this.#find(writeId, identityHashOf(namespace, writeId, operations, batchPart));
+    if (entry?.parts) return outcomesFromParts(entry.parts, operations);
     if (!entry?.result) throw new UnknownWrite();
     return entry.result;
   }
@@ -129,14 +130,14 @@ export class RecentWrites {
   #onceEach(entry: Entry, operations: readonly KeyMutation[], commit: Commit): Promise<CommitResult> {
     entry.parts ??= [];
     const { parts } = entry;
-    const fresh = operations.filter((operation) => !parts[batchIndexOf(operation)]?.result);
-    if (fresh.length === 0) return gathered(parts, operations);
-    const part: Part = { places: fresh.map(batchIndexOf), result: undefined };
+    const uncommittedWrites = operations.filter((operation) => !parts[batchIndexOf(operation)]?.result);
+    if (uncommittedWrites.length === 0) return outcomesFromParts(parts, operations);
+    const part: Part = { places: uncommittedWrites.map(batchIndexOf), result: undefined };
     // The entry itself was already counted as the batch's first write.
-    this.#newerCount += fresh.length - (parts.length === 0 ? 1 : 0);
-    for (const place of part.places) parts[place] = part;
-    part.result = commit(fresh).then((result) => this.#onResult(part, result, false));
-    return fresh.length === operations.length ? part.result : gathered(parts, operations);
+    this.#newerCount += uncommittedWrites.length - (parts.length === 0 ? 1 : 0);
+    for (const position of part.places) parts[position] = part;
+    part.result = commit(uncommittedWrites).then((result) => this.#onResult(part, result, false));
+    return uncommittedWrites.length === operations.length ? part.result : outcomesFromParts(parts, operations);
   }
 
   #rotateIfDue(): void {
@@ -148,12 +149,13 @@ export class RecentWrites {
   }
 
   /**
-   * Drops a result that need not be cached, and accounts for its size. With `isStored`, the key's register records any
-   * success of this write, so only a failure is cached.
+   * Drops a result that need not be cached, and accounts for its size. With `isRecordedInRegister`, the key's
+   * register records any success of this write, so only a failure is cached.
    */
-  #onResult(slot: Slot, result: CommitResult, isStored: boolean): CommitResult {
+  #onResult(slot: Slot, result: CommitResult, isRecordedInRegister: boolean): CommitResult {
     const { outcomes } = result;
-    if (outcomes.every(isRetryable) || (isStored && !(outcomes[0] instanceof Error))) slot.result = undefined;
+    if (outcomes.every(isRetryable) || (isRecordedInRegister && !(outcomes[0] instanceof Error)))
+      slot.result = undefined;
     for (const outcome of outcomes) {
       // Reading an error's stack also frees memory: until then, it keeps the request's closures and value alive.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
@@ -173,7 +175,7 @@ function entryIn(entries: Entries | undefined, sequence: number, check: number):
 }
 
 /** Hashes the nonce, namespace and key of a write. The keys of a batch are covered by its fingerprint instead. */
-function checkOf(
+function identityHashOf(
   namespace: string,
   { nonce }: WriteId,
   operations: readonly KeyMutation[],
@@ -192,14 +194,14 @@ function batchIndexOf({ at }: KeyMutation): number {
  * The outcomes of some writes of a batch, collected from the parts that committed them.
  * @throws UnknownWrite
  */
-async function gathered(
+async function outcomesFromParts(
   parts: readonly (Part | undefined)[],
   operations: readonly KeyMutation[],
 ): Promise<CommitResult> {
-  const outcomes = operations.map(batchIndexOf).map(async (place) => {
-    const part = parts[place];
+  const outcomes = operations.map(batchIndexOf).map(async (position) => {
+    const part = parts[position];
     if (!part?.result) throw new UnknownWrite();
-    return (await part.result).outcomes[part.places.indexOf(place)] as CommitResult['outcomes'][number];
+    return (await part.result).outcomes[part.places.indexOf(position)] as CommitResult['outcomes'][number];
   });
   return { outcomes: await Promise.all(outcomes) };
 }

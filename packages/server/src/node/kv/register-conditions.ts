@@ -56,10 +56,11 @@ export function conditionOf(
 ): Condition {
   if (ifMatch !== undefined && (ifNoneMatch !== undefined || isCreate))
     throw new MeridianError('INVALID_PARAMETER', 'A change takes "If-Match" or "If-None-Match", not both.');
+  // An empty list of `versions` is a condition that no version meets. Version 0 means that the client saw no version.
   if (seen === NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
   const version = seen && Math.max(0, ...seen.values());
-  const removed = seen?.has(ABSENT_ENTRY) ? { orRemoved: true } : undefined;
-  if (isCreate) return { ...absentSince(version), ...removed };
+  const orIfRemoved = seen?.has(ABSENT_ENTRY) ? { orRemoved: true } : undefined;
+  if (isCreate) return { ...absentSince(version), ...orIfRemoved };
   if (ifNoneMatch !== undefined) {
     if (ifNoneMatch.trim() !== '*')
       throw new MeridianError(
@@ -67,11 +68,11 @@ export function conditionOf(
         'For a change, "If-None-Match" must be "*": it applies only if there is no live value.',
         { parameter: 'If-None-Match' },
       );
-    return { ...absentSince(version), ...removed };
+    return { ...absentSince(version), ...orIfRemoved };
   }
   if (ifMatch !== undefined)
     return ifMatch.trim() === '*' ? presentAs(version) : versionsOf(namespace, ifMatch, version);
-  return version === undefined ? { kind: 'always' } : { kind: 'seen', version, ...removed };
+  return version === undefined ? { kind: 'always' } : { kind: 'seen', version, ...orIfRemoved };
 }
 
 function absentSince(version: number | undefined): Condition & { readonly kind: 'absent' } {
@@ -93,8 +94,8 @@ function presentAs(version: number | undefined): Condition {
  */
 function versionsOf(namespace: Namespace, header: string, seen: number | undefined): Condition {
   const versions: number[] = [];
-  for (const sent of tagsIn(header)) {
-    const tag = versionTagOf(sent);
+  for (const sentTag of tagsIn(header)) {
+    const tag = versionTagOf(sentTag);
     const version = versionIn(tag);
     if (version !== undefined && registerTag(namespace, version) === tag) versions.push(version);
     if (versions.length > TAGS_MAX)
@@ -121,7 +122,8 @@ interface Hashing {
 
 /**
  * Computes the ids by which a register recognizes retries of a request: the id to store, and all other
- * ids under which the request may have been stored.
+ * ids under which the request may have been stored. The other ids are in the older format of `requestIdOf`: one per id
+ * that the namespace has had, and per cluster secret. `seal` has the current secret, and `seal.others` the rest.
  * @throws INVALID_PARAMETER
  */
 export function requestIdsOf(
@@ -131,12 +133,12 @@ export function requestIdsOf(
   idempotencyKey: string,
   asked: WriteContent,
 ): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
-  const keyed = [id, ...formerIds.toReversed()].flatMap((namespace) =>
+  const secretBasedIds = [id, ...formerIds.toReversed()].flatMap((namespace) =>
     [seal, ...(seal.others ?? [])].map(
       (one) => requestIdOf({ seal: one, hashes }, recordKey(namespace, key), idempotencyKey, asked) as string,
     ),
   );
-  return { idempotencyId: stableIdOf(hashes, idempotencyKey, asked), otherIds: keyed.slice(0, OTHER_IDS_MAX) };
+  return { idempotencyId: stableIdOf(hashes, idempotencyKey, asked), otherIds: secretBasedIds.slice(0, OTHER_IDS_MAX) };
 }
 
 /**
@@ -151,8 +153,8 @@ function stableIdOf(hashes: Hashes, idempotencyKey: string, asked: WriteContent)
 }
 
 /**
- * The condition that is used to recognize a retried request. Entity tags from before a restore match
- * no version, but a retry that carries them is still the same request.
+ * The condition as the client sent it, for recognizing a retry. Example: a request has `If-Match` for version 7, and
+ * the namespace is then restored. The tag now matches no version, but the retry must still be hashed with version 7.
  */
 export function conditionAsAsked(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
   if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
@@ -228,11 +230,15 @@ function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
  * release.
  */
 function textOf(hashes: Hashes, { mutation, condition }: WriteContent): string {
-  const asked = [mutation.kind === 'edit' ? mutation.edit.kind : mutation.kind, condition.kind, versionsIn(condition)];
-  if (mutation.kind === 'delete') return JSON.stringify(asked);
-  if (mutation.kind === 'edit') return JSON.stringify([...asked, ...fieldsOf(hashes, mutation.edit)]);
+  const commonParts = [
+    mutation.kind === 'edit' ? mutation.edit.kind : mutation.kind,
+    condition.kind,
+    versionsIn(condition),
+  ];
+  if (mutation.kind === 'delete') return JSON.stringify(commonParts);
+  if (mutation.kind === 'edit') return JSON.stringify([...commonParts, ...fieldsOf(hashes, mutation.edit)]);
   const { value } = mutation;
-  return JSON.stringify([...asked, hashes.bytes(value.body).toString(16), value.contentType, ttlIn(value)]);
+  return JSON.stringify([...commonParts, hashes.bytes(value.body).toString(16), value.contentType, ttlIn(value)]);
 }
 
 function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {

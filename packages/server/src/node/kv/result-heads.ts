@@ -19,6 +19,7 @@ export interface Seen {
   readonly key: RecordKey;
   readonly context: Context;
   readonly token: SessionToken;
+  /** `null` if the staleness is unknown. */
   readonly stalenessMs: number | null;
   /** An explicit ETag. If it is absent, the ETag is derived from the context. */
   readonly etag?: string;
@@ -65,6 +66,8 @@ export class SeenByRead implements Seen {
 
   get etagSuffix(): string {
     const { record } = this.#outcome;
+    // The suffix is the number of live values, if that differs from the number stored. A record with CRDT entries
+    // (`changes`) counts as storing one.
     return record && this.#liveValues !== (record.changes ? 1 : record.siblings.length) ? `.${this.#liveValues}` : '';
   }
 }
@@ -146,6 +149,7 @@ class LazyHead implements ResultHead {
     return this.#seen.ticket;
   }
 
+  /** Whether the result comes from an optimistic read. */
   get isGuess(): boolean {
     return this.#served.isGuess === true;
   }
@@ -174,8 +178,9 @@ class LazyHead implements ResultHead {
     return this.#signed && token === context.vector ? this.#signed.session : this.#tokens.session(token);
   }
 
-  addedToSession(sent: string | undefined): string {
-    return this.#tokens.addedToSession(this.#seen.token, sent);
+  /** A session token of only those writes that the client's token does not cover yet. */
+  addedToSession(clientToken: string | undefined): string {
+    return this.#tokens.addedToSession(this.#seen.token, clientToken);
   }
 
   get unsignedSession(): SessionToken {

@@ -27,7 +27,7 @@ export function viewOptionsOf(
   { conflict }: Namespace,
   record: VersionedRecord,
 ): ViewOptions {
-  // Reading the clock costs time, and is needed only if a value can expire.
+  // Reading the clock costs time, and is needed only if a value can expire. CRDT entries (`changes`) may set a TTL.
   const canExpire = record.changes !== undefined || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
   return {
     nowMs: canExpire ? clusterClock.wallMs() : 0,
@@ -44,19 +44,19 @@ export function seenValues(
   record: VersionedRecord,
   viewOptions: ViewOptions,
 ): readonly SeenValue[] {
-  const live = shownValues(record, viewOptions);
+  const liveValues = shownValues(record, viewOptions);
   const values: readonly SeenValue[] =
-    live.length < 2
-      ? live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store))
-      : live.map((value) => ({
+    liveValues.length < 2
+      ? liveValues.map((value) => seenValue(reader, value, value.writer ?? value.dot.store))
+      : liveValues.map((value) => ({
           ...seenValue(reader, value, value.writer ?? value.dot.store),
           context: tokens.context(key, contextOfValue(record, value, viewOptions.decompress)),
           conflicts: value.conflicts,
         }));
   // Also list the deletes and field removals that lost a conflict with a concurrent write ("overruled").
-  const lost = live[0] && overruledIn(record, live[0], viewOptions);
-  if (!lost?.length) return values;
-  const overruled = lost.map(({ path, dot, timeMs }) => ({
+  const overruledDeletes = liveValues[0] && overruledIn(record, liveValues[0], viewOptions);
+  if (!overruledDeletes?.length) return values;
+  const overruled = overruledDeletes.map(({ path, dot, timeMs }) => ({
     path: namesIn(path),
     region: reader.placement.regionOfWriter(storeNameOf(dot.store)) ?? null,
     timeMs,
@@ -86,6 +86,7 @@ export function seenWithFields(
   const type = collectionOf(typeOfValue(winner));
   const object = type && key.objectOf(winner);
   if (!type || !object) return [seenValue(reader, winnerOf(winner), winner.writer)];
+  // A string instead of an object names the reason why the value cannot be read as fields.
   const fields = typeof object === 'string' ? object : new CollectionFields(object, winner.sources);
   return [{ ...seenValue(reader, { ...winner, body: EMPTY_BODY, contentType: mediaOf(type) }, winner.writer), fields }];
 }

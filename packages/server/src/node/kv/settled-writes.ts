@@ -28,7 +28,7 @@ export class SettledWrites {
   #settled = EMPTY_VECTOR;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   /** Becomes `#settled` once the caches have caught up with it. */
-  #next = NO_SAMPLE;
+  #pendingSample = NO_SAMPLE;
 
   /** `deliveredTo` returns the sequence up to which all other stores have acknowledged this store's writes. */
   constructor(context: Dependencies, deliveredTo: () => Sequence) {
@@ -38,8 +38,8 @@ export class SettledWrites {
 
   /**
    * The part of a writer's session token that must be stored with its value: the writes that are not settled yet.
-   * With one store per region, the whole token is stored. It is short there. It also lets a node that restarts during a
-   * network partition serve reads of the value before any peer has confirmed that its disk was not rolled back.
+   * With one store per region, tokens are short, and the whole token is stored. That helps a node that restarts during
+   * a network partition: it can serve the value before any peer has confirmed that its disk was not rolled back.
    */
   toStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
@@ -55,9 +55,9 @@ export class SettledWrites {
     this.#checkedAtMs = nowMs;
     const mayBeCached = store.shared !== undefined || [...peers.all()].some(({ isStoreShared }) => isStoreShared);
     if (!mayBeCached) this.#settled = this.#onAllDisks();
-    else if (nowMs - this.#next.atMs >= CACHED_MS) {
-      this.#settled = this.#next.claims;
-      this.#next = { atMs: nowMs, claims: this.#onAllDisks() };
+    else if (nowMs - this.#pendingSample.atMs >= CACHED_MS) {
+      this.#settled = this.#pendingSample.claims;
+      this.#pendingSample = { atMs: nowMs, claims: this.#onAllDisks() };
     }
   }
 
@@ -79,14 +79,14 @@ export class SettledWrites {
    */
   #claimsOfAll(): VersionVector {
     const { appliedSequences, peers } = this.#context;
-    const least = new Map(appliedSequences.allClaims());
+    const lowestClaims = new Map(appliedSequences.allClaims());
     for (const [, nodes] of peers.otherStores()) {
-      for (const [id, sequence] of least) {
+      for (const [id, sequence] of lowestClaims) {
         const claim = claimAt(nodes, id);
-        if (claim < sequence) least.set(id, claim);
+        if (claim < sequence) lowestClaims.set(id, claim);
       }
     }
-    return least;
+    return lowestClaims;
   }
 }
 

@@ -47,11 +47,12 @@ export class SeveralKeys implements SeveralKeysService {
     options: RequestOptions,
   ): Promise<readonly Outcome<KeyOperationResult>[]> {
     const { writes, locks } = this.#dependencies;
-    const written = operations.filter(({ action }) => action !== 'get').map(({ key }) => key);
+    const writtenKeys = operations.filter(({ action }) => action !== 'get').map(({ key }) => key);
     const lockRequest = { namespace: name, isExclusive: false, timeoutMs: options.timeoutMs };
+    // A single write needs no atomic step, and is committed as an ordinary write (kind `each`).
     const commitAs = (kind: 'each' | 'step') =>
-      locks.hold(lockRequest, written, () => writes.commit(name, { kind, operations }, options));
-    if (operations.length === written.length && written.length <= 1)
+      locks.hold(lockRequest, writtenKeys, () => writes.commit(name, { kind, operations }, options));
+    if (operations.length === writtenKeys.length && writtenKeys.length <= 1)
       return (await commitAs('each')).outcomes.map(resultOf);
     const keys = operations.map(({ key }) => key);
     return (await this.#inAtomicBatch(name, keys, options, () => commitAs('step'))).outcomes;
@@ -81,7 +82,7 @@ export class SeveralKeys implements SeveralKeysService {
       ensureAtomic(this.#context, namespace, keys, options);
       return work(namespace);
     };
-    const known = catalog.get(name);
-    return known ? begin(known) : this.#dependencies.namespaces.find(name, options).then(begin);
+    const cachedNamespace = catalog.get(name);
+    return cachedNamespace ? begin(cachedNamespace) : this.#dependencies.namespaces.find(name, options).then(begin);
   }
 }

@@ -18,8 +18,8 @@ const REFRESH_MS = 1_000;
  */
 export class ShortStoreIds {
   readonly #context: Dependencies;
-  #shortOf = new Map<StoreId, StoreId>();
-  #fullOf = new Map<StoreId, StoreId>();
+  #shortIdByFullId = new Map<StoreId, StoreId>();
+  #fullIdByShortId = new Map<StoreId, StoreId>();
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Dependencies) {
@@ -29,7 +29,7 @@ export class ShortStoreIds {
   shorten(token: SessionToken): SessionToken {
     if (token.size <= FULL_IDS_MAX) return token;
     if (this.#context.clock.monotonicMs() - this.#refreshedAtMs > REFRESH_MS) this.#refresh();
-    return renamed(token, this.#shortOf);
+    return renamed(token, this.#shortIdByFullId);
   }
 
   /**
@@ -40,23 +40,25 @@ export class ShortStoreIds {
     const short = [...token.keys()].filter((id) => id.startsWith(SHORT_ID_PREFIX));
     if (short.length === 0) return token;
     const isRecent = this.#context.clock.monotonicMs() - this.#refreshedAtMs <= REFRESH_MS;
-    if (!isRecent || !short.every((id) => this.#fullOf.has(id))) this.#refresh();
-    return renamed(token, this.#fullOf);
+    if (!isRecent || !short.every((id) => this.#fullIdByShortId.has(id))) this.#refresh();
+    return renamed(token, this.#fullIdByShortId);
   }
 
   #refresh(): void {
     const { clock, hashes, peers, store } = this.#context;
-    const all = [...peers.all()];
+    const allPeers = [...peers.all()];
     const ids = new Set([
       store.id,
       ...store.positions.keys(),
-      ...all.flatMap((peer) => [peer.storeId ?? store.id, ...peer.applied.keys()]),
+      ...allPeers.flatMap((peer) => [peer.storeId ?? store.id, ...peer.applied.keys()]),
     ]);
     const pairs = [...ids].map(
       (id) => [id, (SHORT_ID_PREFIX + hashes.text(id).toString(36).slice(-DIGITS)) as StoreId] as const,
     );
-    this.#fullOf = new Map(pairs.map(([id, short]) => [short, id]));
-    this.#shortOf = new Map(pairs.filter(([id]) => all.every((peer) => peer.storeId === id || peer.applied.has(id))));
+    this.#fullIdByShortId = new Map(pairs.map(([id, short]) => [short, id]));
+    this.#shortIdByFullId = new Map(
+      pairs.filter(([id]) => allPeers.every((peer) => peer.storeId === id || peer.applied.has(id))),
+    );
     this.#refreshedAtMs = clock.monotonicMs();
   }
 }

@@ -30,9 +30,9 @@ export class SlowRequests implements SlowRequestService {
       if (similar.request.tookMs >= request.tookMs) return;
       kept.splice(kept.indexOf(similar), 1);
     }
-    const place = kept.findLastIndex((other) => other.request.tookMs >= request.tookMs) + 1;
-    if (place === KEPT_MAX) return;
-    kept.splice(place, 0, { request, untilMs: this.#clock.monotonicMs() + KEPT_MS, count: similar?.count ?? count });
+    const position = kept.findLastIndex((other) => other.request.tookMs >= request.tookMs) + 1;
+    if (position === KEPT_MAX) return;
+    kept.splice(position, 0, { request, untilMs: this.#clock.monotonicMs() + KEPT_MS, count: similar?.count ?? count });
     if (kept.length > KEPT_MAX) kept.pop();
   }
 

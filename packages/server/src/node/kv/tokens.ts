@@ -32,13 +32,14 @@ const MISSES_PER_INSERT = 8;
 // - `version` and `shownAs`: which of several conflicting values the client replaces. `shownAs` is that value's digest,
 //   or `BY_DOT` if `own` identifies the value;
 // - `fieldTotals`: like `totals`, for each field that is a counter.
-// The following markers are reserved numbers, which announce a part at a position that otherwise holds another one.
+// Parts have no tags: the decoder knows them by their position. The rarer parts are announced by the reserved numbers
+// below. Example: the number after `totals` is normally `shownAs`, but `WITH_INHERITED` there announces `inherited`.
 
 /**
- * Written instead of `BY_DOT` if there are no `fieldTotals`. An empty list cannot express that, because it means that
- * the client saw more counter fields than a context can hold.
+ * Written instead of `BY_DOT` if the context has no `fieldTotals`. `BY_DOT` followed by no field totals means something
+ * else: that the client saw more counter fields than a context can hold.
  */
-const BY_DOT_WITHOUT_COUNTS = 2;
+const BY_DOT_WITHOUT_FIELD_TOTALS = 2;
 /** Marks that `Context.version` follows, and then `shownAs`. */
 const WITH_VERSION = 3;
 /** Marks that `Context.inherited` follows, and then whatever would otherwise be at this position, if anything. */
@@ -79,7 +80,7 @@ export class Tokens implements SessionService {
   #misses = 0;
 
   /** Caches the encoding of the last version vector, because most responses sign it twice: as context and as session token. */
-  #lastWritten: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
+  #lastEncoded: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
 
   readonly #shortIds: ShortStoreIds | undefined;
 
@@ -104,9 +105,9 @@ export class Tokens implements SessionService {
     const text = this.context(key, context);
     const signed = {
       vector,
-      context: flat(text),
-      etag: flat(etagOf(context, text)),
-      session: flat(this.session(vector)),
+      context: flattened(text),
+      etag: flattened(etagOf(context, text)),
+      session: flattened(this.session(vector)),
     };
     this.#reads.set(key, signed);
     return signed;
@@ -118,14 +119,14 @@ export class Tokens implements SessionService {
   ): string {
     let bytes = this.#bytesOf(vector);
     const hasFields = fieldTotals !== undefined || shownAs !== undefined;
-    const hasMore = own || totals || hasFields || inherited;
-    if (incarnation || hasMore) writer.raw(bytes);
+    const hasOptionalParts = own || totals || hasFields || inherited;
+    if (incarnation || hasOptionalParts) writer.raw(bytes);
     if (incarnation) {
       writer.shortText('');
       writer.varint(WITH_INCARNATION);
       for (const number of incarnationEntries(incarnation)) writer.varint(number);
     }
-    if (hasMore) {
+    if (hasOptionalParts) {
       // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals
       // that the client has seen, and the field changes that it has seen. Their positions are fixed, so a
       // missing dot is written as an empty store id with sequence 0.
@@ -139,15 +140,15 @@ export class Tokens implements SessionService {
       if (version !== undefined) for (const number of [WITH_VERSION, version]) writer.varint(number);
       if (hasFields) writeFieldContext(fieldTotals, shownAs);
     }
-    if (incarnation || hasMore) bytes = writer.take();
+    if (incarnation || hasOptionalParts) bytes = writer.take();
     return this.#seal.seal(`context\0${key}`, bytes);
   }
 
   #bytesOf(vector: VersionVector): Uint8Array {
-    if (this.#lastWritten && sameVector(this.#lastWritten.vector, vector)) return this.#lastWritten.bytes;
+    if (this.#lastEncoded && sameVector(this.#lastEncoded.vector, vector)) return this.#lastEncoded.bytes;
     writeVector(writer, vector);
-    this.#lastWritten = { vector, bytes: writer.take() };
-    return this.#lastWritten.bytes;
+    this.#lastEncoded = { vector, bytes: writer.take() };
+    return this.#lastEncoded.bytes;
   }
 
   session(token: VersionVector): string {
@@ -190,18 +191,18 @@ export class Tokens implements SessionService {
       this.#lastSession = known;
       return known.token;
     }
-    const written = this.#open('session', text, readVector);
-    const token = written && (this.#shortIds?.restore(written) ?? written);
+    const decodedToken = this.#open('session', text, readVector);
+    const token = decodedToken && (this.#shortIds?.restore(decodedToken) ?? decodedToken);
     // During a secret rotation, skip the cache: the response must carry a token that is signed with the new secret.
     if (token && !this.#seal.others) this.#remember({ text, token });
     if (token) return token;
-    const several = text.split(',');
-    if (several.length === 1)
+    const tokenTexts = text.split(',');
+    if (tokenTexts.length === 1)
       throw new MeridianError(
         'INVALID_SESSION',
         'This cluster did not issue the session token. Leave it out to begin a new session, which may see older values at first.',
       );
-    return several.map((one) => this.openSession(one.trim())).reduce(join);
+    return tokenTexts.map((one) => this.openSession(one.trim())).reduce(join);
   }
 
   /** Joins tokens into one that covers them all. @throws INVALID_SESSION */
@@ -215,9 +216,9 @@ export class Tokens implements SessionService {
   }
 
   /** A token of only those writes in `token` that the token `sent` does not cover. */
-  addedToSession(token: VersionVector, sent: string | undefined): string {
-    const before = this.openSession(sent);
-    return this.session(new Map([...token].filter(([store, sequence]) => sequence > (before.get(store) ?? 0))));
+  addedToSession(token: VersionVector, clientToken: string | undefined): string {
+    const clientVector = this.openSession(clientToken);
+    return this.session(new Map([...token].filter(([store, sequence]) => sequence > (clientVector.get(store) ?? 0))));
   }
 
   #open<Carried>(purpose: string, text: string, read: (reader: ByteReader) => Carried): Carried | undefined {
@@ -233,7 +234,7 @@ export function etagOf(context: Context, signed: string): string {
 }
 
 /** Flattens a string into contiguous memory. A concatenated string keeps all of its parts in memory, and is slower to send. */
-function flat(text: string): string {
+function flattened(text: string): string {
   return [text.slice(0, 1), text.slice(1)].join('');
 }
 
@@ -257,33 +258,34 @@ function readRestOfContext(vector: VersionVector, dot: Dot, reader: ByteReader):
   if (reader.isAtEnd) return { vector, own };
   const totals = readTotals(reader);
   if (reader.isAtEnd) return { vector, own, totals };
-  const first = reader.varint();
-  if (first !== WITH_INHERITED) return withFieldContext({ vector, own, totals }, first, reader);
+  const nextNumber = reader.varint();
+  if (nextNumber !== WITH_INHERITED) return withFieldContext({ vector, own, totals }, nextNumber, reader);
   const inherited = readVector(reader);
   if (reader.isAtEnd) return { vector, own, totals, inherited };
   return { ...withFieldContext({ vector, own, totals }, reader.varint(), reader), inherited };
 }
 
-function withFieldContext({ vector, own, totals }: Context, first: number, reader: ByteReader): Context {
-  const version = first === WITH_VERSION ? reader.varint() : undefined;
-  const shownAs = version === undefined ? first : reader.varint();
-  const hasNoCounts = shownAs === BY_DOT_WITHOUT_COUNTS;
+function withFieldContext({ vector, own, totals }: Context, nextNumber: number, reader: ByteReader): Context {
+  const version = nextNumber === WITH_VERSION ? reader.varint() : undefined;
+  const shownAs = version === undefined ? nextNumber : reader.varint();
+  const hasNoFieldTotals = shownAs === BY_DOT_WITHOUT_FIELD_TOTALS;
   const fieldTotals = new Map<number, Totals>();
   while (!reader.isAtEnd) fieldTotals.set(reader.varint(), readTotals(reader));
-  if (shownAs > BY_DOT_WITHOUT_COUNTS)
+  // A number above the markers is the digest of a value.
+  if (shownAs > BY_DOT_WITHOUT_FIELD_TOTALS)
     return { vector, totals, fieldTotals: fieldTotals.size > 0 ? fieldTotals : undefined, shownAs };
   return {
     vector,
     own,
     totals,
-    fieldTotals: hasNoCounts ? undefined : fieldTotals,
+    fieldTotals: hasNoFieldTotals ? undefined : fieldTotals,
     shownAs: shownAs === NO_DIGEST ? undefined : BY_DOT,
     version,
   };
 }
 
 function writeFieldContext(fieldTotals: Context['fieldTotals'], shownAs = NO_DIGEST): void {
-  writer.varint(shownAs === BY_DOT && !fieldTotals ? BY_DOT_WITHOUT_COUNTS : shownAs);
+  writer.varint(shownAs === BY_DOT && !fieldTotals ? BY_DOT_WITHOUT_FIELD_TOTALS : shownAs);
   for (const [path, totals] of fieldTotals ?? []) {
     writer.varint(path);
     writeTotals(writer, totals);

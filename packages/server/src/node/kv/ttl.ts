@@ -7,18 +7,18 @@ import type { TypedBytes } from '@meridian/core/record/values/compressed-value';
 import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue } from '../service/key-values.ts';
 
-/** Gives a value the TTL that the client requested, or else the namespace's default TTL. */
+/** Gives a value the TTL that the client requested, or else the namespace's default TTL. `null` means no expiry. */
 export function withTtl(
   { body, contentType }: TypedBytes,
-  asked: Pick<PutValue, 'ttlSeconds' | 'expiresAtMs'>,
+  requestedExpiry: Pick<PutValue, 'ttlSeconds' | 'expiresAtMs'>,
   { defaultTtlSeconds }: Pick<Namespace, 'defaultTtlSeconds'>,
   clock: WallClock,
 ): ValueToStore {
-  if (asked.expiresAtMs !== undefined) {
-    const expiresAtMs = Math.min(asked.expiresAtMs, TIME_MS_MAX);
+  if (requestedExpiry.expiresAtMs !== undefined) {
+    const expiresAtMs = Math.min(requestedExpiry.expiresAtMs, TIME_MS_MAX);
     return { body, contentType, ttlMs: Math.max(1, Math.ceil(expiresAtMs - clock.wallMs())), expiresAtMs };
   }
-  const { ttlSeconds = defaultTtlSeconds } = asked;
+  const { ttlSeconds = defaultTtlSeconds } = requestedExpiry;
   return {
     body,
     contentType,
@@ -29,6 +29,7 @@ export function withTtl(
 
 /** Adds the namespace's default TTL to an edit. It takes effect only if the edit creates the key and specifies no TTL. */
 export function withDefaultTtl(edit: Edit, { defaultTtlSeconds }: Namespace): Edit {
+  // A 'touch' only changes the TTL of an existing key.
   return edit.kind === 'touch' || defaultTtlSeconds === null
     ? edit
     : { ...edit, defaultTtlMs: defaultTtlSeconds * 1000 };

@@ -16,8 +16,8 @@ interface ReadKey {
 }
 
 /**
- * Collapses all changes of an update into one put or delete. That suffices in a strong namespace,
- * because the key cannot change between the read and the write.
+ * Collapses an update's mutation and its edits (partial updates) into one put or delete. That suffices in a strong
+ * namespace, because the key cannot change between the read and the write.
  * @throws the error of a rejected edit
  */
 export function wholeMutationOf(
@@ -28,16 +28,17 @@ export function wholeMutationOf(
   if (mutation && edits.length === 0) return mutation;
   const { namespace, key, found } = read;
   const wallMs = clusterClock.wallMs();
-  const start = mutation
+  const valueBeforeEdits = mutation
     ? mutation.kind === 'put'
       ? plainValueOfPut(mutation.value, namespace, clusterClock)
       : undefined
     : found && plainValueOf(found);
-  const prepared = edits.map((edit) => withDefaultTtl(edit, namespace));
-  const edited = applyEditsInOrder(start, prepared, wallMs, {
+  const editsWithTtl = edits.map((edit) => withDefaultTtl(edit, namespace));
+  const edited = applyEditsInOrder(valueBeforeEdits, editsWithTtl, wallMs, {
     ...valueCompressor.synchronous,
     compress: (value) => value,
   });
+  // A string is the reason why an edit was rejected.
   if (typeof edited === 'string') throw editRejectionError(edited, key);
   if (!edited.value) return { kind: 'delete' };
   const { body, contentType, expiresAtMs } = edited.value;
@@ -57,6 +58,7 @@ export function plainValueOfPut(value: PutValue, namespace: Namespace, clock: Wa
   };
 }
 
+/** A hash or set that was read as separate `fields` is serialized into one body again. */
 function plainValueOf({ body, contentType, expiresAtMs, fields }: SeenValue): PlainValue {
   return { body, contentType, ...(typeof fields === 'object' && fields.whole()), expiresAtMs };
 }

@@ -81,6 +81,7 @@ export class Writes {
 
   /**
    * Returns one outcome per operation, in order.
+   * The commit of a read-modify-write has `checks`: the keys that it read, which must still be unchanged.
    * @throws Conflict if a check fails, and any other failure of a commit that is atomic or has checks
    */
   async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
@@ -94,29 +95,32 @@ export class Writes {
     try {
       if (!catalogMonitor.isFresh(request.deadline.startedAtMs)) await catalogMonitor.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
+      // A ticket limits for how long the client may retry this write. Reject the write if its ticket is outdated.
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
       if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
         await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
-      const throttled = throttle.isThrottling(namespace.id)
+      const throttledIndexes = throttle.isThrottling(namespace.id)
         ? throttle.indexesToThrottle(namespace.id, keyEffectsOf(commit, request, namespace, clock))
         : undefined;
-      if (throttled) await throttle.take(namespace.id, throttled.length, request.deadline);
+      if (throttledIndexes) await throttle.take(namespace.id, throttledIndexes.length, request.deadline);
       const scope = { namespace, session: tokens.openSession(request.session), request };
 
       const storesSession = namespace.mode === 'strong' || request.level === 'session';
+      // Store the session token with the values, without the writes that have reached every store ("settled").
       const sessionToStore = storesSession ? this.#collaborators.settled.toStore(scope.session) : EMPTY_VECTOR;
       const preparing = preparer.prepareAll(namespace, commit, sessionToStore, request);
       const prepared = preparing instanceof Promise ? await preparing : preparing;
 
+      // In a commit of kind `each`, the keys succeed or fail independently. The other kinds are atomic.
       if (commit.kind !== 'each') {
         committed = await this.#applyAtomically(scope, commit, prepared as readonly PreparedOperation[]);
       } else if (namespace.mode === 'strong') {
         committed = { outcomes: await this.#applyEachStrong(scope, prepared as Mutations) };
       } else {
-        const written = await recordWrites.writeEach(accepted(prepared as Mutations), request);
-        committed = { outcomes: this.#buildResults(scope, prepared, written) };
+        const writeOutcomes = await recordWrites.writeEach(withoutRejected(prepared as Mutations), request);
+        committed = { outcomes: this.#buildResults(scope, prepared, writeOutcomes) };
       }
-      for (const at of throttled ?? []) {
+      for (const at of throttledIndexes ?? []) {
         const outcome = committed.outcomes[at];
         if (outcome instanceof Error || outcome?.existed) throttle.refund(1);
       }
@@ -146,16 +150,16 @@ export class Writes {
     });
   }
 
-  /** `written` has an outcome for each operation that was not rejected earlier. */
+  /** `writeOutcomes` has an outcome for each operation that was not rejected earlier. */
   #buildResults(
     scope: CommitScope,
     prepared: readonly Outcome<PreparedOperation>[],
-    written: readonly Outcome<WriteOutcome>[],
+    writeOutcomes: readonly Outcome<WriteOutcome>[],
   ): CommitResult['outcomes'] {
     let next = 0;
     return prepared.map((operation) => {
       if (operation instanceof Error) return operation;
-      const outcome = written[next++] as Outcome<WriteOutcome>;
+      const outcome = writeOutcomes[next++] as Outcome<WriteOutcome>;
       return outcome instanceof Error ? outcome : this.#buildResult(scope, operation, outcome);
     });
   }
@@ -168,17 +172,17 @@ export class Writes {
     const { namespace, session, request } = scope;
     const { strongTransactions, recordWrites, reads } = this.#collaborators;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
-    const written = await recordWrites.writeTogether(prepared, request, countingReads(request));
+    const writeOutcomes = await recordWrites.writeTogether(prepared, request, countingReads(request));
     // The checks of keys that are not written come last, and have no outcome.
     const results = mapAll<CommitOperation, Outcome<KeyOperationResult>>(commit.operations, ({ action }, at) => {
       const operation = prepared[at] as PreparedOperation;
-      const outcome = written[at] as WriteOutcome;
+      const outcome = writeOutcomes[at] as WriteOutcome;
       if (action !== 'get') return this.#buildResult(scope, operation, outcome);
       // The writes are already durable, so a value that cannot be decoded must fail only its own read.
       try {
         const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
         if (!(values instanceof Promise)) return this.#buildResult(scope, operation, outcome, values);
-        return values.then((later) => this.#buildResult(scope, operation, outcome, later), asFailure);
+        return values.then((decodedValues) => this.#buildResult(scope, operation, outcome, decodedValues), asFailure);
       } catch (thrown) {
         return asFailure(thrown);
       }
@@ -195,7 +199,8 @@ export class Writes {
     const { served, sequence } = outcome;
     const { level, deadline } = request;
     recordWrite(request, served.store, sequence);
-    // Below level `quorum`, the result reflects one replica, which may be stale.
+    // Below level `quorum`, the result reflects one replica, which may be stale. The staleness is known only if the
+    // write involved no other node (0 rounds of messages), and is otherwise `null`.
     const stalenessMs = countsAllRegions(level)
       ? 0
       : served.rounds === 0
@@ -219,6 +224,7 @@ export class Writes {
   }
 }
 
+/** In a merge with `removeWith`, that marker removes a field, so `null` is an ordinary value. Older nodes lack this. */
 function maySetNull({ action }: CommitOperation): boolean {
   if (typeof action === 'string' || action.kind !== 'edit') return false;
   return action.edit.kind === 'merge' && action.edit.removeWith !== undefined;
@@ -228,7 +234,7 @@ function isWrite(one: Outcome<PreparedWrite>): one is PreparedWrite {
   return !(one instanceof Error);
 }
 
-function accepted(prepared: Mutations): readonly PreparedWrite[] {
+function withoutRejected(prepared: Mutations): readonly PreparedWrite[] {
   return prepared.every(isWrite) ? prepared : prepared.filter(isWrite);
 }
 

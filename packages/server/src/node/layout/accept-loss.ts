@@ -42,23 +42,30 @@ export async function acceptLoss(
   const { open } = losses;
   const assumedRollbacks =
     open.length === 0 || open.some(({ isRollback }) => isRollback) ? [rollbackOfAll(context)] : [];
-  const all = [...open, ...assumedRollbacks];
+  const lossesToAccept = [...open, ...assumedRollbacks];
+  // `shutOut` lists the disks to fence.
   await losses.learn(open.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
-  const mark = Math.max(...all.map((loss) => loss.mark));
+  // Each loss has a `mark`. Raising a namespace's versions above that mark is what records the acceptance.
+  const mark = Math.max(...lossesToAccept.map((loss) => loss.mark));
   try {
     await Promise.all(
-      namesIn(all).map((name) =>
-        definitions.change(name, options, (found = DEFAULT_DEFINITION) =>
-          withVersionsAbove(found, mark, clusterClock.wallMs()),
+      namespaceNamesIn(lossesToAccept).map((name) =>
+        definitions.change(name, options, (current = DEFAULT_DEFINITION) =>
+          withVersionsAbove(current, mark, clusterClock.wallMs()),
         ),
       ),
     );
-    if (all.some(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))) {
+    // A loss of the catalog, which stores the cluster's definitions, is recorded as accepted in the agreed layout.
+    if (lossesToAccept.some(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))) {
       const agreed = await agreement.agreed(options);
-      await agreement.change(options, (found = agreed) => ({
-        ...found,
-        version: found.version + 1,
-        lossesAcceptedBelow: Math.max(found.lossesAcceptedBelow ?? 0, mark + 1, versionByClock(clusterClock.wallMs())),
+      await agreement.change(options, (current = agreed) => ({
+        ...current,
+        version: current.version + 1,
+        lossesAcceptedBelow: Math.max(
+          current.lossesAcceptedBelow ?? 0,
+          mark + 1,
+          versionByClock(clusterClock.wallMs()),
+        ),
       }));
     }
   } catch (error) {
@@ -69,8 +76,8 @@ export async function acceptLoss(
   if (assumedRollbacks.length > 0) await losses.learn(assumedRollbacks);
   const accepted = {
     stores: storesIn(open),
-    namespaces: namesIn(open),
-    ...(assumedRollbacks.length > 0 && { raised: namesIn(assumedRollbacks) }),
+    namespaces: namespaceNamesIn(open),
+    ...(assumedRollbacks.length > 0 && { raised: namespaceNamesIn(assumedRollbacks) }),
   };
   log.warn(
     { event: 'loss.accepted', ...accepted },
@@ -99,11 +106,11 @@ function rollbackOfAll({ bootstrap, catalog, losses, peers, store }: Dependencie
       'This store is still being bootstrapped, so it cannot tell yet what is lost. Nothing was done. Start all nodes, and try again.',
     );
   const stores = [storeNameOf(store.id), ...peers.otherStores().map(([name]) => name)];
-  const strong = catalog.held().filter(({ mode }) => mode === 'strong');
-  return losses.describe(stores, [CATALOG_NAMESPACE, ...strong.map(({ id }) => id)], true);
+  const strongNamespaces = catalog.held().filter(({ mode }) => mode === 'strong');
+  return losses.describe(stores, [CATALOG_NAMESPACE, ...strongNamespaces.map(({ id }) => id)], true);
 }
 
-function namesIn(losses: readonly Loss[]): readonly string[] {
+function namespaceNamesIn(losses: readonly Loss[]): readonly string[] {
   const ids = losses.flatMap(({ namespaces }) => namespaces).filter((id) => id !== CATALOG_NAMESPACE);
   return [...new Set(ids.map(namespaceNameOf))].sort();
 }
@@ -117,10 +124,10 @@ function replacedIds(
   stores: readonly StoreName[],
 ): readonly StoreId[] {
   const live = [...peers.all()].filter((peer) => peers.isLive(peer));
-  const present = [store.id, ...live.flatMap(({ storeId }) => storeId ?? [])];
-  const names = present.map(storeNameOf).filter((name) => stores.includes(name));
-  const known = new Set(
+  const currentIds = [store.id, ...live.flatMap(({ storeId }) => storeId ?? [])];
+  const names = currentIds.map(storeNameOf).filter((name) => stores.includes(name));
+  const knownIds = new Set(
     [appliedSequences.allClaims(), ...live.map(({ applied }) => applied)].flatMap((claims) => [...claims.keys()]),
   );
-  return [...known].filter((id) => names.includes(storeNameOf(id)) && !present.includes(id));
+  return [...knownIds].filter((id) => names.includes(storeNameOf(id)) && !currentIds.includes(id));
 }

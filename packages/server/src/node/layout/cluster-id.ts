@@ -9,7 +9,7 @@ type Dependencies = Pick<
   'bootstrap' | 'catalog' | 'clock' | 'hashes' | 'log' | 'membership' | 'peers' | 'self' | 'store' | 'upgrade'
 >;
 
-const AGREE: RequestOptions = { requestId: 'cluster-id', level: 'strong', timeoutMs: 5_000 };
+const REQUEST_OPTIONS: RequestOptions = { requestId: 'cluster-id', level: 'strong', timeoutMs: 5_000 };
 
 /**
  * Assigns a cluster its id, by consensus on the layout's definition. Waits until all stores are
@@ -25,14 +25,15 @@ export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement):
       upgrade.isOn(CLUSTER_ID_SINCE) &&
       catalog.layout.latest !== undefined &&
       bootstrap.isBootstrapped() &&
+      // Every store that is not retired is connected, and belongs to this cluster.
       membership.isUnanimous &&
       // Only the live node with the lowest name proposes an id.
       [...peers.all()].every((peer) => self.node < peer.node || !peers.isLive(peer)),
     pass: async () => {
       // The store's id is random, so its hash serves as a random cluster id.
-      const fresh = BigInt.asUintN(64, hashes.text(store.id)).toString(36);
-      await agreement.change(AGREE, (found) =>
-        found && !found.clusterId ? { ...found, clusterId: membership.id ?? fresh } : undefined,
+      const newId = BigInt.asUintN(64, hashes.text(store.id)).toString(36);
+      await agreement.change(REQUEST_OPTIONS, (definition) =>
+        definition && !definition.clusterId ? { ...definition, clusterId: membership.id ?? newId } : undefined,
       );
     },
   });

@@ -29,18 +29,19 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 export async function leaveFormerCluster(store: Store, node: NodeName, file: Layout): Promise<void> {
   const formerName = store.metadataEntry(CLUSTER_ENTRY);
   if (formerName === file.cluster) return;
-  const before = layoutIn(await store.get(LAYOUT_KEY))?.running?.after ?? [];
-  const storedNodes = before.flatMap(({ nodes }) => nodes);
+  // `running.after` has the regions of the stored layout, or of its target if a layout change was in progress.
+  const storedRegions = layoutIn(await store.get(LAYOUT_KEY))?.running?.after ?? [];
+  const storedNodes = storedRegions.flatMap(({ nodes }) => nodes);
   const fileNodes = file.regions.flatMap(({ nodes }) => nodes);
-  // The store leaves if the file has one node, and the stored layout has other nodes or the disk is fenced. A fenced
-  // disk may have the last copy of some keys. A new store id lets it serve them, and the new cluster name keeps it out
-  // of its former cluster.
+  // The store leaves its cluster if the file has one node, and the stored layout has other nodes or the disk is
+  // fenced. A fenced disk may have the last copy of some keys. A new store id lets it serve them, and the new cluster
+  // name keeps it out of its former cluster.
   const isStandalone = fileNodes.length === 1 && (storedNodes.some(({ name }) => name !== node) || isFenced(store));
   // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of
   // date. So it counts as a copy only if two more conditions hold: the stored layout does not list this node at
   // its current address, and the store last ran with a different cluster file.
-  const isElsewhere = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
-  if (!isStandalone || (formerName === undefined && !(isElsewhere && mayBeCopy(store)))) {
+  const isNotAtStoredAddress = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
+  if (!isStandalone || (formerName === undefined && !(isNotAtStoredAddress && mayBeCopy(store)))) {
     // The store stays in its cluster. Record the cluster's name only if none is recorded: only `Membership` may replace
     // it, once the peers have confirmed the rename. `Membership` also retries if this write fails.
     if (formerName === undefined) await store.setMetadataEntry(CLUSTER_ENTRY, file.cluster).catch(() => undefined);
@@ -60,10 +61,10 @@ function layoutIn(bytes: Uint8Array | undefined): LayoutDefinition | undefined {
 }
 
 function withLayoutOf({ regions }: Layout, bytes: Uint8Array | undefined): readonly RecordWrite[] {
-  const chosen = bytes && decodeRegister(bytes).committed;
-  const value = chosen?.value && decodeRegisterValue(encodeRegisterValue(chosen.value));
+  const chosenProposal = bytes && decodeRegister(bytes).committed;
+  const value = chosenProposal?.value && decodeRegisterValue(encodeRegisterValue(chosenProposal.value));
   const definition = layoutIn(bytes);
-  if (!chosen || !value || !definition) return [];
+  if (!chosenProposal || !value || !definition) return [];
   const body = definitionBody(withStableLayout(definition, regions));
-  return [{ key: LAYOUT_KEY, record: chosenRow(LAYOUT_KEY, chosen.ballot, { ...value, body }).bytes }];
+  return [{ key: LAYOUT_KEY, record: chosenRow(LAYOUT_KEY, chosenProposal.ballot, { ...value, body }).bytes }];
 }

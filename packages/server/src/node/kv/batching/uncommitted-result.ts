@@ -32,7 +32,7 @@ export function readResultAfter(
     timeMs,
     session: EMPTY_VECTOR,
   };
-  // Ignore expiry here: the batch itself handles a value that is about to expire.
+  // At time 0 nothing has expired. That is intended: the batch itself handles a value that is about to expire.
   const viewOptions = { nowMs: 0, isLww: false, decompress: reader.valueCompressor.synchronous.decompress };
   return { head, values: seenWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, viewOptions, undefined) };
 }

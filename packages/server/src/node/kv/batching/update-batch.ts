@@ -57,8 +57,8 @@ type ReadResults = ReadonlyMap<string, KeyReadResult>;
 type UpdateOutcome = { readonly result: unknown; readonly writes: readonly Write[] } | { readonly error: unknown };
 
 /**
- * No further update in a batch starts after this time. The earlier updates have to wait for it, and a
- * reservation on a hot key lasts one second.
+ * Once a batch has been running its updates for this long, it starts no further one. The earlier updates cannot commit
+ * until the last one has finished, and a reservation on a hot key lasts only one second.
  */
 const DECIDING_MS_MAX = 250;
 /** No further update starts once the batch has written this many bytes, because each update copies and parses the whole value. */
@@ -74,6 +74,7 @@ const SHORT_LIFE_MS = 50;
  * the keys, lets each update *decide* what to write, and commits. Each update runs on the values left by
  * the previous updates, and only the final values are committed, on the condition that no key has changed
  * since it was read. So all updates take effect at that moment, in order.
+ * Example: three increments of a key with the value 5 see 5, 6 and 7, and one commit writes 8.
  * No update joins a running batch, but one can be *deferred*: it has then had no effect, and runs in a later batch.
  */
 export class UpdateBatch implements ScheduledUpdater<undefined> {
@@ -125,6 +126,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     const read: ReadResults = new Map(this.read.map((key, at) => [key, readResults[at] as KeyReadResult]));
     const deciding = new Deadline(this.#dependencies.context.clock, DECIDING_MS_MAX);
     const outcomes: UpdateOutcome[] = [];
+    // Each key's value as the updates so far have left it. `read` keeps the values from before the batch.
     const found = new Map(read);
     const lastWrites = new Map<string, Write>();
     let writtenBytes = 0;

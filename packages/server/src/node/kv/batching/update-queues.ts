@@ -50,9 +50,9 @@ interface Queue {
  * Queues the updates that wait for keys of a strong namespace on this node. Each commit holds its keys
  * for a cross-region round trip, so the updates that arrive meanwhile share the next commit
  * (`update-batch.ts`). An update that finds no queue runs immediately.
- * All updates in a queue lock a common key, so they could not run in parallel anyway. If any overlap were enough, chains of
- * overlapping keys would merge unrelated updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot
- * deadlock.
+ * All updates in a queue lock one common key, so they could not run in parallel anyway. Updates of {a, b} and {b, c}
+ * share a queue, but an update of {c, d} does not join them: chains of overlapping keys would otherwise put unrelated
+ * updates into one queue. Queues wait for each other only in `KeyLocks`, which cannot deadlock.
  */
 export class UpdateQueues {
   /** A queue exists for as long as any of its updates is waiting or running. */
@@ -154,6 +154,7 @@ export class UpdateQueues {
  */
 function queueNamesOf({ namespace, read, locked, options }: QueuedUpdate): readonly string[] {
   const unlocked = read.filter((key) => !locked.includes(key));
+  // The keys that are exempt from locks and reservations.
   const exempt = [unlocked, options.readOnlyKeys ?? []].map((keys) => keys.toSorted());
   const prefix = namespace.id + JSON.stringify([read.length === 1, exempt]);
   return locked.map((key) => prefix + key);
@@ -178,16 +179,16 @@ function keysToLock(queue: readonly QueuedUpdate[]): ReadonlySet<string> {
  */
 function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly QueuedUpdate[] {
   const batch: QueuedUpdate[] = [];
-  let taken = 0;
+  let dequeuedCount = 0;
   for (const update of queue) {
     const [first] = batch;
     if (batch.length === BATCH_UPDATES_MAX || (first && !fitTogether(first, update))) break;
     if (!update.locked.every((key) => locked.has(key))) break;
-    taken += 1;
+    dequeuedCount += 1;
     if (update.deadline.spentMs > update.deadline.timeoutMs) update.reject(tooManyWaiting());
     else batch.push(update);
   }
-  queue.splice(0, taken);
+  queue.splice(0, dequeuedCount);
   return batch;
 }
 

@@ -4,6 +4,7 @@ import type { KeySpan } from '../../../ports/store.ts';
 /*
  * A listing pages through a key span, in ascending or descending key order. The boundary between two pages is an *edge*. An edge
  * is a position between two keys, represented by the lowest possible key above it, regardless of the listing's direction.
+ * Example: after the key "b", an ascending listing continues at the edge "b\0", and a descending one at the edge "b".
  */
 
 export function firstEdge({ from, to }: KeySpan, isReverse: boolean): RecordKey {

@@ -57,6 +57,7 @@ export class ListedItems {
     this.#tokens = tokens;
   }
 
+  /** Yields one item per key, by merging the rows that its replicas returned. */
   *merged(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
     for (const [key, rowsByReplica] of rows)
       yield [key, this.#itemOf(progress, key, this.#combined(key, rowsByReplica))];
@@ -82,7 +83,7 @@ export class ListedItems {
   /**
    * Finds the keys of a listing that need no further read, because the rows from a majority of their
    * replicas prove their current value. Returns one entry per key: that value, or `undefined` if the key
-   * needs a separate read. Returns no list if merging the rows is enough.
+   * needs a separate read. Returns `undefined` instead of a list if merging the rows is enough for all keys.
    */
   proofsOf({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
     if (isStrong) return rows.map(([key, rowsByReplica]) => this.#proofOf(namespace, key, rowsByReplica));
@@ -98,6 +99,7 @@ export class ListedItems {
     const needsRead = rows.map(
       ([key, rowsByReplica]) =>
         !isEnough(catalog.quorum(catalog.replicasIn(namespace, key)), rowsByReplica) &&
+        // `unseenFromMs` is 0 only for a tombstone.
         [...rowsByReplica.values()].some((row) => unseenFromMs(row) !== 0),
     );
     if (!needsRead.includes(true)) return undefined;
@@ -118,17 +120,17 @@ export class ListedItems {
   ): AsyncGenerator<readonly [RecordKey, ListedItem]> {
     const unproven = rows.flatMap(([key], at) => (proofs[at] ? [] : [key]));
     let batch: readonly PromiseSettledResult<ListedItem>[] = [];
-    let read = 0;
+    let readCount = 0;
     for (const [at, [key]] of rows.entries()) {
       const proof = proofs[at];
       if (proof) {
         yield [key, this.#itemOf(progress, key, proof.record ?? EMPTY_RECORD)];
         continue;
       }
-      if (read % CONCURRENT_READS === 0)
-        batch = await this.#read(progress, unproven.slice(read, read + CONCURRENT_READS));
-      const outcome = batch[read % CONCURRENT_READS] as PromiseSettledResult<ListedItem>;
-      read += 1;
+      if (readCount % CONCURRENT_READS === 0)
+        batch = await this.#read(progress, unproven.slice(readCount, readCount + CONCURRENT_READS));
+      const outcome = batch[readCount % CONCURRENT_READS] as PromiseSettledResult<ListedItem>;
+      readCount += 1;
       if (outcome.status === 'rejected') throw outcome.reason;
       yield [key, outcome.value];
     }
@@ -138,9 +140,9 @@ export class ListedItems {
   async decompressed(items: readonly ListItem[], onDecompress?: (bytes: number) => void): Promise<readonly ListItem[]> {
     const all = items.flatMap(({ values }) => values);
     if (all.every(({ plainBytes }) => plainBytes === undefined)) return items;
-    const plain = await this.#context.valueCompressor.decompress(all, onDecompress);
+    const decompressedValues = await this.#context.valueCompressor.decompress(all, onDecompress);
     let next = 0;
-    return items.map((item) => ({ ...item, values: item.values.map(() => plain[next++] as SeenValue) }));
+    return items.map((item) => ({ ...item, values: item.values.map(() => decompressedValues[next++] as SeenValue) }));
   }
 
   #itemOf(
@@ -151,7 +153,7 @@ export class ListedItems {
     const viewOptions = viewOptionsOf(this.#context, namespace, record);
     // Keep a strong key's vector out of the session token: it holds the key's version number, whereas a token holds sequences of stores.
     // The token gains only the writes that the value's writer had seen.
-    const read = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
+    const recordForSession = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
       // A listing without bodies needs no read permission, so its contexts must omit the totals of counter fields.
       // That is unnecessary in a listing without conflicts, whose contexts never leave the node.
@@ -161,7 +163,7 @@ export class ListedItems {
         ? seenValues(this.#context, this.#tokens, key, record, viewOptions)
         : winnerWithoutBody(this.#context, record, viewOptions),
       changeBytes: record.changes?.bytes ?? 0,
-      seen: tokenAfterRead(EMPTY_VECTOR, read),
+      seen: tokenAfterRead(EMPTY_VECTOR, recordForSession),
     };
   }
 
@@ -169,10 +171,10 @@ export class ListedItems {
     const replicas = this.#context.catalog.replicasIn(namespace, key);
     const isReplica = (store: StoreName): boolean => replicas.some((replica) => replica.store === store);
     // Count only the key's current replicas. Other stores may still hold copies from an earlier layout.
-    const ofReplicas = [...rowsByReplica.keys()].every(isReplica)
+    const currentReplicaRows = [...rowsByReplica.keys()].every(isReplica)
       ? rowsByReplica
       : new Map([...rowsByReplica].filter(([store]) => isReplica(store)));
-    return provenBy(ofReplicas, this.#context.catalog.quorum(replicas));
+    return provenBy(currentReplicaRows, this.#context.catalog.quorum(replicas));
   }
 
   async #read(
@@ -216,8 +218,8 @@ function combined(rows: Iterable<Uint8Array>): VersionedRecord {
       record = mergeRecords(record, decodeRecord(bytes)).record;
       continue;
     }
-    const found = decodeStored(bytes) ?? EMPTY_RECORD;
-    if (!record || versionOf(record) < versionOf(found)) record = found;
+    const registerRecord = decodeStored(bytes) ?? EMPTY_RECORD;
+    if (!record || versionOf(record) < versionOf(registerRecord)) record = registerRecord;
   }
   return record ?? EMPTY_RECORD;
 }

@@ -22,8 +22,9 @@ export interface ListedKeys {
 }
 
 /**
- * Store ranks that are worse than any health grade. A store that is still being bootstrapped is the
- * last resort, because it lacks some keys.
+ * Stores are chosen by rank, lowest first. A serving store's rank is its health grade: `WELL`, `SLOW` or `VERY_SLOW`.
+ * These two ranks are worse. A store that is still being bootstrapped is the last resort, because it lacks some keys.
+ * A store of rank `Infinity` is never asked.
  */
 const NOT_SERVING = VERY_SLOW + 1;
 const INCOMPLETE = VERY_SLOW + 2;
@@ -57,6 +58,7 @@ export function storesToAsk(
   const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
   const preferences = {
     rankOf: rankIn,
+    // If this node's own links are slow, every peer looks slow, so slower stores are tolerated.
     worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
     distanceOf: (region: RegionName) => (region === self.region ? -1 : (distances.get(region) as number)),
   };

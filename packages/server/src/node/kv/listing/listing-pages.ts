@@ -26,14 +26,16 @@ type Dependencies = ClusterView &
 
 export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly isReverse: boolean;
+  /** The client's session token. */
   readonly token: SessionToken;
   readonly options: RunningRequest;
   /** Whether stores may omit deleted and expired keys. */
   readonly isWithoutDeleted: boolean;
+  /** The calls to other nodes so far, which the response reports. */
   readonly hops: Hop[];
   /** The stores that have failed during this listing. Reading a page adds to the set. */
   readonly failed: Set<StoreName>;
-  /** The stores that were queried only because a lagging store named them in a referral. */
+  /** The stores that were queried only because a lagging store named them as having writes that it missed. */
   readonly referred: Referred;
   /** The 1-based number of this round of messages within the listing. */
   readonly round: number;
@@ -50,6 +52,7 @@ export interface MergedPages {
   readonly rounds: number;
   /** The stores that failed before enough others had responded. */
   readonly failed: readonly StoreName[];
+  /** How far the rows may lag behind the latest writes. `null` if that is unknown. */
   readonly stalenessMs: number | null;
   /**
    * The writes in the deleted and expired records that were omitted from `rows`. They go into the client's
@@ -84,11 +87,11 @@ export class ListingPages {
    * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE, SESSION_NOT_COVERED
    */
   async read(stores: readonly StoreName[], request: ListingPageRequest): Promise<MergedPages> {
-    const { pages: first, failed } = await this.#pagesOf(stores, request);
-    const firstRounds = [...first.keys()].some((store) => store !== this.#context.self.store) ? 1 : 0;
-    const hasReferrals = [...first.values()].some(({ referrals }) => referrals?.length);
-    const referred = hasReferrals ? await this.#referredBy(first, request, request.round + firstRounds) : NO_PAGES;
-    const pages = referred.size === 0 ? first : new Map([...first, ...referred]);
+    const { pages: firstPages, failed } = await this.#pagesOf(stores, request);
+    const firstRounds = [...firstPages.keys()].some((store) => store !== this.#context.self.store) ? 1 : 0;
+    const hasReferrals = [...firstPages.values()].some(({ referrals }) => referrals?.length);
+    const referred = hasReferrals ? await this.#referredBy(firstPages, request, request.round + firstRounds) : NO_PAGES;
+    const pages = referred.size === 0 ? firstPages : new Map([...firstPages, ...referred]);
     const { isReverse } = request;
     const compare = keyOrder(isReverse);
     const [until] = [...pages.values()].flatMap((page) => page.until ?? []).sort(compare);
@@ -104,14 +107,16 @@ export class ListingPages {
     const { rows, seen } = this.#withoutDead(byKey);
     if (pages.size > 1) rows.sort(([a], [b]) => compare(a, b));
     // Only the first pages count toward staleness: referred pages can only make the merged page fresher.
-    const known = [...first.values()].map(({ stalenessMs }) => stalenessMs).filter((behindMs) => behindMs !== null);
+    const knownStalenessesMs = [...firstPages.values()]
+      .map(({ stalenessMs }) => stalenessMs)
+      .filter((behindMs) => behindMs !== null);
     return {
       rows,
       until,
       answered: [...pages.keys()],
       rounds: firstRounds + (referred.size === 0 ? 0 : 1),
       failed,
-      stalenessMs: known.length < first.size ? null : Math.max(0, ...known),
+      stalenessMs: knownStalenessesMs.length < firstPages.size ? null : Math.max(0, ...knownStalenessesMs),
       seen: [...pages.values()].reduce<SessionToken>((joined, page) => join(joined, page.seen), seen),
     };
   }
@@ -119,9 +124,9 @@ export class ListingPages {
   #referredBy(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
     const { options, referred } = request;
     // The first pages already cover the session token.
-    const further = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
+    const referredRequest = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
     return referredPages(this.#context, pages, referred, options.deadline, (peer, deadline) =>
-      this.#scanPeer(peer, further, deadline.leftMs),
+      this.#scanPeer(peer, referredRequest, deadline.leftMs),
     );
   }
 
@@ -183,7 +188,7 @@ export class ListingPages {
       throw new MeridianError('REPLICA_UNAVAILABLE', 'A store of the layout has no node. Check the layout.', { store });
     const page = await (peer
       ? this.#scanPeer(peer, request)
-      : storeWithin(this.#context, this.#ownTimeoutMs(request), this.#scanOwn(request)));
+      : storeWithin(this.#context, this.#localTimeoutMs(request), this.#scanLocal(request)));
     if (level === 'quorum' && !page.isCounted)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
@@ -197,7 +202,7 @@ export class ListingPages {
    * How long a listing waits for a page from this node's own store. The wait is cut short if the store is a shared database and other
    * stores can serve the listing instead.
    */
-  #ownTimeoutMs(request: ListingPageRequest): number {
+  #localTimeoutMs(request: ListingPageRequest): number {
     const { options, failed } = request;
     const { store, self } = this.#context;
     const { leftMs } = options.deadline;
@@ -210,16 +215,16 @@ export class ListingPages {
     return Math.min(STORE_TIMEOUT_MS, leftMs / 2);
   }
 
-  #scanOwn(request: ListingPageRequest): Promise<ListingPage> {
+  #scanLocal(request: ListingPageRequest): Promise<ListingPage> {
     const { token, options, isWithoutDeleted } = request;
     const { level, deadline } = options;
     const sessionToCover = level === 'session' ? token : undefined;
     // This store's page counts toward a quorum as soon as it is bootstrapped. `status.isCounted` would also require
     // contact with a peer, but a key's only replica must be able to respond without any peer.
-    const counts = () => this.#context.bootstrap.isBootstrapped();
+    const countsInQuorum = () => this.#context.bootstrap.isBootstrapped();
     const kind = isWithoutDeleted ? 'without deleted' : 'all';
     const read = (rows: PageKind) =>
-      this.#local.scan(request, sessionToCover, level === 'quorum', counts, deadline, rows);
+      this.#local.scan(request, sessionToCover, level === 'quorum', countsInQuorum, deadline, rows);
     return level === 'quorum' ? read(kind) : this.#local.withReferrals(request, kind, read);
   }
 
@@ -242,9 +247,9 @@ export class ListingPages {
     ];
     try {
       const response = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
-      const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []], referrals = []] = response;
+      const [, rows, isComplete, isCounted, behindMs, [scannedUpTo, seen] = [null, []], referrals = []] = response;
       const last = rows.at(-1)?.[ROW_FIELD.key];
-      const until = isComplete ? undefined : (covered ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
+      const until = isComplete ? undefined : (scannedUpTo ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);
       hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });

@@ -28,13 +28,15 @@ export interface ListingProgress {
   readonly items: ListItem[];
   /** The messages to other nodes so far, which the response reports. */
   readonly hops: Hop[];
+  /** The stores that have failed during this listing. */
   readonly failed: Set<StoreName>;
   /** The stores that were queried only because a lagging store named them as having the writes that it has missed. */
   readonly referred: Referred;
+  /** The stores that have returned a page. */
   readonly answered: Set<StoreName>;
   /**
-   * Whether stores may omit the tombstones of a strong namespace from their pages.
-   * `replication/quorums/listing-proof.ts` explains why that is safe.
+   * Whether stores may omit the tombstones of a strong namespace from their pages. That is safe because a replica omits
+   * only a tombstone that Paxos has chosen (`replication/quorums/listing-proof.ts`).
    */
   isWithoutDeleted: boolean;
   /** The position at which the next page starts. */
@@ -44,6 +46,7 @@ export interface ListingProgress {
   rounds: number;
   /** The session token for the result: the client's token, plus the writes in the records of all keys listed so far. */
   seen: SessionToken;
+  /** How far the pages read so far may lag behind the latest writes. `null` if that is unknown. */
   stalenessMs: number | null;
 }
 
@@ -51,7 +54,10 @@ export function isFull({ items, limit, bytes }: ListingProgress): boolean {
   return items.length >= limit || bytes >= LIST_BYTES_MAX;
 }
 
-/** Whether a key with these values belongs in the result. */
+/**
+ * Whether a key with these values belongs in the result. A key has a conflict if it has several values, or if a delete
+ * or field removal was `overruled` by a concurrent write.
+ */
 export function isWanted({ isOnlyConflicts }: ListingProgress, values: readonly SeenValue[]): boolean {
   return isOnlyConflicts ? values.length > 1 || values[0]?.overruled !== undefined : values.length > 0;
 }

@@ -78,11 +78,12 @@ type Dependencies = Clocks &
  */
 const ROWS_GROWTH = 4;
 /**
- * The work done between two yields to the event loop. Applying this many bytes of partial updates (changes) to their
+ * The work done between two yields to the event loop. Applying this many bytes of CRDT entries (changes) to their
  * objects takes a few milliseconds. Each item itself counts as `ITEM_BYTES`.
  */
 const CHANGE_BYTES_PER_SLICE = 64 * 1024;
 const ITEM_BYTES = 2048;
+/** How many keys a listing from a majority checks between two yields. */
 const PROOFS_PER_SLICE = CHANGE_BYTES_PER_SLICE / ITEM_BYTES;
 const ROWS_MAX = 4_096;
 /**
@@ -133,19 +134,19 @@ export class Listing implements ListingService {
    * If the listing times out or too few replicas remain after the first keys, the result has the keys
    * read so far, and a cursor for the rest.
    */
-  async list(namespaceName: string, range: KeyRange, asked: RequestOptions): Promise<ListResult> {
-    const namespace = await this.#namespaces.find(namespaceName, asked);
-    if (namespace.mode !== 'strong') rejectBoundOnMajority(asked);
+  async list(namespaceName: string, range: KeyRange, clientOptions: RequestOptions): Promise<ListResult> {
+    const namespace = await this.#namespaces.find(namespaceName, clientOptions);
+    if (namespace.mode !== 'strong') rejectBoundOnMajority(clientOptions);
     // In a strong namespace, a listing with a staleness bound is served at level `strong`. One store alone could not
     // guarantee the bound, because it cannot know which writes in the range it has missed.
-    const isBounded = namespace.mode === 'strong' && asked.maxStalenessMs !== undefined;
-    const level = isBounded ? 'strong' : levelIn(namespace, asked);
+    const isBounded = namespace.mode === 'strong' && clientOptions.maxStalenessMs !== undefined;
+    const level = isBounded ? 'strong' : levelIn(namespace, clientOptions);
     const isStrong = level === 'strong';
     if (namespace.mode === 'strong' && (isStrong || level === 'quorum'))
       this.#context.losses.rejectIfNamespaceLost(namespace.id);
-    const options = begin(this.#context.clock, { ...asked, level: isStrong ? 'quorum' : level });
-    const purpose = cursorPurpose(namespace, range);
-    const progress = this.#begin(namespace, range, purpose, options, isStrong);
+    const options = begin(this.#context.clock, { ...clientOptions, level: isStrong ? 'quorum' : level });
+    const cursorScope = cursorPurpose(namespace, range);
+    const progress = this.#begin(namespace, range, cursorScope, options, isStrong);
     let outcome = 'ok';
     try {
       let stores: readonly StoreName[] = [];
@@ -155,11 +156,11 @@ export class Listing implements ListingService {
       });
       ensureMayRead(this.#context);
       const { items, isComplete, edge, seen } = progress;
-      const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8BytesOf(plainKeyOf(edge))) };
+      const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(cursorScope, utf8BytesOf(plainKeyOf(edge))) };
       const receipt = { ...this.#receiptOf(progress, new Set([...stores, ...progress.referred.keys()]).size), level };
-      if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
+      if (!isFreshEnough(receipt.stalenessMs, clientOptions)) throw tooStale(receipt.stalenessMs, clientOptions);
       return {
-        items: await this.#items.decompressed(items, asked.onDecompress),
+        items: await this.#items.decompressed(items, clientOptions.onDecompress),
         ...cursor,
         session: this.#tokens.session(seen),
         receipt,
@@ -178,6 +179,7 @@ export class Listing implements ListingService {
     }
   }
 
+  /** Lists one page of a range, and deletes its keys. Only an item of a strong namespace has a `version`. */
   async deletePage(namespace: string, range: KeyRange, options: RequestOptions): Promise<DeletedPage> {
     const page = await this.list(namespace, { ...range, withBodies: false, withConflicts: false }, options);
     // In a strong namespace, a delete with a context is rejected if the key has changed, so a hot counter would
@@ -191,23 +193,23 @@ export class Listing implements ListingService {
           return this.#keyValues.delete(namespace, key, undefined, options);
         });
     const results = await Promise.allSettled(page.items.map(deleteListed));
-    const done = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
-    const session = this.#tokens.joinSessions([page, ...done.map(({ head }) => head)]);
+    const deleteResults = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    const session = this.#tokens.joinSessions([page, ...deleteResults.map(({ head }) => head)]);
     const failure: unknown = results.find((result) => result.status === 'rejected')?.reason;
-    return { deleted: done.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
+    return { deleted: deleteResults.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
   }
 
   #begin(
     namespace: Namespace,
     range: KeyRange,
-    purpose: string,
+    cursorScope: string,
     options: RunningRequest,
     isStrong: boolean,
   ): ListingProgress {
     const token = this.#tokens.openSession(options.session);
     const { isReverse = false } = range;
     const span = spanOf(namespace, range);
-    const start = this.#edgeIn(range.cursor, namespace, purpose) ?? firstEdge(span, isReverse);
+    const start = this.#positionInCursor(range.cursor, namespace, cursorScope) ?? firstEdge(span, isReverse);
     const rest = restOf(span, start, isReverse);
     return {
       namespace,
@@ -238,9 +240,9 @@ export class Listing implements ListingService {
   }
 
   /** Verifies a client's cursor, and returns the position at which its previous page ended. */
-  #edgeIn(cursor: string | undefined, namespace: Namespace, purpose: string): RecordKey | undefined {
+  #positionInCursor(cursor: string | undefined, namespace: Namespace, cursorScope: string): RecordKey | undefined {
     if (cursor === undefined) return undefined;
-    const payload = this.#context.seal.open(purpose, cursor);
+    const payload = this.#context.seal.open(cursorScope, cursor);
     if (!payload)
       throw new MeridianError(
         'INVALID_CURSOR',
@@ -266,9 +268,9 @@ export class Listing implements ListingService {
     };
   }
 
-  async #run(progress: ListingProgress, asked: readonly StoreName[]): Promise<void> {
+  async #run(progress: ListingProgress, initialStores: readonly StoreName[]): Promise<void> {
     const { clock } = this.#context;
-    let stores = asked;
+    let stores = initialStores;
     let rowsMax = Math.min(progress.limit, this.#rowsMax(stores));
     const searched = { rows: 0, bytes: 0 };
     while (!progress.isComplete && !isFull(progress)) {
@@ -285,9 +287,9 @@ export class Listing implements ListingService {
         }
       } catch (error) {
         if (!(error instanceof MeridianError)) throw error;
-        const others = this.#otherStores(progress);
-        if (others) {
-          stores = others;
+        const replacementStores = this.#otherStores(progress);
+        if (replacementStores) {
+          stores = replacementStores;
           continue;
         }
         if (progress.edge === progress.start) throw error;
@@ -322,24 +324,24 @@ export class Listing implements ListingService {
     if (stalenessMs === null) progress.stalenessMs = null;
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
     progress.seen = join(progress.seen, pages.seen);
-    let taken = 0;
-    const isLong = progress.isStrong && rows.length > PROOFS_PER_SLICE;
-    const proofs = isLong ? await this.#proofsWithPauses(progress, rows) : this.#items.proofsOf(progress, rows);
+    let rowsConsumed = 0;
+    const needsPauses = progress.isStrong && rows.length > PROOFS_PER_SLICE;
+    const proofs = needsPauses ? await this.#proofsWithPauses(progress, rows) : this.#items.proofsOf(progress, rows);
     if (proofs) {
       if (progress.isWithoutDeleted && shouldRereadWithTombstones(pages, proofs)) {
         progress.isWithoutDeleted = false;
         return;
       }
       for await (const [key, item] of this.#items.provenOrRead(progress, rows, proofs)) {
-        taken += 1;
+        rowsConsumed += 1;
         if (add(progress, key, item)) break;
-        if (taken % PROOFS_PER_SLICE === 0) await yieldToOthers(this.#context.clock);
+        if (rowsConsumed % PROOFS_PER_SLICE === 0) await yieldToOthers(this.#context.clock);
       }
     } else {
       // This loop yields only occasionally, because an `await` per item would cost more than the rest of the work.
       let changeBytes = 0;
       for (const [key, item] of this.#items.merged(progress, rows)) {
-        taken += 1;
+        rowsConsumed += 1;
         if (add(progress, key, item)) break;
         changeBytes += ITEM_BYTES + item.changeBytes;
         if (changeBytes < CHANGE_BYTES_PER_SLICE) continue;
@@ -347,7 +349,7 @@ export class Listing implements ListingService {
         await yieldToOthers(this.#context.clock);
       }
     }
-    if (taken < rows.length) return;
+    if (rowsConsumed < rows.length) return;
     progress.isComplete = until === undefined;
     if (until !== undefined) progress.edge = until;
   }
@@ -367,28 +369,38 @@ export class Listing implements ListingService {
    */
   async onCall(request: Request, call: ScanCall, deadline: Deadline) {
     const isWithoutDeleted = extraOf(request, EXTRA.listing, leavesOutDeleted);
-    const [, from, to, rowsMax, bytesMax, cover, isFingerprints] = call;
+    const [, from, to, rowsMax, bytesMax, sessionToCover, isFingerprints] = call;
     const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
-    const page = await this.#pageFor(request, { from, to, rowsMax, bytesMax }, cover, kind, deadline);
-    const sent: RowEntries = isFingerprints
+    const page = await this.#pageFor(request, { from, to, rowsMax, bytesMax }, sessionToCover, kind, deadline);
+    const rowsToSend: RowEntries = isFingerprints
       ? page.rows.map(([key, bytes]) => [key, fingerprintOf(bytes, this.#context.hashes)] as const)
       : page.rows;
-    return this.#resultOf(page, sent, isWithoutDeleted !== undefined);
+    return this.#resultOf(page, rowsToSend, isWithoutDeleted !== undefined);
   }
 
   /** Handles a peer's request for a page in reverse order, from the end of a range. */
   async onBackCall(request: Request, call: ScanBackCall, deadline: Deadline) {
-    const [, from, to, rowsMax, bytesMax, cover, isWithoutDeleted] = call;
+    const [, from, to, rowsMax, bytesMax, sessionToCover, isWithoutDeleted] = call;
     const range = { from, to, rowsMax, bytesMax, isReverse: true };
-    const page = await this.#pageFor(request, range, cover, isWithoutDeleted ? 'without deleted' : 'all', deadline);
+    const page = await this.#pageFor(
+      request,
+      range,
+      sessionToCover,
+      isWithoutDeleted ? 'without deleted' : 'all',
+      deadline,
+    );
     return this.#resultOf(page, page.rows, true);
   }
 
-  #pageFor(request: Request, ...[range, cover, kind, deadline]: Parameters<LocalPages['pageFor']>) {
-    const read = (rows: PageKind) => this.#local.pageFor(range, cover, rows, deadline);
+  #pageFor(request: Request, ...[range, sessionToCover, kind, deadline]: Parameters<LocalPages['pageFor']>) {
+    const read = (rows: PageKind) => this.#local.pageFor(range, sessionToCover, rows, deadline);
     return extraOf(request, EXTRA.takesReferrals, flag) ? this.#local.withReferrals(range, kind, read) : read(kind);
   }
 
+  /**
+   * Builds the response to a peer. Its *coverage* is the position up to which the store was scanned, and the writes in
+   * the omitted tombstones. `referrals` names the stores that have writes that this store has missed.
+   */
   #resultOf(
     { until, seen, isCounted, stalenessMs, referrals }: ListingPage,
     rows: RowEntries,
@@ -427,17 +439,17 @@ function add(progress: ListingProgress, key: RecordKey, { context, version, valu
   progress.edge = edgeBeyond(key, progress.isReverse);
   progress.seen = join(progress.seen, seen);
   if (!isWanted(progress, values)) return false;
-  const kept = progress.withBodies ? values : values.map(withoutBody);
-  for (const value of kept) progress.bytes += value.plainBytes ?? value.body.length;
-  if (kept[0]?.overruled) progress.bytes += JSON.stringify(kept[0].overruled).length;
+  const returnedValues = progress.withBodies ? values : values.map(withoutBody);
+  for (const value of returnedValues) progress.bytes += value.plainBytes ?? value.body.length;
+  if (returnedValues[0]?.overruled) progress.bytes += JSON.stringify(returnedValues[0].overruled).length;
   const bytes = values[0]?.plainBytes ?? values[0]?.body.length;
-  progress.items.push({ key: plainKeyOf(key), context, version, values: kept, bytes });
+  progress.items.push({ key: plainKeyOf(key), context, version, values: returnedValues, bytes });
   return isFull(progress);
 }
 
 function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): KeySpan {
-  const ofPrefix = endOfPrefix(prefix);
-  const ends = [end, ofPrefix].filter((one) => one !== undefined).sort(compareKeys);
+  const prefixEnd = endOfPrefix(prefix);
+  const ends = [end, prefixEnd].filter((one) => one !== undefined).sort(compareKeys);
   return {
     from: recordKey(id, compareKeys(start, prefix) > 0 ? start : prefix),
     to: ends[0] === undefined ? endOfNamespace(id) : recordKey(id, ends[0]),

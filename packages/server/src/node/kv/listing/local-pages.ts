@@ -59,6 +59,7 @@ export interface ListingPage {
   readonly seen: SessionToken;
   /** Whether the store that read this page may be counted toward a quorum. A store that is still being bootstrapped may not. */
   readonly isCounted: boolean;
+  /** How far the rows may lag behind the latest writes. `null` if that is unknown. */
   readonly stalenessMs: number | null;
   /**
    * The stores whose pages must be merged with this page, because this page's store has not yet received
@@ -148,7 +149,8 @@ export class LocalPages {
 
   async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {
     const { store, catalog, clusterClock } = this.#context;
-    // After a layout change, this store may have old copies of keys that it does not serve.
+    // After a layout change, this store may still have rows of keys that it does not serve. At epoch 0, no layout has
+    // been agreed yet, so none has changed.
     const isVisible = (key: RecordKey) =>
       kind === 'for comparison' ||
       (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
@@ -156,8 +158,8 @@ export class LocalPages {
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);
       const last = rows.at(-1);
-      const next = kind === 'all' ? edgeAfter : edgeBeyond;
-      const until = isComplete || !last ? undefined : next(last.key, range.isReverse ?? false);
+      const positionAfter = kind === 'all' ? edgeAfter : edgeBeyond;
+      const until = isComplete || !last ? undefined : positionAfter(last.key, range.isReverse ?? false);
       return { rows: rows.filter(({ key }) => isVisible(key)).map(toListedRow), until, seen: EMPTY_VECTOR };
     }
     const seen = new Map<StoreId, Sequence>();
@@ -175,10 +177,10 @@ export class LocalPages {
 
   async #waitFor(sessionToCover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
     const { appliedSequences } = this.#context;
-    const matters = this.#writersOf(span);
-    const session = { token: sessionToCover, matters };
+    const isRelevantWriter = this.#writersOf(span);
+    const session = { token: sessionToCover, matters: isRelevantWriter };
     const isCovered = await appliedSequences.wait(
-      () => appliedSequences.isListingCovered(sessionToCover, matters),
+      () => appliedSequences.isListingCovered(sessionToCover, isRelevantWriter),
       deadlineOfCall(this.#context, session, deadline).leftMs,
     );
     if (!isCovered) throw sessionNotCovered(this.#context, session);
@@ -210,20 +212,20 @@ export class LocalPages {
     kind: PageKind,
     deadline: Deadline,
   ): Promise<ListingPage> {
-    const known = this.#context.catalog.byId(namespaceIdOf(range.from));
-    const isFingerprints = kind === 'for comparison';
+    const namespace = this.#context.catalog.byId(namespaceIdOf(range.from));
+    const isForComparison = kind === 'for comparison';
     // The peer does not know yet that the namespace was dropped. Its remaining rows must not be read.
-    if (known === 'dropped' && !isFingerprints) return Promise.reject(wasDropped());
-    const isEventual = known !== undefined && known !== 'dropped' && known.mode === 'eventual';
-    const limited = {
+    if (namespace === 'dropped' && !isForComparison) return Promise.reject(wasDropped());
+    const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
+    const cappedRange = {
       ...range,
       rowsMax: Math.min(Math.max(1, range.rowsMax), CALL_ROWS_MAX),
       bytesMax: Math.min(Math.max(1, range.bytesMax), LIST_BYTES_MAX),
     };
-    const mustBeCurrent = !isEventual && !isFingerprints;
+    const mustBeCurrent = !isEventual && !isForComparison;
     const countsInQuorum = () => this.#context.status.isCounted;
     const token = sessionToCover ? vectorOf(sessionToCover) : undefined;
-    return this.scan(limited, token, mustBeCurrent, countsInQuorum, deadline, kind);
+    return this.scan(cappedRange, token, mustBeCurrent, countsInQuorum, deadline, kind);
   }
 }
 

@@ -34,22 +34,22 @@ export async function referredPages(
   const { peers } = context;
   const referredStores = new Set([...pages.values()].flatMap(({ referrals = [] }) => referrals));
   const stores = [...referredStores].filter((store) => !pages.has(store) && referred.get(store) !== 'failed');
-  const share = deadline.share(1 / 2, TIMEOUT_MS);
+  const sharedDeadline = deadline.share(1 / 2, TIMEOUT_MS);
   const read = async (store: StoreName): Promise<ListingPage | undefined> => {
     await untilConnected(context, [store], 1);
     const peer = peers.ofStore(store);
-    if (!peer?.isBootstrapped || peers.gradeOf(peer) === AWAY || share.isOver) return undefined;
+    if (!peer?.isBootstrapped || peers.gradeOf(peer) === AWAY || sharedDeadline.isOver) return undefined;
     referred.set(store, 'asked');
-    return scan(peer, share);
+    return scan(peer, sharedDeadline);
   };
-  const found = new Map<StoreName, ListingPage>();
+  const fetchedPages = new Map<StoreName, ListingPage>();
   await Promise.all(
     stores.map(async (store) => {
-      const page = await share.race(read(store), storeTooSlow).catch(() => undefined);
+      const page = await sharedDeadline.race(read(store), storeTooSlow).catch(() => undefined);
       // A corrupt row would fail the listing if no other store has its key.
-      if (page) found.set(store, { ...page, rows: page.rows.filter(([, bytes]) => isReadable(bytes)) });
+      if (page) fetchedPages.set(store, { ...page, rows: page.rows.filter(([, bytes]) => isReadable(bytes)) });
       else if (referred.has(store)) referred.set(store, 'failed');
     }),
   );
-  return found;
+  return fetchedPages;
 }

@@ -9,7 +9,7 @@ import { yieldToOthers } from '../../runtime/timing.ts';
 import { edgeBeyond, restOf } from './direction.ts';
 
 /** The maximum number of rows in one scan. An embedded store reads them in about 1 ms, and other requests can run after each scan. */
-const STEP_ROWS_MAX = 4_096;
+const ROWS_PER_SCAN_MAX = 4_096;
 /** A page ends after this many rows were scanned, even if it is empty. That lets the listing stop when its deadline has passed. */
 const SCANNED_ROWS_MAX = 65_536;
 
@@ -32,10 +32,15 @@ export async function rowsWithout(
   const rows: StoredRow[] = [];
   let bytes = 0;
   let scanned = 0;
-  let rest = span;
+  let remainingSpan = span;
   for (;;) {
-    const step = Math.min(STEP_ROWS_MAX, Math.max(rowsMax, scanned));
-    const page = await store.scan(rest.from, rest.to, { rowsMax: step, bytesMax, isReverse }, isLeftOut);
+    const scanRowsMax = Math.min(ROWS_PER_SCAN_MAX, Math.max(rowsMax, scanned));
+    const page = await store.scan(
+      remainingSpan.from,
+      remainingSpan.to,
+      { rowsMax: scanRowsMax, bytesMax, isReverse },
+      isLeftOut,
+    );
     for (const row of page.rows) {
       // The scan takes `isLeftOut` only as a hint, and may still return such rows. So filter them here too.
       if (isLeftOut(row.key, row.record)) continue;
@@ -45,12 +50,12 @@ export async function rowsWithout(
       const isLast = page.isComplete && row === page.rows.at(-1);
       return { rows, until: isLast ? undefined : edgeBeyond(row.key, isReverse) };
     }
-    const last = page.leftOutUpTo ?? page.rows.at(-1)?.key;
-    if (page.isComplete || last === undefined) return { rows, until: undefined };
-    scanned += step;
-    const edge = edgeAfter(last, isReverse);
+    const lastScannedKey = page.leftOutUpTo ?? page.rows.at(-1)?.key;
+    if (page.isComplete || lastScannedKey === undefined) return { rows, until: undefined };
+    scanned += scanRowsMax;
+    const edge = edgeAfter(lastScannedKey, isReverse);
     if (scanned >= SCANNED_ROWS_MAX) return { rows, until: edge };
-    rest = restOf(rest, edge, isReverse);
+    remainingSpan = restOf(remainingSpan, edge, isReverse);
     await yieldToOthers(clock);
   }
 }
