@@ -29,6 +29,7 @@ interface Stream extends StreamName {
  */
 export class RowShortener {
   readonly #context: ShortenDependencies;
+  /** Each key's last record that was sent in each stream. */
   readonly #sent: StreamBases;
   /** Caches the last delta of each row, because most rows go to several followers. */
   #deltas = new WeakMap<Uint8Array, { readonly earlier: Uint8Array; readonly delta: Uint8Array | undefined }>();
@@ -50,12 +51,17 @@ export class RowShortener {
         this.#sent.forget(key);
         return entry;
       }
-      const change = stream.isBootstrap ? undefined : this.#changeOf(stream, key, row);
-      if (!stream.isBootstrap && (change || row.length >= SMALL_BYTES))
-        this.#sent.keepIfNewer(stream, key, { row, sequence: lastWriteIn(row, store.id), isOnlyAtOrigin: !change });
-      const delta = change ?? (this.#isAtNeighbour(peer, key) ? this.#deltaOn(row, row) : undefined);
+      const directDelta = stream.isBootstrap ? undefined : this.#deltaOnFollowersBase(stream, key, row);
+      if (!stream.isBootstrap && (directDelta || row.length >= SMALL_BYTES))
+        this.#sent.keepIfNewer(stream, key, {
+          row,
+          sequence: lastWriteIn(row, store.id),
+          isOnlyAtOrigin: !directDelta,
+        });
+      const delta = directDelta ?? (this.#isAtNeighbour(peer, key) ? this.#deltaOn(row, row) : undefined);
       if (!delta) return entry;
-      deltas.push([at, !change, lastWriteIn(row, store.id)]);
+      // The row's index in the batch, whether its base is at a neighbour, and this store's last write to the row.
+      deltas.push([at, !directDelta, lastWriteIn(row, store.id)]);
       return [key, delta] as const;
     });
     return deltas.length > 0 ? { rows, deltas } : undefined;
@@ -73,11 +79,12 @@ export class RowShortener {
   }
 
   /** Returns a delta against a base that the follower itself should have, or `undefined` if there is no such delta. */
-  #changeOf(stream: Stream, key: RecordKey, row: Uint8Array): Uint8Array | undefined {
+  #deltaOnFollowersBase(stream: Stream, key: RecordKey, row: Uint8Array): Uint8Array | undefined {
     if (isRegisterBytes(row)) return this.#deltaOn(row, row);
     const { localStore, clusterClock } = this.#context;
     const sent = this.#sent.get(stream, key);
     const replaced = localStore.replaced.baseOf(row);
+    // `isOnlyAtOrigin` means that the record was sent in full, so the follower has not cached it as a base.
     if (!sent || sent.isOnlyAtOrigin) {
       if (replaced || !sent) return this.#deltaOn(replaced, row);
       // The follower has this base only in its store, which may have garbage-collected it if it is deleted or expired.
@@ -92,14 +99,16 @@ export class RowShortener {
     return deltaOfWrite && 2 * deltaOfWrite.length < (delta ?? row).length ? deltaOfWrite : (delta ?? deltaOfWrite);
   }
 
+  /** Whether another store of the follower's region is the key's *gateway*, which receives its rows in full. */
   #isAtNeighbour({ region, storeName }: Peer, key: RecordKey): boolean {
     return (gatewayOf(this.#context, key, region) ?? storeName) !== storeName;
   }
 
+  /** The delta that turns `earlier`, the base row, into `row`. `undefined` if there is no such delta. */
   #deltaOn(earlier: Uint8Array | undefined, row: Uint8Array): Uint8Array | undefined {
     if (!earlier) return undefined;
-    const known = this.#deltas.get(row);
-    if (known?.earlier === earlier) return known.delta;
+    const cachedDelta = this.#deltas.get(row);
+    if (cachedDelta?.earlier === earlier) return cachedDelta.delta;
     const base = baseIn(earlier);
     const delta = base && deltaOf(base, row, this.#context.hashes.bytes);
     // Evict the base's own delta, or each version of a hot key would keep the previous one in memory until the next

@@ -50,11 +50,12 @@ export class StreamBases {
   }
 
   keep({ node, stream }: StreamName, key: RecordKey, base: Base): void {
-    const others = this.#byKey.get(key)?.filter((other) => other.node !== node) ?? [];
-    const same = others.find(({ row }) => row === base.row || sameBytes(row, base.row));
+    const basesOfOtherNodes = this.#byKey.get(key)?.filter((other) => other.node !== node) ?? [];
+    const identicalBase = basesOfOtherNodes.find(({ row }) => row === base.row || sameBytes(row, base.row));
     // Copy a row that is a small view of a large buffer, because the view would keep the entire buffer in memory.
-    const row = same?.row ?? (base.row.buffer.byteLength > 2 * base.row.length ? new Uint8Array(base.row) : base.row);
-    const bases = [...others, { ...base, row, node, stream }];
+    const row =
+      identicalBase?.row ?? (base.row.buffer.byteLength > 2 * base.row.length ? new Uint8Array(base.row) : base.row);
+    const bases = [...basesOfOtherNodes, { ...base, row, node, stream }];
     this.forget(key);
     this.#byKey.put(key, bases);
     this.#bytes += bytesOf(bases);

@@ -20,10 +20,11 @@ export function compareRegions(one: Choice, other: Choice, tolerated: Grade): nu
 }
 
 /**
- * The worst health grade that a request tolerates before it goes to another region, which may lack the latest writes of an
- * eventual key. That does not matter to a request that asks a majority, so it leaves first. But an increment in another
- * region could return the same number twice. So a request that needs the key's decider (the node that runs the key's
- * read-modify-writes in order) stays in its region as long as possible.
+ * The worst health grade that a request tolerates before it goes to another region. Leaving has a cost, because the
+ * other region may lack the latest writes of an eventual key:
+ * - A request that asks a majority is not affected, so it leaves as soon as its region is slow.
+ * - An increment in another region could return the same number twice. So a request that must be ordered with the
+ *   key's read-modify-writes, which one node runs in sequence, stays in its region as long as possible.
  */
 export function gradeToleratedBy({ level, isOrderedWithUpdates, rejectsOverlap }: RequestOptions): Grade {
   if (isOrderedWithUpdates || rejectsOverlap) return VERY_SLOW;

@@ -7,11 +7,11 @@ export function isFreshEnough(stalenessMs: number | null, { maxStalenessMs }: Re
 }
 
 export function tooStale(stalenessMs: number | null, { maxStalenessMs }: RequestOptions): MeridianError {
-  const known =
+  const stalenessText =
     stalenessMs === null ? 'The staleness of the replica is unknown' : `The result could be ${stalenessMs} ms stale`;
   return new MeridianError(
     'TOO_STALE',
-    `${known}, and at most ${maxStalenessMs} ms are allowed. Staleness is measured from the other replicas' last progress reports, which arrive about once per second while all are reachable. Try again later, or raise "max-staleness".`,
+    `${stalenessText}, and at most ${maxStalenessMs} ms are allowed. Staleness is measured from the other replicas' last progress reports, which arrive about once per second while all are reachable. Try again later, or raise "max-staleness".`,
     stalenessMs === null ? {} : { stalenessMs },
   );
 }

@@ -27,10 +27,11 @@ export interface ReadOutcome extends Served {
   readonly record: VersionedRecord | undefined;
   /**
    * The writes that the responding replica had merged before the read. Set only if that replica is bootstrapped and has
-   * no record of the key, which proves that it has deleted the values of those writes. A store that is still
-   * bootstrapping uses this to determine which of its own values are deleted.
+   * no record of the key. A store that is still bootstrapping uses this to determine which of its values are deleted:
+   * if the replica had merged the write of a value, and now has no record, then the value was deleted.
    */
   readonly mergedBefore?: VersionVector | undefined;
+  /** An upper bound on how stale the result is. `null` if unknown. */
   readonly stalenessMs: number | null;
 }
 

@@ -16,7 +16,10 @@ import { replicasByGrade } from './by-grade.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
-/** One node per other live replica, best first. Stores that are being bootstrapped come last, as they may lack the key. */
+/**
+ * One node per other live replica, best first. Stores that are being bootstrapped come last, as they may lack the key.
+ * `tolerated` is the worst health grade at which a nearer region is still preferred to a healthier one.
+ */
 export function liveReplicas(context: Dependencies, key: RecordKey, tolerated: Grade = SLOW): Peer[] {
   const { peers, self } = context;
   const live = replicasByGrade(context, key, tolerated)
@@ -25,6 +28,7 @@ export function liveReplicas(context: Dependencies, key: RecordKey, tolerated: G
   return sortFew(live, (a, b) => Number(b.isBootstrapped) - Number(a.isBootstrapped));
 }
 
+/** Describes a call to `peer` that has just finished, for the list of calls (*hops*) that the client is shown. */
 export function hopTo(context: Dependencies, peer: Peer, startedAtMs: number): Hop {
   const ms = roundMs(context.clock.monotonicMs() - startedAtMs);
   return { node: peer.node, region: peer.region, round: 1, atMs: 0, ms };

@@ -51,8 +51,8 @@ export function readNearest(context: Dependencies, read: ReplicaRead): Promise<R
 export async function readBootstrapped(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome | undefined> {
   // Check before the wait whether a corrupt file may have held this key. The key may be recovered during
   // the wait, but the caller's local read would still have missed it.
-  const isLost = context.lostKeys.has(read.key);
-  const withoutResponse = () => (isLost ? Promise.reject(lostToCorruption()) : undefined);
+  const mayBeLostToCorruption = context.lostKeys.has(read.key);
+  const withoutResponse = () => (mayBeLostToCorruption ? Promise.reject(lostToCorruption()) : undefined);
   const bootstrapped = liveReplicas(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
   if (bootstrapped.length === 0) return withoutResponse();
   const attempts = bootstrapped.map((peer) => attemptAt(context, peer, read));
@@ -69,39 +69,39 @@ export function readElsewhereIfCorrupt(context: Dependencies, read: ReplicaRead,
 }
 
 /**
- * Waits for `here`, a read of this node's store. If that store is a shared database and is slow or down, other
- * replicas are asked as well. `toResult` converts a replica's response to the type of `here`.
+ * Waits for `localRead`, a read of this node's store. If that store is a shared database and is slow or down, other
+ * replicas are asked as well. `toResult` converts a replica's response to the type of `localRead`.
  */
 export async function readLocalFirst<Result>(
   context: Dependencies,
   read: ReplicaRead,
-  here: Promise<Result>,
+  localRead: Promise<Result>,
   toResult: (found: ReadOutcome) => Result,
 ): Promise<Result> {
-  if (!context.store.shared) return here;
+  if (!context.store.shared) return localRead;
   const { deadline } = read.request;
   try {
-    return await deadline.share(1 / 2, STORE_HEDGE_DELAY_MS).race(here, storeTooSlow);
+    return await deadline.share(1 / 2, STORE_HEDGE_DELAY_MS).race(localRead, storeTooSlow);
   } catch {
     const others = attemptsAtOthers(context, read).map(({ hedgeDelayMs, run }) => ({
       hedgeDelayMs,
       run: () => run().then(toResult),
     }));
-    return hedged(context, [{ hedgeDelayMs: 0, run: () => here }, ...others], deadline, storeTooSlow);
+    return hedged(context, [{ hedgeDelayMs: 0, run: () => localRead }, ...others], deadline, storeTooSlow);
   }
 }
 
 /**
  * Runs hedged attempts until the deadline, and resolves with the first success.
- * @throws the last rejection from a replica, the error from `late`, or REPLICA_UNAVAILABLE
+ * @throws the last rejection from a replica, the error from `timeoutError`, or REPLICA_UNAVAILABLE
  */
 export function hedged<Result>(
   { clock }: Dependencies,
   attempts: readonly HedgedAttempt<Result>[],
   deadline: Deadline,
-  late: () => Error,
+  timeoutError: () => Error,
 ): Promise<Result> {
-  return deadline.race(firstSuccess(clock, attempts), late).catch((error: unknown) => {
+  return deadline.race(firstSuccess(clock, attempts), timeoutError).catch((error: unknown) => {
     throw error instanceof MeridianError ? error : noneInTime();
   });
 }
@@ -118,14 +118,14 @@ export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead):
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
   const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? claimsOf(peer) : undefined;
-  const [bytes, store, isCounted, stalenessMs] = await readFromPeer(context, peer, key, token, request);
+  const [bytes, store, countsInQuorums, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);
   return {
     record: bytes ? decodeStored(bytes) : undefined,
-    // A missing record proves that the peer deleted the writes that its claims covered. That holds only if its store
-    // counts in quorums, still has the same id, and is not known to have lost rows.
+    // If the peer had merged a write (its claims covered it) and now has no record, the value was deleted. That holds
+    // only if the peer's store counts in quorums, still has the same id, and is not known to have lost rows.
     mergedBefore:
-      !bytes && isCounted && claimsBeforeRead?.id === store && !context.incompleteStores.has(store)
+      !bytes && countsInQuorums && claimsBeforeRead?.id === store && !context.incompleteStores.has(store)
         ? claimsBeforeRead.claims
         : undefined,
     node: peer.node,

@@ -16,8 +16,8 @@ export function quorumUnavailable(
 ): MeridianError {
   const required = requiredBeyond(quorum, reached);
   const missingRegions = regionsOf(missing);
-  const named = missingRegions.length > 0 ? ` Missing: ${missingRegions.join(', ')}.` : '';
-  const detail = `The request needs ${required} replicas but reached ${reached}.${named} ${outcome} Try again later.`;
+  const missingText = missingRegions.length > 0 ? ` Missing: ${missingRegions.join(', ')}.` : '';
+  const detail = `The request needs ${required} replicas but reached ${reached}.${missingText} ${outcome} Try again later.`;
   return new MeridianError('QUORUM_UNAVAILABLE', detail, { required, reached, missingRegions });
 }
 

@@ -10,7 +10,8 @@ import { publicReason } from './public-reason.ts';
 /** The default backoff. It stays short, so that work resumes within seconds after a fault has ended. */
 const RETRY_MS = { min: 250, max: 4_000 };
 /**
- * A job is behind once it has been failing for this long. Unless the job sets `behindAfterMs`, the same limit applies to unfinished work.
+ * A job is reported to operators as *behind* once it has been failing for this long. Unless the job sets
+ * `behindAfterMs`, the same limit applies to unfinished work.
  */
 const BEHIND_MS = 300_000;
 /** The `behindAfterMs` of a job that processes a whole store in one pass. */
@@ -18,7 +19,10 @@ export const WHOLE_STORE_MS = 6 * 3_600_000;
 /** The cluster rejects work whenever nodes join or leave, so rejections are logged as warnings only after this many in a row. */
 const REJECTIONS_TO_WARN = 4;
 
-/** What a pass may report about its outcome. If no field is set, the pass has done all work that was due. */
+/**
+ * What a *pass* (one run of a job) may report about its outcome. If no field is set, the pass has done all work that
+ * was due.
+ */
 export interface PassEnd {
   /** Some work that is due has to wait for a later pass. */
   readonly isUnfinished?: boolean;
@@ -26,7 +30,7 @@ export interface PassEnd {
   readonly problem?: string | undefined;
   /** The pause before the next pass, instead of the default pause. */
   readonly pauseMs?: number;
-  /** Lengthens the default pause, so that this pass's duration is only the fraction `share` of the pause. */
+  /** Lengthens the pause after a long pass, up to `pauseMsMax`. With a `share` of 0.1, a 2 s pass pauses for 20 s. */
   readonly pace?: { readonly share: number; readonly pauseMsMax: number };
 }
 
@@ -73,13 +77,13 @@ interface Dependencies {
 export class Job {
   readonly #context: Dependencies;
   readonly #work: Work;
-  #running = 0;
+  #runningCount = 0;
   #isStopped = false;
   #cancelTimer: CancelTimer = () => {};
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #unfinishedSinceMs: number | undefined;
   /** The current run of consecutive failures. */
-  #failing: { readonly sinceMs: number; readonly times: number } | undefined;
+  #failureStreak: { readonly sinceMs: number; readonly times: number } | undefined;
   #failures = 0;
   #succeededAtMs: number | undefined;
   #lastError: { readonly reason: string; readonly atMs: number } | undefined;
@@ -106,12 +110,12 @@ export class Job {
 
   /** How many passes or items are in progress. */
   get running(): number {
-    return this.#running;
+    return this.#runningCount;
   }
 
   /** Whether nothing is in progress, and the pause or backoff is over. */
   get mayRun(): boolean {
-    return !this.#isStopped && this.#running === 0 && this.#nowMs >= this.#pausedUntilMs;
+    return !this.#isStopped && this.#runningCount === 0 && this.#nowMs >= this.#pausedUntilMs;
   }
 
   get #nowMs(): number {
@@ -138,19 +142,19 @@ export class Job {
     this.#work.onCheck?.();
     const isDue = this.#work.isDue?.() ?? true;
     // The work may have become unnecessary, or another node may have done it.
-    if (!isDue && this.#running === 0) this.#unfinishedSinceMs = this.#failing = undefined;
+    if (!isDue && this.#runningCount === 0) this.#unfinishedSinceMs = this.#failureStreak = undefined;
     return isDue;
   }
 
   /** Starts a pass immediately, even during a pause, unless a pass is running. */
   run(pass = this.#work.pass): void {
-    if (pass && this.#running === 0 && !this.#isStopped) this.#begin(pass);
+    if (pass && this.#runningCount === 0 && !this.#isStopped) this.#begin(pass);
   }
 
   #begin(pass: () => PassPromise): void {
     this.#cancelTimer();
     const startedAtMs = this.#nowMs;
-    void this.#watch(pass, (end) => {
+    void this.#runAndRecord(pass, (end) => {
       const pauseMs = this.#backoffMs() ?? this.#pauseMs(end, this.#nowMs - startedAtMs);
       this.#pausedUntilMs = this.#nowMs + pauseMs;
       this.checkAfter(pauseMs);
@@ -162,13 +166,13 @@ export class Job {
    * affect the schedule of checks, and never rejects.
    */
   track(item: () => PassPromise): Promise<void> {
-    return this.#watch(item, () => {
+    return this.#runAndRecord(item, () => {
       this.#pausedUntilMs = this.#nowMs + (this.#backoffMs() ?? 0);
     });
   }
 
-  async #watch(work: () => PassPromise, onEnd: (end: PassEnd) => void): Promise<void> {
-    this.#running += 1;
+  async #runAndRecord(work: () => PassPromise, onEnd: (end: PassEnd) => void): Promise<void> {
+    this.#runningCount += 1;
     this.#unfinishedSinceMs ??= this.#nowMs;
     let end: PassEnd;
     try {
@@ -177,7 +181,7 @@ export class Job {
       end = { problem: publicReason(error) };
       this.#log(error);
     }
-    this.#running -= 1;
+    this.#runningCount -= 1;
     this.#record(end);
     onEnd(end);
   }
@@ -187,7 +191,7 @@ export class Job {
    * Failures after a stop are not logged, because stopping makes work fail too.
    */
   #log(error: unknown): void {
-    const times = (this.#failing?.times ?? 0) + 1;
+    const times = (this.#failureStreak?.times ?? 0) + 1;
     if (this.#isStopped || !Number.isInteger(Math.log2(times))) return;
     const level = error instanceof MeridianError && times < REJECTIONS_TO_WARN ? 'debug' : 'warn';
     const reason = error instanceof Error ? error.message : String(error);
@@ -201,19 +205,22 @@ export class Job {
     const nowMs = this.#nowMs;
     if (problem !== undefined) {
       this.#failures += 1;
-      this.#failing = { sinceMs: this.#failing?.sinceMs ?? nowMs, times: (this.#failing?.times ?? 0) + 1 };
+      this.#failureStreak = {
+        sinceMs: this.#failureStreak?.sinceMs ?? nowMs,
+        times: (this.#failureStreak?.times ?? 0) + 1,
+      };
       this.#lastError = { reason: problem, atMs: nowMs };
       return;
     }
-    this.#failing = undefined;
+    this.#failureStreak = undefined;
     if (isUnfinished) return;
     this.#succeededAtMs = nowMs;
-    this.#unfinishedSinceMs = this.#running > 0 ? nowMs : undefined;
+    this.#unfinishedSinceMs = this.#runningCount > 0 ? nowMs : undefined;
   }
 
   #backoffMs(): number | undefined {
     const { min, max } = this.#work.retryMs ?? RETRY_MS;
-    return this.#failing && backoffMs(this.#failing.times - 1, min, max);
+    return this.#failureStreak && backoffMs(this.#failureStreak.times - 1, min, max);
   }
 
   #pauseMs({ pauseMs, pace }: PassEnd, tookMs: number): number {
@@ -229,10 +236,10 @@ export class Job {
     const lagMs = ageMs(this.#unfinishedSinceMs);
     // A retry that has been running for a long time is probably making progress, so consecutive failures
     // count only up to the last failure.
-    const failedForMs = this.#failing && this.#lastError ? this.#lastError.atMs - this.#failing.sinceMs : 0;
+    const failedForMs = this.#failureStreak && this.#lastError ? this.#lastError.atMs - this.#failureStreak.sinceMs : 0;
     return {
       name,
-      state: this.#running > 0 ? 'running' : this.#failing ? 'failing' : isUnfinished ? 'waiting' : 'idle',
+      state: this.#runningCount > 0 ? 'running' : this.#failureStreak ? 'failing' : isUnfinished ? 'waiting' : 'idle',
       backlog: backlog?.() ?? Number(isUnfinished),
       lagMs,
       isBehind: !isOptional && (lagMs > behindAfterMs || failedForMs > BEHIND_MS || isLate?.() === true),

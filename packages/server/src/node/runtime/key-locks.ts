@@ -37,8 +37,8 @@ export class KeyLocks {
    * Runs `work` while holding the locks of `keys`, which must be distinct. `work` must not throw, but may reject.
    * @throws RATE_LIMITED if the wait for a lock took longer than `timeoutMs`, because the client may have given up by then
    */
-  hold<Result>(wanted: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
-    const { namespace, isExclusive } = wanted;
+  hold<Result>(lockRequest: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
+    const { namespace, isExclusive } = lockRequest;
     const locks = this.#locksIn(namespace);
     let acquired: Lock[] = [];
     for (const key of keys) {
@@ -52,9 +52,10 @@ export class KeyLocks {
     };
     // A caller that has to wait releases the locks that it holds, and acquires them again in key order. That prevents deadlocks.
     if (acquired.length < keys.length) for (const lock of acquired.splice(0)) release(locks, lock);
-    const working = acquired.length < keys.length ? this.#inOrder(wanted, keys, locks, acquired).then(work) : work();
-    working.then(releaseAll, releaseAll);
-    return working;
+    const workResult =
+      acquired.length < keys.length ? this.#acquireInKeyOrder(lockRequest, keys, locks, acquired).then(work) : work();
+    workResult.then(releaseAll, releaseAll);
+    return workResult;
   }
 
   #locksIn(namespace: string): KeyMap<Lock> {
@@ -72,8 +73,13 @@ export class KeyLocks {
   }
 
   /** Acquires the locks in key order. Adds each lock to `acquired` immediately, even if this method then throws. */
-  async #inOrder(wanted: WantedLock, keys: readonly string[], locks: KeyMap<Lock>, acquired: Lock[]): Promise<void> {
-    const { isExclusive, timeoutMs } = wanted;
+  async #acquireInKeyOrder(
+    lockRequest: WantedLock,
+    keys: readonly string[],
+    locks: KeyMap<Lock>,
+    acquired: Lock[],
+  ): Promise<void> {
+    const { isExclusive, timeoutMs } = lockRequest;
     for (const key of keys.toSorted()) {
       const lock = lockOf(locks, key, isExclusive);
       acquired.push(lock);
@@ -99,8 +105,8 @@ export function tooManyWaiting(): MeridianError {
 
 /** Returns the key's lock. A key without a holder gets a new lock, which the caller must acquire. */
 function lockOf(locks: KeyMap<Lock>, key: string, isExclusive: boolean): Lock {
-  const known = locks.get(key);
-  if (known) return known;
+  const existingLock = locks.get(key);
+  if (existingLock) return existingLock;
   const lock = { key, holders: 0, isExclusive, waiting: undefined };
   locks.set(key, lock);
   return lock;

@@ -9,7 +9,7 @@ export class KeyQueue<Waiter extends { readonly keys: readonly string[] }> {
     return this.#waiters;
   }
 
-  /** Without `at`, the waiter goes to the end. */
+  /** Inserts the waiter at the index `at`, or at the end by default. */
   add(waiter: Waiter, at?: number): void {
     if (at === undefined) this.#waiters.push(waiter);
     else this.#waiters.splice(at, 0, waiter);
@@ -19,28 +19,28 @@ export class KeyQueue<Waiter extends { readonly keys: readonly string[] }> {
     this.keepOnly((other) => other !== waiter);
   }
 
-  keepOnly(stays: (waiter: Waiter) => boolean): void {
-    this.#waiters = this.#waiters.filter(stays);
+  keepOnly(shouldStay: (waiter: Waiter) => boolean): void {
+    this.#waiters = this.#waiters.filter(shouldStay);
   }
 
   /**
-   * Calls `leaves` for each waiter in order, and removes the waiter if it returns true. `isFirst` is
+   * Calls `shouldLeave` for each waiter in order, and removes the waiter if it returns true. `isFirst` is
    * true if no waiter that remains ahead needs any of this waiter's keys.
    */
-  advance(leaves: (waiter: Waiter, isFirst: boolean) => boolean): void {
+  advance(shouldLeave: (waiter: Waiter, isFirst: boolean) => boolean): void {
     if (this.#waiters.length === 0) return;
     // Usually no waiter remains, and then no set is needed.
-    let awaited: Set<string> | undefined;
+    let keysNeededAhead: Set<string> | undefined;
     this.keepOnly((waiter) => {
-      if (leaves(waiter, !awaited || hasNone(awaited, waiter.keys))) return false;
-      awaited ??= new Set();
-      for (const key of waiter.keys) awaited.add(key);
+      if (shouldLeave(waiter, !keysNeededAhead || hasNone(keysNeededAhead, waiter.keys))) return false;
+      keysNeededAhead ??= new Set();
+      for (const key of waiter.keys) keysNeededAhead.add(key);
       return true;
     });
   }
 }
 
-function hasNone(awaited: ReadonlySet<string>, keys: readonly string[]): boolean {
-  for (const key of keys) if (awaited.has(key)) return false;
+function hasNone(keysNeededAhead: ReadonlySet<string>, keys: readonly string[]): boolean {
+  for (const key of keys) if (keysNeededAhead.has(key)) return false;
   return true;
 }

@@ -32,8 +32,8 @@ export const UNFLAGGED_MS = 8_000;
  */
 export const FIRST_HELLO_MS = 1_000;
 /**
- * How long a store whose disk may be an old copy waits for a hello (a peer's first message) from all other
- * stores. If any store does not respond, this store takes a new id.
+ * How long a store whose disk may have been rolled back to a snapshot waits for a hello (a peer's first message) from
+ * all other stores. If any store does not respond, this store takes a new id.
  */
 export const OLD_COPY_HELLOS_MS = 3_000;
 
@@ -71,7 +71,10 @@ export const RESERVATION_LIMITS = {
 
 /** How messages between regions are sent. The simulator lowers the sizes, so that small values take the paths of large ones. */
 export interface LinkLimits {
-  /** Calls and responses up to this size use the urgent lane. At 1 Mbit/s, one such message delays the others for 30 ms. */
+  /**
+   * Calls and responses up to this size use the urgent lane (a high-priority connection). At 1 Mbit/s, one such message
+   * delays the others for 30 ms.
+   */
   readonly urgentBytesMax: number;
   /** From this size on, a row or value is omitted or sent as a delta if the receiver should have a similar one. */
   readonly deltasFromBytes: number;
@@ -88,7 +91,8 @@ export const LINK_LIMITS: LinkLimits = {
 };
 
 /**
- * If a replication stream makes no progress for this long although its sender is alive, the receiver requests it again from its position.
+ * If a replication stream makes no progress for this long although its sender is alive, the receiver requests the
+ * stream again, from the last position that it has reached.
  */
 export const STREAM_STALL_MS = 2_000;
 
@@ -177,7 +181,10 @@ export const REPORTED_NAMESPACES_MAX = 500;
  */
 export const PLANNED_STORES_MAX = 1_000;
 
-/** How long the holder of a read lease relies on it, by its own clock, from when it sent the request. */
+/**
+ * A *read lease* lets a store serve strong reads without asking other replicas. This is how long the holder relies on
+ * the lease, by its own clock, from when it sent the request.
+ */
 export const LEASE_HELD_MS = 2_000;
 /**
  * How long the grantor honours a read lease, by its own clock, from when it responded. It exceeds
@@ -187,9 +194,12 @@ export const LEASE_KEPT_MS = 2_500;
 
 /** The sizes of caches whose entries may be lost at any time. The simulator lowers them, so that a few keys evict each other. */
 export interface CacheLimits {
-  /** The registers for which a promised ballot is cached. The next change of such a register takes one round instead of two. */
+  /**
+   * The registers for which a promised ballot is cached. The next write of such a register takes one round instead of
+   * two.
+   */
   readonly ballotsMax: number;
-  /** The cached outcomes of transaction attempts. The cache has an old and a new generation, each of this size. */
+  /** The cached outcomes of transaction attempts. The cache has an older and a newer half, each of this size. */
   readonly statusesMax: number;
   /** The keys that a quorum read has confirmed, so that they can be read locally under a lease. Each takes about 200 bytes plus the key. */
   readonly confirmedKeysMax: number;

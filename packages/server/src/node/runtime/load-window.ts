@@ -4,9 +4,12 @@ import type { Clock } from '../../ports/clock.ts';
 // Limits how much work of one kind runs concurrently. The limit is called the *window*. It counts client requests, and
 // *clean-ups*: the background work that remains after a transaction has responded.
 
-/** A window's size is measured in places (units of work). One place is about the cost of a two-key transaction. */
+/**
+ * A window's size is measured in slots. One slot is about the cost of a two-key transaction. `first` is the initial
+ * size.
+ */
 const SIZE = { min: 48, first: 256 };
-/** This many places remain available to requests even while clean-ups fill the window. */
+/** This many slots remain available to requests even while clean-ups fill the window. */
 const REQUESTS_MIN = 8;
 const CHECK_INTERVAL_MS = 20;
 /** A timer that fires this late indicates that the CPU is overloaded. */
@@ -41,9 +44,9 @@ export class LoadWindow {
   readonly #clock: Clock;
   readonly #shedding: LoadShedding;
   #size = SIZE.first;
-  #requests = 0;
-  #cleanUps = 0;
-  #isWatching = false;
+  #requestSlots = 0;
+  #cleanUpSlots = 0;
+  #isMeasuring = false;
 
   constructor(clock: Clock, shedding: LoadShedding) {
     this.#clock = clock;
@@ -56,54 +59,54 @@ export class LoadWindow {
     return new MeridianError('RATE_LIMITED', detail, { limit: 'nodeLoad' });
   }
 
-  /** The number of free places. A request of any size may start if at least one place is free. */
+  /** The number of free slots. A request of any size may start if at least one slot is free. */
   get room(): number {
     if (!this.#shedding.isOn) return Number.POSITIVE_INFINITY;
-    return Math.max(Math.floor(this.#size) - this.#running, REQUESTS_MIN - this.#requests);
+    return Math.max(Math.floor(this.#size) - this.#slotsInUse, REQUESTS_MIN - this.#requestSlots);
   }
 
-  get #running(): number {
-    return this.#requests + this.#cleanUps;
+  get #slotsInUse(): number {
+    return this.#requestSlots + this.#cleanUpSlots;
   }
 
-  onBegin(places: number): void {
-    this.#requests += places;
-    this.#watch();
+  onBegin(slots: number): void {
+    this.#requestSlots += slots;
+    this.#measureTimerDelay();
   }
 
-  onEnd(places: number): void {
-    this.#requests -= places;
+  onEnd(slots: number): void {
+    this.#requestSlots -= slots;
   }
 
   /**
    * Counts the clean-up after a transaction against the window, without making it wait for room. If
    * clean-ups fell behind, the other replicas would start to run them too, which triples the work.
    */
-  async cleanUp<Result>(places: number, work: Promise<Result>): Promise<Result> {
-    this.#cleanUps += places;
-    this.#watch();
+  async cleanUp<Result>(slots: number, work: Promise<Result>): Promise<Result> {
+    this.#cleanUpSlots += slots;
+    this.#measureTimerDelay();
     try {
       return await work;
     } finally {
       const wasFull = this.room <= 0;
-      this.#cleanUps -= places;
+      this.#cleanUpSlots -= slots;
       if (wasFull && this.room > 0) this.onRoom();
     }
   }
 
   /** While enough work is running, measures how late a timer fires, and resizes the window accordingly. */
-  #watch(): void {
-    if (this.#isWatching || this.#running < SIZE.min / 2) return;
+  #measureTimerDelay(): void {
+    if (this.#isMeasuring || this.#slotsInUse < SIZE.min / 2) return;
     const dueAtMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;
-    this.#isWatching = true;
+    this.#isMeasuring = true;
     this.#clock.timer(CHECK_INTERVAL_MS, () => {
       const wasFull = this.room <= 0;
       if (this.#clock.monotonicMs() - dueAtMs >= LATE_MS)
-        this.#size = Math.max(SIZE.min, FACTOR.late * Math.min(this.#size, this.#running));
-      else if (this.#size < 1.5 * this.#running) this.#size *= FACTOR.inTime;
+        this.#size = Math.max(SIZE.min, FACTOR.late * Math.min(this.#size, this.#slotsInUse));
+      else if (this.#size < 1.5 * this.#slotsInUse) this.#size *= FACTOR.inTime;
       if (wasFull && this.room > 0) this.onRoom();
-      this.#isWatching = false;
-      this.#watch();
+      this.#isMeasuring = false;
+      this.#measureTimerDelay();
     });
   }
 }

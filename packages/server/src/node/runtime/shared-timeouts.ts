@@ -10,6 +10,7 @@ interface SharedTimer {
   /** One callback per piece of work, which rejects it on timeout. An entry is cleared when its work ends. */
   failures: ((() => void) | undefined)[];
   readonly cancel: CancelTimer;
+  /** How many pieces of work still use this timer. */
   running: number;
 }
 
@@ -22,19 +23,19 @@ export class SharedTimeouts {
     this.#clock = clock;
   }
 
-  race<Result>(deadline: Deadline, work: Promise<Result>, late: () => Error): Promise<Result> {
+  race<Result>(deadline: Deadline, work: Promise<Result>, timeoutError: () => Error): Promise<Result> {
     return new Promise((resolve, reject) => {
       const timer = this.#timerFor(deadline);
-      const at = timer.failures.length;
-      timer.failures = appended(timer.failures, () => reject(late()));
+      const index = timer.failures.length;
+      timer.failures = appended(timer.failures, () => reject(timeoutError()));
       timer.running += 1;
       work.then(
         (result) => {
-          this.#leave(timer, at);
+          this.#leave(timer, index);
           resolve(result);
         },
         (error: unknown) => {
-          this.#leave(timer, at);
+          this.#leave(timer, index);
           reject(error as Error);
         },
       );
@@ -54,8 +55,8 @@ export class SharedTimeouts {
     return timer;
   }
 
-  #leave(timer: SharedTimer, at: number): void {
-    timer.failures[at] = undefined;
+  #leave(timer: SharedTimer, index: number): void {
+    timer.failures[index] = undefined;
     if (--timer.running > 0) return;
     timer.cancel();
     if (this.#latest === timer) this.#latest = undefined;

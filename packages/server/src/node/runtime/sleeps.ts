@@ -71,7 +71,10 @@ export class Sleeps {
     return sleptMs;
   }
 
-  /** The monotonic time plus all sleeps. Use it for times that are computed from the durations that other nodes report. */
+  /**
+   * The monotonic time plus all sleeps: a clock that keeps running while the machine sleeps. Use it together with
+   * durations that other nodes report, because their clocks did not stop.
+   */
   uptimeMs(nowMs = this.#clock.monotonicMs()): number {
     this.detectSleep(nowMs);
     return nowMs + this.#sleptMs;

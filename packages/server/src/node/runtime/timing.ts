@@ -13,15 +13,18 @@ export function yieldToOthers(clock: Pick<Clock, 'soon'>): Promise<void> {
   return new Promise((resolve) => clock.soon(resolve));
 }
 
-/** Resolves with the result of `work`, or rejects with the error from `late` after `timeoutMs`. The work is not cancelled. */
+/**
+ * Resolves with the result of `work`, or rejects with the error from `timeoutError` after `timeoutMs`. The work is not
+ * cancelled.
+ */
 export function within<Result>(
   clock: Clock,
   timeoutMs: number,
   work: Promise<Result>,
-  late: () => Error,
+  timeoutError: () => Error,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
-    const cancelTimer = clock.timer(Math.max(0, timeoutMs), () => reject(late()));
+    const cancelTimer = clock.timer(Math.max(0, timeoutMs), () => reject(timeoutError()));
     work.then(
       (result) => {
         cancelTimer();
@@ -56,14 +59,14 @@ export interface HedgedAttempt<Result> {
  */
 export function firstSuccess<Result>(clock: Clock, attempts: readonly HedgedAttempt<Result>[]): Promise<Result> {
   return new Promise((resolve, reject) => {
-    let started = 0;
+    let startedCount = 0;
     let failed = 0;
     let isSettled = false;
     let cancelTimer = (): void => {};
     const startNext = (): void => {
-      const attempt = attempts[started];
+      const attempt = attempts[startedCount];
       if (isSettled || !attempt) return;
-      started += 1;
+      startedCount += 1;
       cancelTimer();
       cancelTimer = clock.timer(attempt.hedgeDelayMs, startNext);
       attempt.run().then(succeed, fail);
@@ -140,12 +143,12 @@ export function roundMs(ms: number): number {
 }
 
 /**
- * Processes up to `width` items concurrently. After a failure, starts no further item, and throws once
+ * Processes up to `concurrency` items concurrently. After a failure, starts no further item, and throws once
  * the items in progress have finished.
  */
 export async function inParallel<Item>(
   items: readonly Item[],
-  width: number,
+  concurrency: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
   let next = 0;
@@ -156,6 +159,6 @@ export async function inParallel<Item>(
       next = items.length;
     }
   };
-  for (const outcome of await Promise.allSettled(Array.from({ length: Math.min(width, items.length) }, worker)))
+  for (const outcome of await Promise.allSettled(Array.from({ length: Math.min(concurrency, items.length) }, worker)))
     if (outcome.status === 'rejected') throw outcome.reason;
 }

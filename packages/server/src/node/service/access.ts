@@ -44,6 +44,9 @@ export interface AccessService {
   ): Promise<{ readonly roles: number; readonly tokens: number }>;
 }
 
+/**
+ * The permission that each call requires. `show` computes what the client gets, and `act` names the audit log entry.
+ */
 export const ACCESS_PERMISSIONS: PermissionRules<AccessService> = {
   grants: { show: (guard) => guard.grants },
   tokens: onAccess(),

@@ -9,6 +9,7 @@ import type { NamespaceChange } from './namespaces.ts';
 import { onCluster, type PermissionRules } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
 
+/** The target (storage location) to which a backup is written. */
 export interface BackupStart extends BackupPlace {
   /**
    * Declares that this cluster replaces the cluster of the same name that has used this backup location.
@@ -23,7 +24,7 @@ export interface BackupService {
    * same target that is already running continues.
    * @throws INVALID_BODY if the target cannot be used
    */
-  start(place: BackupStart, options: RequestOptions): Promise<BackupStatus>;
+  start(target: BackupStart, options: RequestOptions): Promise<BackupStatus>;
   status(options: RequestOptions): Promise<BackupStatus>;
 }
 
@@ -43,17 +44,18 @@ export interface RestoreService {
     options: RequestOptions,
   ): Promise<NamespaceId>;
   /**
-   * Writes a batch of records from a backup. `into` is the id of a prepared namespace, or the name of a live one. Keys that already have
-   * a value keep it, unless `how.replace` is set.
+   * Writes a batch of records from a backup. `namespace` is the id of a prepared namespace, or the name of a live one.
+   * Keys that already have a value keep it, unless `writeOptions.replace` is set.
    */
   write(
-    into: string,
+    namespace: string,
     records: readonly RestoredRecord[],
-    how: RestoreWriteOptions,
+    writeOptions: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<RestoreCounts>;
 }
 
+/** `act` names a call in the audit log, and `target` is the index of the argument that is logged with it. */
 export const RESTORE_PERMISSIONS: PermissionRules<RestoreService> = {
   prepare: onCluster('admin', { act: 'restore namespace', target: 0 }),
   write: onCluster('admin'),
@@ -77,7 +79,7 @@ export interface RestoredRecord {
    * with `past` needs no value. Its key may be an internal one, which stores the result of a transaction for retries.
    */
   readonly past?: RegisterPast | undefined;
-  /** For an eventual key with partial updates: the writes that its values include. */
+  /** For an eventual key with partial updates (such as increments): the writes already applied to its values. */
   readonly includes?: VersionVector | undefined;
 }
 

@@ -22,7 +22,8 @@ export interface ChannelService {
   reach(namespace: string, channel: Channel, options: RequestOptions): number;
   /**
    * `sink` must not have this subscription already.
-   * @throws the same as `publish`, NOT_BUILT outside the namespace's regions, and RATE_LIMITED if there are too many subscriptions
+   * @throws the same as `publish`, NOT_BUILT (unsupported) outside the namespace's regions, and RATE_LIMITED if there
+   * are too many subscriptions
    */
   subscribe(
     namespace: string,
@@ -34,7 +35,7 @@ export interface ChannelService {
    * Queries all live nodes in the namespace's regions. Returns the number of subscriptions per name, and omits names that have none.
    * @throws the same as `publish`, and VALUE_TOO_LARGE for too many names
    */
-  count(namespace: string, asked: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>>;
+  count(namespace: string, request: CountRequest, options: RequestOptions): Promise<ReadonlyMap<string, number>>;
 }
 
 /**
@@ -78,6 +79,7 @@ export interface Delivery {
 
 /** The connection of a subscriber. */
 export interface ChannelSink {
+  /** Authenticates the subscriber again, because a connection can outlive its token. */
   readonly reidentify: Reidentify;
   /** Returns `false` if the connection could not accept the messages, which are then dropped. */
   deliver(delivery: Delivery): boolean;
@@ -111,7 +113,7 @@ export const CHANNEL_PERMISSIONS: PermissionRules<ChannelService> = {
   reach: PUBLISHING,
   subscribe: {
     check: (guard, caller, namespace: string, topic: Topic) => {
-      for (const wanted of permissionsToSubscribe(namespace, topic)) guard.check(wanted, caller);
+      for (const permission of permissionsToSubscribe(namespace, topic)) guard.check(permission, caller);
     },
   },
   count: {

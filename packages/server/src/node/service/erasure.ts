@@ -5,9 +5,11 @@ import { type Guard, onCluster, type PermissionRules } from './permissions.ts';
 import type { Caller } from './request.ts';
 
 /**
- * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, every
- * node has received all deletes. `erase` does the same removal, clears the old values of overwritten fields that
- * records still contain, and then rewrites the store's files.
+ * An erasure has two steps:
+ * 1. `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has
+ *    done that, every node has received all deletes.
+ * 2. `erase` does the same removal, clears the old values of overwritten fields that records still contain, and then
+ *    rewrites the store's files.
  */
 export type ErasureStep = 'remove' | 'erase';
 

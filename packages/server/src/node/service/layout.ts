@@ -15,14 +15,14 @@ export interface LayoutService {
    */
   agreed(options: RequestOptions): Promise<LayoutResult>;
   /**
-   * Retires a store that is lost, so that the other stores stop waiting for it.
+   * Retires a store that is permanently gone, so that the other stores stop waiting for it.
    * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if it is up, or has the only replica of some keys
    */
   retire(store: string, options: RequestOptions): Promise<LayoutResult>;
   /**
-   * Accepts that acknowledged writes may have been lost together with a majority of their replicas. If this node knows of no such
-   * loss, it assumes that all disks were rolled back to a snapshot together, which no node can detect. It then raises
-   * the key versions of all strong namespaces, so that no version is used twice.
+   * After a majority of some keys' replicas have lost their data, confirms that acknowledged writes may be gone.
+   * If this node knows of no such data loss, it assumes that all disks were rolled back to a snapshot together, which
+   * no node can detect. It then raises the key versions of all strong namespaces, so that no version is used twice.
    * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;
@@ -54,6 +54,7 @@ export interface LayoutService {
   status(caller: Caller): LayoutChangeStatus;
 }
 
+/** `act` names a call in the audit log, and `target` is the index of the argument that is logged with it. */
 export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
   agreed: onCluster('monitor'),
   status: onCluster('monitor'),
@@ -66,6 +67,7 @@ export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
   steer: onCluster('admin', { act: (action: string) => `${action} change of layout` }),
 };
 
+/** The result of `startAlone`. */
 export interface LoneStart {
   readonly node: NodeName;
   /** `false` if the node was serving already. */

@@ -61,7 +61,7 @@ export interface Guard {
    * Throws unless the client has this permission. In access mode `log`, only logs the rejection, unless `strict` is set.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  check(wanted: RequiredPermission, caller: Caller, strict?: boolean): void;
+  check(permission: RequiredPermission, caller: Caller, strict?: boolean): void;
   /**
    * Throws unless the client has at least one permission in the namespace.
    * @throws FORBIDDEN, UNAUTHENTICATED
@@ -78,6 +78,7 @@ export interface Guard {
 
 export const forEverybody: PermissionRule = {};
 
+/** The rule for a call whose first arguments are a namespace and a key. It requires all `verbs` on that key. */
 export const onKey = (...verbs: readonly Verb[]): PermissionRule => ({
   check: (guard, caller, namespace: string, key: string) => {
     for (const verb of verbs) guard.check({ verb, namespace, key }, caller);
@@ -90,6 +91,7 @@ export const onKey = (...verbs: readonly Verb[]): PermissionRule => ({
  */
 export const toReadKey: PermissionRule = {
   ...onKey('read'),
+  // `given` holds the call's arguments: the namespace first, then the key, and the request options last.
   guardArguments: (guard, caller, ...given: unknown[]) =>
     (caller as RequestOptions).turn === undefined || guard.mayChange(given[0] as string, given[1] as string)
       ? given
@@ -107,6 +109,7 @@ export function withReadOnlyKeys(
   return readOnly.length === 0 ? caller : { ...caller, readOnlyKeys: [...new Set(readOnly)] };
 }
 
+/** The rule for administering the namespace in the first argument. `act` names the action in the audit log. */
 export const onNamespace = (act: string): PermissionRule => ({
   check: (guard, caller, namespace: string) => guard.check({ verb: 'admin', namespace }, caller),
   act,
@@ -117,12 +120,13 @@ export const onlyVisibleNamespaces: PermissionRule = {
   show: (guard, namespaces: readonly { readonly name: string }[]) => namespaces.filter((one) => guard.sees(one)),
 };
 
+/** The rule for a call that requires a cluster-wide permission. */
 export const onCluster = (
   verb: 'monitor' | 'admin',
-  acting: Pick<PermissionRule, 'act' | 'target'> = {},
+  auditFields: Pick<PermissionRule, 'act' | 'target'> = {},
 ): PermissionRule => ({
   check: (guard, caller) => guard.check({ verb }, caller),
-  ...acting,
+  ...auditFields,
 });
 
 /**

@@ -9,6 +9,7 @@ export interface ImportService {
   importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult>;
 }
 
+/** Here and below, `act` names a call in the audit log, and `target` is the index of the argument logged with it. */
 export const IMPORT_PERMISSIONS: PermissionRules<ImportService> = {
   importRecords: onCluster('admin', { act: 'import records' }),
 };
@@ -44,7 +45,7 @@ export const REFILL_PERMISSIONS: PermissionRules<RefillService> = {
 };
 
 export interface ChangeService {
-  /** The changes in this store after the sequence `since`. @throws CHANGES_FORGOTTEN */
+  /** The change feed: the records that changed in this store after the sequence `since`. @throws CHANGES_FORGOTTEN */
   after(since: number, limit: number, namespace: string | undefined, caller: Caller): Promise<ChangesResult>;
 }
 

@@ -62,7 +62,7 @@ export interface Service {
    * first of several calls. It grants nothing, because each call is still checked.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void;
+  checkAhead(permission: RequiredPermission | RequiredOnAnyKey, caller: Caller): void;
   /** Whether the client may write or delete a key. Only then may a front end make other clients wait for this client on that key. */
   mayChange(namespace: string, key: string): boolean;
 }

@@ -124,6 +124,7 @@ export function ensureStepBytes(bytes: number): void {
   if (bytes > STEP_BYTES_MAX) throw stepTooLarge();
 }
 
+/** `check` runs before a call. `guardArguments` rewrites its arguments, to add the checks that run during the call. */
 export const SEVERAL_KEYS_PERMISSIONS: PermissionRules<SeveralKeysService> = {
   get: {
     check: (guard, caller, namespace: string, keys: readonly string[]) => {
@@ -150,8 +151,8 @@ export const SEVERAL_KEYS_PERMISSIONS: PermissionRules<SeveralKeysService> = {
       for (const key of replaced) guard.check({ verb: 'write', namespace, key }, caller);
     },
     guardArguments: (guard, caller, namespace: string, keys: UpdatedKeys, updater: KeysUpdater<unknown>) => {
-      const decide: KeysUpdater<unknown>['decide'] = async (...found) => {
-        const updated = await updater.decide(...found);
+      const decide: KeysUpdater<unknown>['decide'] = async (...args) => {
+        const updated = await updater.decide(...args);
         for (const { key, mutation, edits = [] } of updated.writes) {
           if (mutation?.kind === 'delete') guard.check({ verb: 'delete', namespace, key }, caller);
           if (mutation?.kind === 'put' || edits.length > 0) guard.check({ verb: 'write', namespace, key }, caller);

@@ -56,9 +56,9 @@ export const TRANSACTION_PERMISSIONS: PermissionRules<TransactionService> = {
     // A read with `forUpdate` obtains Paxos promises for its commit, which can delay other writers. So the flag is
     // ignored for a client that has no permission to write or delete.
     guardArguments: (guard, caller, namespace: string, transaction: RequestedTransaction) => {
-      const asked = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
+      const permittedTransaction = guard.mayChangeIn(namespace) ? transaction : { ...transaction, forUpdate: false };
       const keys = transaction.operations.map(({ key }) => key);
-      return [namespace, asked, withReadOnlyKeys(guard, caller, namespace, keys)];
+      return [namespace, permittedTransaction, withReadOnlyKeys(guard, caller, namespace, keys)];
     },
   },
 };

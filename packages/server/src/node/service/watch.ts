@@ -12,7 +12,7 @@ export interface WatchService {
    * fails. Events may arrive before this resolves.
    * @throws INVALID_CURSOR, NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE, and RATE_LIMITED if the node has too many watchers
    */
-  open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
+  open(namespace: string, request: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
   /** A long poll: reads a key repeatedly, until the result is new to the client or the wait times out. Returns the latest result. */
   readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<LongPollResult>;
 }
@@ -25,8 +25,8 @@ export interface WatchRequest {
   /** The interval between `progress` events. */
   readonly progressMs: number;
   /**
-   * Set by a client that is looking for a better node than its current one. The watch is rejected unless this node can
-   * reach a higher fraction of the namespace's replicas than this.
+   * Set by a client that is looking for a better connected node than its current one. With 0.5, the watch is rejected
+   * unless this node can reach more than half of the namespace's replicas.
    */
   readonly reachAbove?: number | undefined;
 }
@@ -37,7 +37,7 @@ export interface Watch {
 
 /** Checks a client's permissions. */
 export interface PermissionCheck {
-  checkAhead(wanted: RequiredPermission, caller: RequestOptions): void;
+  checkAhead(permission: RequiredPermission, caller: RequestOptions): void;
 }
 
 /**
@@ -87,7 +87,7 @@ export interface Freshness {
 interface KeyEventBase {
   readonly key: string;
   readonly context: string;
-  /** The context for a client that may only list the key. */
+  /** The context for a client that may only list the key. Unlike `context`, it reveals no counter values. */
   readonly bareContext: string;
   /** Only strong namespaces have versions. */
   readonly version: number | undefined;
@@ -119,8 +119,8 @@ export function permissionsToWatch(
 
 export const WATCH_PERMISSIONS: PermissionRules<WatchService> = {
   open: {
-    check: (guard, caller, namespace: string, asked: WatchRequest) => {
-      for (const wanted of permissionsToWatch(namespace, asked)) guard.check(wanted, caller);
+    check: (guard, caller, namespace: string, request: WatchRequest) => {
+      for (const permission of permissionsToWatch(namespace, request)) guard.check(permission, caller);
     },
   },
   readWhenChanged: toReadKey,

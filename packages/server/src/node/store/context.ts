@@ -117,9 +117,11 @@ export interface NodeContext {
   readonly catchUp: CatchUp;
   readonly peers: Peers;
   readonly membership: Membership;
+  /** Tracks whether peers reject this node's connections, and why. */
   readonly rejections: Rejections;
   readonly links: Links;
   readonly calls: Calls;
+  /** Batches the calls of several requests to the same peer into one call. */
   readonly sharedCalls: ReturnType<typeof sharedCallsOf>;
   /** Tracks a rolling upgrade, and whether features that the previous release lacks may be used yet. */
   readonly upgrade: Upgrade;
@@ -146,7 +148,7 @@ export interface NodeContext {
   /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;
-  /** Whether stores may differ in ways that only anti-entropy repairs, and no replication stream. */
+  /** Whether stores may have differences that no replication stream will fix, as after an import. Anti-entropy does. */
   readonly unstreamed: () => Unstreamed;
   /** What this node may do, and the reasons for any restriction. Always current, and reading it has no side effects. */
   readonly status: NodeStatus;

@@ -19,17 +19,19 @@ import { wasReadIncomplete } from './sources.ts';
 // A *bootstrap* copies a store's records from its peers. To *read* a peer is to receive its replication stream from the
 // beginning to the end. A store's replication *positions* say how far it has read each peer. A *refill* is a bootstrap
 // that an operator requests for a store that has lost rows. A *retired* store is one that was declared lost.
+// In a position, `cursor` is where the stream resumes, `applied` is this store's claim about the peer, and `isFilled`
+// says that the peer has been read to the end.
 
 /**
  * The key in the store's metadata that holds the state of its bootstrap. The value is the fingerprint of the layout under which the
- * store was last bootstrapped, or one of `FORGETTING`, `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
+ * store was last bootstrapped, or one of `RESETTING_POSITIONS`, `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
  */
 const BOOTSTRAPPED_ENTRY = 'filled-under-layout';
 /**
  * The first state of a repeated bootstrap: the store is resetting its replication positions. A node that restarts in this state
  * resets them again.
  */
-const FORGETTING = 'forgetting';
+const RESETTING_POSITIONS = 'forgetting';
 /**
  * The second state of a repeated bootstrap: the replication positions are reset, and records are being copied. A random id is
  * appended to this text, so that the end of one bootstrap cannot be mistaken for the end of a later one.
@@ -99,15 +101,17 @@ export class Bootstrap {
   readonly #dependencies: BootstrapDependencies;
   readonly #fingerprint: string;
   /** Whether the node takes its layout from the cluster instead of its cluster file. */
-  #followsRunning = false;
+  #followsRunningLayout = false;
   /** True during the last step of a bootstrap: all records have been copied, and those that the peers have removed are being removed here. */
   isEnding = false;
   /** True from the start of a repeated bootstrap until the reset of the replication positions is on disk. */
-  #mustForget = false;
-  #isForgetting = false;
-  /** Whether a rollback of the disk caused this bootstrap. In memory while `#mustForget` is set, then on disk. */
+  #mustResetPositions = false;
+  #isResettingPositions = false;
+  /**
+   * Whether a rollback of the disk caused this bootstrap. In memory while `#mustResetPositions` is set, then on disk.
+   */
   #rollback: Rollback | undefined;
-  /** See `currentUpTo`. In memory while `#mustForget` is set, then on disk. */
+  /** See `currentUpTo`. In memory while `#mustResetPositions` is set, then on disk. */
   #currentUpTo: Sequence | undefined;
   /**
    * How many bootstraps this process has started. An asynchronous step reads this number before and
@@ -137,7 +141,8 @@ export class Bootstrap {
   isBootstrapped = (): boolean => {
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     return (
-      !this.#mustForget && (entry === this.#fingerprint || (this.#followsRunning && entry === BOOTSTRAPPED_RUNNING))
+      !this.#mustResetPositions &&
+      (entry === this.#fingerprint || (this.#followsRunningLayout && entry === BOOTSTRAPPED_RUNNING))
     );
   };
 
@@ -145,12 +150,12 @@ export class Bootstrap {
   get isNeverBootstrapped(): boolean {
     const { store } = this.#dependencies;
     if (store.metadataEntry(BOOTSTRAPPED_ENTRY) === undefined) return true;
-    return this.#hasBegunAgain && store.metadataEntry(NEVER_BOOTSTRAPPED_ENTRY) === 'yes';
+    return this.#isRepeatedBootstrap && store.metadataEntry(NEVER_BOOTSTRAPPED_ENTRY) === 'yes';
   }
 
-  get #hasBegunAgain(): boolean {
+  get #isRepeatedBootstrap(): boolean {
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) ?? '';
-    return entry === FORGETTING || entry.startsWith(BOOTSTRAPPING_AGAIN);
+    return entry === RESETTING_POSITIONS || entry.startsWith(BOOTSTRAPPING_AGAIN);
   }
 
   /**
@@ -158,8 +163,8 @@ export class Bootstrap {
    * its rows up to this sequence even if its peers lack them. They may be the only good copy.
    */
   get currentUpTo(): Sequence | undefined {
-    if (this.#mustForget) return this.#currentUpTo;
-    const entry = this.#hasBegunAgain && this.#dependencies.store.metadataEntry(REFILL_ENTRY);
+    if (this.#mustResetPositions) return this.#currentUpTo;
+    const entry = this.#isRepeatedBootstrap && this.#dependencies.store.metadataEntry(REFILL_ENTRY);
     return entry ? (Number(entry) as Sequence) : undefined;
   }
 
@@ -169,14 +174,18 @@ export class Bootstrap {
   }
 
   /**
-   * Set while the store is being bootstrapped because its disk is, or may be, an older copy.
+   * Set while the store is being bootstrapped because its disk was, or may have been, rolled back to a snapshot.
    * Says whether that is proven, and up to which sequence the disk has the writes of each of its former ids.
    */
   get rollback(): AnnouncedRollback | undefined {
-    const found = this.#mustForget ? this.#rollback : undefined;
-    if (!found && !this.#hasBegunAgain) return undefined;
-    const { rollback, held } = ownWritesOf(this.#dependencies.store, found, this.#hasBegunAgain);
-    return rollback && [rollback === 'proven', held];
+    const unsavedRollback = this.#mustResetPositions ? this.#rollback : undefined;
+    if (!unsavedRollback && !this.#isRepeatedBootstrap) return undefined;
+    const { rollback, held: formerIdClaims } = ownWritesOf(
+      this.#dependencies.store,
+      unsavedRollback,
+      this.#isRepeatedBootstrap,
+    );
+    return rollback && [rollback === 'proven', formerIdClaims];
   }
 
   /**
@@ -184,7 +193,7 @@ export class Bootstrap {
    * After that, a change of the file does not trigger a new bootstrap.
    */
   followRunningLayout(): void {
-    this.#followsRunning = true;
+    this.#followsRunningLayout = true;
   }
 
   /**
@@ -204,12 +213,12 @@ export class Bootstrap {
    */
   async start(): Promise<void> {
     if (this.isBootstrapped()) return;
-    const former = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
+    const storedState = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     const { isNew, sequence, shared } = this.#dependencies.store;
     // A database with records but no metadata looks new. Treat its bootstrap as a repeated one, because only that kind
     // checks whether existing records were deleted elsewhere.
     if (shared && isNew && sequence > 0) await this.begin('its database has records, but had lost its metadata');
-    if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN))
+    if (storedState !== undefined && !storedState.startsWith(BOOTSTRAPPING_AGAIN))
       await this.begin('the layout has changed', undefined, this.currentUpTo);
     await this.check();
   }
@@ -217,12 +226,12 @@ export class Bootstrap {
   /** Starts a new bootstrap of the store from all peers. */
   async begin(reason: string, rollback?: Rollback, currentUpTo?: Sequence): Promise<void> {
     this.#currentUpTo = currentUpTo;
-    this.#rollback = this.#mustForget ? moreCertainOf(this.#rollback, rollback) : rollback;
+    this.#rollback = this.#mustResetPositions ? moreCertainOf(this.#rollback, rollback) : rollback;
     this.count += 1;
     this.skipped.reset();
     this.#missingSinceMs = undefined;
     this.#isMissingReported = false;
-    this.#mustForget = true;
+    this.#mustResetPositions = true;
     await this.#resetPositions(this.count);
     this.#dependencies.log.warn(
       { event: 'bootstrap.restarted', reason },
@@ -235,7 +244,7 @@ export class Bootstrap {
    * bootstrap has read. If the write fails, `check` retries.
    */
   async #resetPositions(count: number): Promise<void> {
-    this.#isForgetting = true;
+    this.#isResettingPositions = true;
     try {
       const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
       if ((this.#dependencies.store.metadataEntry(NEVER_BOOTSTRAPPED_ENTRY) ?? '') !== neverBootstrapped)
@@ -245,43 +254,44 @@ export class Bootstrap {
         await this.#dependencies.store.setMetadataEntry(REFILL_ENTRY, refill);
       await recordOwnWrites(
         this.#dependencies.store,
-        ownWritesOf(this.#dependencies.store, this.#rollback, this.#hasBegunAgain),
+        ownWritesOf(this.#dependencies.store, this.#rollback, this.#isRepeatedBootstrap),
       );
-      await this.#dependencies.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, FORGETTING);
+      await this.#dependencies.store.setMetadataEntry(BOOTSTRAPPED_ENTRY, RESETTING_POSITIONS);
       await this.#dependencies.store.forgetPositions();
       await this.#dependencies.store.setMetadataEntry(
         BOOTSTRAPPED_ENTRY,
         `${BOOTSTRAPPING_AGAIN} ${this.#dependencies.random.id(BOOTSTRAP_ID_LENGTH)}`,
       );
-      if (count === this.count) this.#mustForget = false;
+      if (count === this.count) this.#mustResetPositions = false;
     } finally {
-      this.#isForgetting = false;
+      this.#isResettingPositions = false;
     }
   }
 
   /**
-   * Inherits the peers' claims about stores that no longer exist. Such stores send no stream that would
-   * raise this store's claims, but the bootstrap has copied their writes from the peers.
-   * Those claims are collected in memory, so a restart loses the claims of the peers that were read before it. But if
-   * all stores were read, this store has every surviving write of its former ids, so it also inherits the peers'
-   * current claims about those ids. Without them it would seem to lack its own writes, and would bootstrap again
-   * immediately.
+   * Inherits the peers' claims about store ids that no longer exist. For example, a peer has merged the writes of a
+   * dead disk up to sequence 90. The bootstrap has copied those writes from the peer, so this store may claim 90 too.
+   * The dead disk sends no stream that would raise the claim.
+   *
+   * The peers' claims are collected in memory, so a restart during the bootstrap forgets some. If they concern a former
+   * id of this store, it would seem to lack its own writes, and would bootstrap again immediately. So if all stores
+   * were read, it also inherits the peers' current claims about its former ids, whose surviving writes it then has.
    */
   async #inheritClaims(count: number, hasReadAll: boolean): Promise<void> {
-    const own = storeNameOf(this.#dependencies.store.id);
+    const ownName = storeNameOf(this.#dependencies.store.id);
     const ownWrites = [...(hasReadAll ? this.#dependencies.peers.all() : [])]
       .filter((peer) => this.#dependencies.peers.isLive(peer) && peer.isBootstrapped)
-      .map(({ applied }): VersionVector => new Map([...applied].filter(([id]) => storeNameOf(id) === own)));
-    const living = new Set([
+      .map(({ applied }): VersionVector => new Map([...applied].filter(([id]) => storeNameOf(id) === ownName)));
+    const currentIds = new Set([
       this.#dependencies.store.id,
       ...[...this.#dependencies.peers.all()].map(({ storeId }) => storeId),
     ]);
-    const gone = [...ownWrites.reduce(join, this.#dependencies.inheritedClaims())].filter(
-      ([store]) => !living.has(store),
+    const claimsAboutGoneIds = [...ownWrites.reduce(join, this.#dependencies.inheritedClaims())].filter(
+      ([store]) => !currentIds.has(store),
     );
-    if (gone.length === 0) return;
+    if (claimsAboutGoneIds.length === 0) return;
     await changePositions(this.#dependencies.store, (view) =>
-      (count === this.count ? gone : []).map(([store, sequence]) => {
+      (count === this.count ? claimsAboutGoneIds : []).map(([store, sequence]) => {
         const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
         return [store, { cursor: applied, applied, isFilled: true }];
       }),
@@ -296,8 +306,8 @@ export class Bootstrap {
    */
   get isAlone(): boolean {
     if (this.isBootstrapped() || this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) !== undefined) return false;
-    const older = this.#olderStores();
-    return older.length > 0 && !older.some((name) => this.#dependencies.peers.isStoreLive(name));
+    const olderStores = this.#olderStores();
+    return olderStores.length > 0 && !olderStores.some((name) => this.#dependencies.peers.isStoreLive(name));
   }
 
   /**
@@ -322,19 +332,19 @@ export class Bootstrap {
 
   /** Finishes the bootstrap if enough stores have been read. */
   async check(): Promise<void> {
-    if (this.isEnding || this.#isForgetting) return;
-    if (this.#mustForget) return this.#resetPositions(this.count);
+    if (this.isEnding || this.#isResettingPositions) return;
+    if (this.#mustResetPositions) return this.#resetPositions(this.count);
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     // Another node of this shared store started to reset the positions, and may have stopped halfway.
-    if (entry === FORGETTING)
+    if (entry === RESETTING_POSITIONS)
       return this.begin('another node of this store did not finish the bootstrap', undefined, this.currentUpTo);
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
     if (entry !== undefined && !entry.startsWith(BOOTSTRAPPING_AGAIN)) return;
-    const own = storeNameOf(this.#dependencies.store.id);
+    const ownName = storeNameOf(this.#dependencies.store.id);
     const others = this.#dependencies.placement
       .allStores()
-      .filter(({ name }) => name !== own && this.#dependencies.peers.ofStore(name) !== undefined);
+      .filter(({ name }) => name !== ownName && this.#dependencies.peers.ofStore(name) !== undefined);
     const sources = new Set<StoreName>();
     /** Stores that were read before their own bootstrap was complete, so they may not have had all records. */
     const incompleteSources: StoreName[] = [];
@@ -355,7 +365,7 @@ export class Bootstrap {
     // if every store can be reached.
     if (missing.length === 0) for (const name of incompleteSources) sources.add(name);
     const unread = others.filter(({ name }) => !sources.has(name)).map(({ name }) => name);
-    if (!this.mayFinishWithout(unread) || !this.#hasReadOlder()) {
+    if (!this.mayFinishWithout(unread) || !this.#hasReadOlderStore()) {
       this.#reportMissing(missing);
       return;
     }
@@ -372,24 +382,29 @@ export class Bootstrap {
    * Whether the bootstrap has read at least one store that was in the cluster before this one, if there is any. Without
    * this rule, several new, empty stores could bootstrap from each other and act as a new cluster.
    */
-  #hasReadOlder(): boolean {
-    const older = this.#olderStores();
+  #hasReadOlderStore(): boolean {
+    const olderStores = this.#olderStores();
     const isRead = (id: StoreId | undefined) =>
       id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled === true;
-    return older.length === 0 || older.some((name) => isRead(this.#dependencies.peers.ofStore(name)?.storeId));
+    return (
+      olderStores.length === 0 || olderStores.some((name) => isRead(this.#dependencies.peers.ofStore(name)?.storeId))
+    );
   }
 
   /** The stores that joined the layout earlier than this store. Empty for the first stores of a cluster. */
   #olderStores(): readonly StoreName[] {
-    const own = storeNameOf(this.#dependencies.store.id);
+    const ownName = storeNameOf(this.#dependencies.store.id);
     const stores = this.#dependencies.placement.layout.regions.flatMap(({ stores: present, formerStores }) =>
       present.map((store) => ({ name: store.name, since: memberSince(store, formerStores) })),
     );
-    const ownSince = stores.find(({ name }) => name === own)?.since ?? 1;
+    const ownSince = stores.find(({ name }) => name === ownName)?.since ?? 1;
     return stores.filter(({ since }) => since < ownSince).map(({ name }) => name);
   }
 
-  /** Whether this is a new disk that gets the same keys as the previous disk of its store, if there was one. */
+  /**
+   * Whether this is a new disk that gets the same keys as the previous disk of its store, if there was one.
+   * `change` is the layout change in progress. `epoch` is above 0 once the layout has been changed online.
+   */
   get #replacesLostDisk(): boolean {
     const { change, layout } = this.#dependencies.catalog;
     return this.isNeverBootstrapped && !change && (layout.epoch > 0 || this.#olderStores().length === 0);
@@ -417,7 +432,7 @@ export class Bootstrap {
     await this.#inheritClaims(count, hasReadAll);
     await this.#dependencies.removeAbsent(entry !== undefined, (stores) => this.mayFinishWithout(stores));
     if (count !== this.count) return;
-    const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
+    const layout = this.#followsRunningLayout ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
     if (!(await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, entry, layout))) return;
     this.#dependencies.log.info(
       { event: 'bootstrap.completed', origins: sources, sequence: this.#dependencies.store.sequence },
@@ -427,8 +442,9 @@ export class Bootstrap {
 
   /**
    * Whether this store may finish its bootstrap without reading these peers. The store must get every write that a quorum
-   * acknowledged. A quorum of q may have included this store's lost disk, which leaves q - 1 copies. So at most q - 2 peers may
-   * stay unread. After a change of the cluster file, every unread peer counts, because any of them may have held this store's
+   * acknowledged. With 5 replicas, a write may be on only 3 disks. If one was this store's lost disk, 2 are left, so at
+   * most 1 peer may stay unread. In general, a quorum of q allows q - 2 unread peers.
+   * After a change of the cluster file, every unread peer counts, because any of them may have held this store's
    * keys. A new disk that only replaces a lost one applies the rule per partition.
    * A new cluster follows the same rule, because it is indistinguishable from an old cluster of which only some stores
    * have started. While a layout change needs quorums in both layouts, the rule must hold for each.
@@ -462,6 +478,7 @@ export class Bootstrap {
   }
 }
 
+/** How many of a key's replicas may stay unread: see `mayFinishWithout`. */
 function unreadMax(replicas: number): number {
   return Math.max(0, quorumOf(replicas) - 2);
 }

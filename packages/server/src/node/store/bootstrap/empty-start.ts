@@ -20,30 +20,31 @@ export class EmptyStart {
   readonly #peers: Peers;
   readonly #bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>;
   /** Whether the wait has ended for good, or was never needed. */
-  #isOver: boolean;
-  #isRecording = false;
+  #isWaitOver: boolean;
+  #hasStartedSavingEntry = false;
 
-  constructor(store: Store, peers: Peers, bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>, isOn: boolean) {
+  constructor(store: Store, peers: Peers, bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>, isWaitEnabled: boolean) {
     this.#store = store;
     this.#peers = peers;
     this.#bootstrap = bootstrap;
-    this.#isOver = !isOn || store.sequence !== NO_SEQUENCE;
+    this.#isWaitOver = !isWaitEnabled || store.sequence !== NO_SEQUENCE;
   }
 
   get isWaiting(): boolean {
-    if (this.#isOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
+    if (this.#isWaitOver || this.#store.metadataEntry(ALONE_ENTRY)) return false;
     // A peer counts only once its first ping has arrived, which sets `versions`. That ping also makes this node fetch
     // the definition of the namespace `default`, which it needs before its first write.
-    const isMet = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
+    const isContacted = (peer: Peer): boolean => peer.versions !== undefined && this.#peers.isLive(peer);
     const hasData = ({ isBootstrapped, sequence }: Peer): boolean => isBootstrapped || sequence !== NO_SEQUENCE;
-    if ([...this.#peers.all()].some((peer) => isMet(peer) && hasData(peer))) return false;
+    if ([...this.#peers.all()].some((peer) => isContacted(peer) && hasData(peer))) return false;
     const others = this.#peers.otherStores();
-    return 1 + others.filter(([, nodes]) => nodes.some(isMet)).length < quorumOf(1 + others.length);
+    return 1 + others.filter(([, nodes]) => nodes.some(isContacted)).length < quorumOf(1 + others.length);
   }
 
   /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have no data to wait for. */
   get isCopyingData(): boolean {
     if (!this.#bootstrap.isNeverBootstrapped) return false;
+    // A peer's records count if its bootstrap is complete, or its ping reports that it has kept its former data.
     const hadData = (peer: Peer): boolean =>
       peer.sequence !== NO_SEQUENCE && (peer.isBootstrapped || (peer.versions !== undefined && !peer.lacksFormerData));
     return Boolean(this.#store.metadataEntry(COPYING_ENTRY)) || [...this.#peers.all()].some(hadData);
@@ -51,12 +52,12 @@ export class EmptyStart {
 
   /** Makes the end of the wait final, so that a lost connection does not restart it. Also saves `COPYING_ENTRY`. */
   onTick(): void {
-    this.#isOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
-    if (this.#isRecording || !this.isCopyingData) return;
-    this.#isRecording = true;
+    this.#isWaitOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
+    if (this.#hasStartedSavingEntry || !this.isCopyingData) return;
+    this.#hasStartedSavingEntry = true;
     // A failing disk is reported elsewhere, and the next tick retries.
     this.#store.setMetadataEntry(COPYING_ENTRY, 'yes').catch(() => {
-      this.#isRecording = false;
+      this.#hasStartedSavingEntry = false;
     });
   }
 

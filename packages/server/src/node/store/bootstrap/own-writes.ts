@@ -5,7 +5,8 @@ import type { Store } from '../../../ports/store.ts';
 
 // A repeated bootstrap resets the store's claims (replication watermarks), including those about its own
 // former ids. This metadata entry keeps the claims about former ids until the bootstrap ends, because the
-// peer that can prove that the disk is an older copy may connect only later.
+// peer that can prove that the disk was rolled back may connect only later. For example, the disk has the writes of a
+// former id up to sequence 70. A peer that has seen them up to 90 proves the rollback.
 
 const OWN_WRITES_ENTRY = 'own-writes';
 
@@ -21,17 +22,20 @@ interface OwnWrites {
   readonly held: VectorEntries;
 }
 
-/** Merges the rollback that was just `found` with the state on disk. The metadata entry of a finished bootstrap is ignored. */
-export function ownWritesOf(store: Store, found: Rollback | undefined, isBootstrapping: boolean): OwnWrites {
+/** Merges a newly detected rollback with the state on disk. The metadata entry of a finished bootstrap is ignored. */
+export function ownWritesOf(store: Store, detectedRollback: Rollback | undefined, isBootstrapping: boolean): OwnWrites {
   const entry = isBootstrapping && store.metadataEntry(OWN_WRITES_ENTRY);
   const { rollback, held }: OwnWrites = entry ? JSON.parse(entry) : { held: [] };
-  return { rollback: moreCertainOf(rollback, found), held: vectorEntries(vectorOf([...held, ...formerClaims(store)])) };
+  return {
+    rollback: moreCertainOf(rollback, detectedRollback),
+    held: vectorEntries(vectorOf([...held, ...formerClaims(store)])),
+  };
 }
 
 /** Saves the rollback state and the claims about former ids. Call this before a bootstrap resets the claims. */
-export async function recordOwnWrites(store: Store, own: OwnWrites): Promise<void> {
-  if (own.rollback || own.held.length > 0 || store.metadataEntry(OWN_WRITES_ENTRY))
-    await store.setMetadataEntry(OWN_WRITES_ENTRY, JSON.stringify(own));
+export async function recordOwnWrites(store: Store, ownWrites: OwnWrites): Promise<void> {
+  if (ownWrites.rollback || ownWrites.held.length > 0 || store.metadataEntry(OWN_WRITES_ENTRY))
+    await store.setMetadataEntry(OWN_WRITES_ENTRY, JSON.stringify(ownWrites));
 }
 
 export function moreCertainOf(one: Rollback | undefined, other: Rollback | undefined): Rollback | undefined {

@@ -8,11 +8,12 @@ import { changePositions } from '../metadata/positions.ts';
  * Avoids a needless second bootstrap after a lost disk was replaced. The new disk's first bootstrap may finish without
  * some unreachable stores. This class lists those *skipped* stores, each until it has reported its claims (replication
  * watermarks).
- * A skipped store may report a higher claim about the lost disk than this store has. That normally proves that this
- * store lacks writes, and starts another bootstrap. But a store that shares no key with this one has none of those
- * writes, so this store only inherits the claim. Another bootstrap would gain nothing. It would also take this store
- * out of its quorums, which would be reported as a lost majority if another disk were replaced meanwhile.
- * The list is kept only in memory, because after a restart the disk may really be an older copy.
+ * Suppose that this store has the lost disk's writes up to sequence 70, and a skipped store then claims 90. Normally
+ * that proves that writes are missing here, and starts another bootstrap. But if the two stores share no key, the
+ * skipped store has none of those writes, so this store only raises its own claim to 90.
+ * Another bootstrap would gain nothing. It would also take this store out of its quorums. If another disk were replaced
+ * meanwhile, the cluster would then report that a majority of replicas had lost their data.
+ * The list is kept only in memory, because after a restart the disk may really have been rolled back.
  */
 export class SkippedStores {
   readonly #store: Store;
@@ -42,16 +43,17 @@ export class SkippedStores {
     if (this.#names.size === 0 || catalog.change || catalog.layout.hasRetired) return false;
     // Skip the first list, which is for the cluster's definitions (such as namespace settings). Every store has all of
     // those, and fetches any that it has missed.
-    const [, ...ofKeys] = catalog.replicaListsOf(storeNameOf(this.#store.id));
-    return !ofKeys.some((replicas) => replicas.some(({ store }) => this.#names.has(store)));
+    const [, ...keyReplicaLists] = catalog.replicaListsOf(storeNameOf(this.#store.id));
+    return !keyReplicaLists.some((replicas) => replicas.some(({ store }) => this.#names.has(store)));
   }
 
   /** Inherits a peer's claims about the earlier ids of this store, as the bootstrap would have done. */
   inherit(claims: VersionVector): Promise<void> {
     const ownId = this.#store.id;
-    const earlier = [...claims].filter(([id]) => id !== ownId && storeNameOf(id) === storeNameOf(ownId));
+    const formerIdClaims = [...claims].filter(([id]) => id !== ownId && storeNameOf(id) === storeNameOf(ownId));
     return changePositions(this.#store, (view) =>
-      (this.areUnrelated ? earlier : []).map(([id, sequence]) => {
+      (this.areUnrelated ? formerIdClaims : []).map(([id, sequence]) => {
+        // `applied` is the claim, `cursor` is where a stream would resume, and `isFilled` marks the id as fully read.
         const applied = Math.max(sequence, view.position(id)?.applied ?? 0) as Sequence;
         return [id, { cursor: applied, applied, isFilled: true }];
       }),

@@ -24,7 +24,10 @@ export function wasReadIncomplete(store: Store, id: StoreId): boolean {
   return store.metadataEntry(readIncompleteEntry(id)) === id;
 }
 
-/** Whether this store has read a peer that was bootstrapping under a new id. Such a peer may have been an older copy, with deleted values. */
+/**
+ * Whether this store has read a peer that was bootstrapping under a new id. That peer's disk may have been rolled back
+ * to a snapshot, so it may have sent values that were deleted since.
+ */
 export function hasReadRenewedStore(store: Store): boolean {
   const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteEntry);
   return [...idsByStore].some(([entry, ids]) => ids.length > 1 && store.metadataEntry(entry) !== undefined);

@@ -45,11 +45,11 @@ export interface DecidingLayout {
 export class Catalog extends KnownDefinitions {
   readonly #placement: PlacementTable;
   readonly #hashes: Hashes;
-  readonly #self: StoreName;
+  readonly #ownStoreName: StoreName;
   /** All stores that form quorums. They are the replicas of the catalog's keys. */
   #everyStore: readonly Replica[];
   /** Caches whether a store holds every key of a namespace, as when it is alone in its region. Then no key has to be hashed to place it. */
-  #wholeHolders = new WeakMap<Namespace, Map<StoreName, boolean>>();
+  #holdsAllKeysCache = new WeakMap<Namespace, Map<StoreName, boolean>>();
   /** The replicas of a namespace's keys, if they are the same for every key; else `null`. */
   #commonReplicasOf = new WeakMap<Namespace, readonly Replica[] | null>();
   #replicaLists = new WeakMap<Namespace, readonly (readonly Replica[])[]>();
@@ -67,7 +67,7 @@ export class Catalog extends KnownDefinitions {
     this.#mayLack = mayLack;
     this.#placement = placement;
     this.#hashes = hashes;
-    this.#self = self;
+    this.#ownStoreName = self;
     this.#everyStore = storesOf(placement);
     this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
   }
@@ -77,35 +77,40 @@ export class Catalog extends KnownDefinitions {
     this.change = change;
     this.#everyStore = change ? change.everyStore('deciding') : storesOf(this.#placement);
     this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
-    this.#wholeHolders = new WeakMap();
+    this.#holdsAllKeysCache = new WeakMap();
     this.#commonReplicasOf = new WeakMap();
     this.#replicaLists = new WeakMap();
     this.#byRegion = new WeakMap();
     this.placeAgain();
   }
 
-  /** Also compares `partitionBy`, because a new disk starts with the built-in definition of `default`, which ignores hash tags. */
+  /**
+   * Whether two definitions of a namespace put each key on the same stores. This override also compares `partitionBy`,
+   * which says whether the whole key or only its hash tag is hashed. A new disk starts with the built-in definition of
+   * the namespace `default`, which ignores hash tags, while the cluster's definition may use them.
+   */
   protected override placesAlike(one: Namespace, other: Namespace): boolean {
     return super.placesAlike(one, other) && (one.partitionBy === other.partitionBy || !this.hasRegionOfSeveralStores);
   }
 
   /**
    * The layouts in which quorums are formed: the current one, or the old and the new one during a change. Each lists the stores from which
-   * this store may have to bootstrap. If this store is joining the cluster, it skips retired stores, because it was never in a quorum with
-   * them.
+   * this store may have to bootstrap. If this store is joining the cluster, it skips retired (declared lost) stores,
+   * because it was never in a quorum with them.
    */
   decidingLayouts(): readonly DecidingLayout[] {
     const layouts = this.change?.layouts ?? [this.#placement.layout];
-    const isNew = this.change?.isNew(this.#self) ?? false;
+    const isJoining = this.change?.isNew(this.#ownStoreName) ?? false;
     return layouts.map(({ regions }, at) => {
       const stores = regions.flatMap((region) => region.stores.map(({ name }) => name));
       const isOldLayout = layouts.length > 1 && at === 0;
+      // `held` lists the namespaces whose data is kept. `movingFrom` is the previous placement, while keys are moving.
       const counts = this.held().map(({ placement, movingFrom = placement }) => {
-        const wanted = isOldLayout ? movingFrom : placement;
-        return regions.reduce((sum, { name }) => sum + replicasIn(wanted, name), 0);
+        const placementInLayout = isOldLayout ? movingFrom : placement;
+        return regions.reduce((sum, { name }) => sum + replicasIn(placementInLayout, name), 0);
       });
       return {
-        sources: stores.filter((name) => !(isNew && this.layout.isRetiredAndAway(name))),
+        sources: stores.filter((name) => !(isJoining && this.layout.isRetiredAndAway(name))),
         replicaCounts: [stores.length, ...counts],
       };
     });
@@ -144,8 +149,11 @@ export class Catalog extends KnownDefinitions {
    * change the key may have different replicas, which do not know of the decision.
    */
   isInForce(key: RecordKey, replicas: readonly Replica[], quorum: Quorum): boolean {
-    const now = this.replicas(key);
-    return now === replicas || (haveSameStores(now, replicas) && isAsStrict(quorum, this.quorum(now)));
+    const currentReplicas = this.replicas(key);
+    return (
+      currentReplicas === replicas ||
+      (haveSameStores(currentReplicas, replicas) && isAsStrict(quorum, this.quorum(currentReplicas)))
+    );
   }
 
   /** The stores that receive the writes of a key. During a layout change, these include more stores than its replicas. */
@@ -166,40 +174,46 @@ export class Catalog extends KnownDefinitions {
 
   replicasIn(namespace: Namespace, key: RecordKey): readonly Replica[] {
     if (this.change) return this.change.replicas(namespace, this.partitionIn(namespace, key));
-    const common = this.#commonReplicas(namespace);
-    if (common) return common;
+    const commonReplicas = this.#commonReplicas(namespace);
+    if (commonReplicas) return commonReplicas;
     return this.#placement.replicas(namespace.placement, this.partitionIn(namespace, key));
   }
 
   /** The replicas that serve a partition of a namespace. During a layout change, `side` selects those of the old or of the new layout. */
   replicasAt(namespace: Namespace, partition: Partition, side?: Side): readonly Replica[] {
-    const placed = this.#latest(namespace);
-    return this.change?.replicas(placed, partition, side) ?? this.#placement.replicas(placed.placement, partition);
+    const latestNamespace = this.#latest(namespace);
+    return (
+      this.change?.replicas(latestNamespace, partition, side) ??
+      this.#placement.replicas(latestNamespace.placement, partition)
+    );
   }
 
   /** The distinct replica lists that serve the keys of a namespace, or the keys in `span`. */
   replicaListsIn(namespace: Namespace, span?: KeySpan): readonly (readonly Replica[])[] {
     if (span && isInOnePartition(span.from, span.to, namespace.partitionBy))
       return [this.replicasAt(namespace, this.partitionIn(namespace, span.from))];
-    const placed = this.#latest(namespace);
-    let lists = this.#replicaLists.get(placed);
+    const latestNamespace = this.#latest(namespace);
+    let lists = this.#replicaLists.get(latestNamespace);
     if (!lists) {
-      lists = [...new Set(ALL_PARTITIONS.map((partition) => this.replicasAt(placed, partition)))];
-      this.#replicaLists.set(placed, lists);
+      lists = [...new Set(ALL_PARTITIONS.map((partition) => this.replicasAt(latestNamespace, partition)))];
+      this.#replicaLists.set(latestNamespace, lists);
     }
     return lists;
   }
 
   /** Whether the store receives the writes of this partition of a namespace. */
   isPartitionHeldBy(store: StoreName, namespace: Namespace, partition: Partition): boolean {
-    const placed = this.#latest(namespace);
-    return this.change?.hosts(store, placed, partition) ?? this.#placement.hosts(store, placed.placement, partition);
+    const latestNamespace = this.#latest(namespace);
+    return (
+      this.change?.hosts(store, latestNamespace, partition) ??
+      this.#placement.hosts(store, latestNamespace.placement, partition)
+    );
   }
 
   /** Returns the current definition of the namespace, whose placement may have changed since the caller looked it up. */
   #latest(namespace: Namespace): Namespace {
-    const known = this.byId(namespace.id);
-    return known === undefined || known === 'dropped' ? namespace : known;
+    const knownNamespace = this.byId(namespace.id);
+    return knownNamespace === undefined || knownNamespace === 'dropped' ? namespace : knownNamespace;
   }
 
   /**
@@ -217,7 +231,7 @@ export class Catalog extends KnownDefinitions {
    * key, the old layout is used if it makes this store a replica of the key, and otherwise the new one.
    */
   replicasInRegion(key: RecordKey, region: RegionName): readonly Replica[] {
-    const replicas = this.change ? this.#replicasBeside(this.change, key) : this.replicas(key);
+    const replicas = this.change ? this.#replicasInOneLayout(this.change, key) : this.replicas(key);
     let byRegion = this.#byRegion.get(replicas);
     if (!byRegion) {
       byRegion = new Map();
@@ -231,24 +245,24 @@ export class Catalog extends KnownDefinitions {
     return inRegion;
   }
 
-  #replicasBeside(change: ChangingPlacement, key: RecordKey): readonly Replica[] {
+  #replicasInOneLayout(change: ChangingPlacement, key: RecordKey): readonly Replica[] {
     const namespace = this.byId(namespaceIdOf(key));
     if (!namespace || namespace === 'dropped') return [];
-    return change.replicasBeside(this.#self, namespace, this.partitionIn(namespace, key));
+    return change.replicasBeside(this.#ownStoreName, namespace, this.partitionIn(namespace, key));
   }
 
   /**
    * The replicas of the namespace, if they are the same for all its keys. That is the case if every store in its regions holds every key.
    */
   #commonReplicas(namespace: Namespace): readonly Replica[] | undefined {
-    let common = this.#commonReplicasOf.get(namespace);
-    if (common === undefined) {
+    let commonReplicas = this.#commonReplicasOf.get(namespace);
+    if (commonReplicas === undefined) {
       const holders = this.#placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
       const isSame = holders.every(({ name }) => this.#holdsAllOf(namespace, name));
-      common = isSame ? this.#placement.replicas(namespace.placement, 0 as Partition) : null;
-      this.#commonReplicasOf.set(namespace, common);
+      commonReplicas = isSame ? this.#placement.replicas(namespace.placement, 0 as Partition) : null;
+      this.#commonReplicasOf.set(namespace, commonReplicas);
     }
-    return common ?? undefined;
+    return commonReplicas ?? undefined;
   }
 
   /** Whether a region may receive the values of a namespace. While the placement is changing, the regions of both placements may. */
@@ -270,10 +284,10 @@ export class Catalog extends KnownDefinitions {
   }
 
   #holdsAllOf(namespace: Namespace, store: StoreName): boolean {
-    let holders = this.#wholeHolders.get(namespace);
+    let holders = this.#holdsAllKeysCache.get(namespace);
     if (!holders) {
       holders = new Map();
-      this.#wholeHolders.set(namespace, holders);
+      this.#holdsAllKeysCache.set(namespace, holders);
     }
     let holdsAll = holders.get(store);
     if (holdsAll === undefined) {
@@ -286,7 +300,7 @@ export class Catalog extends KnownDefinitions {
   }
 
   isHeldHere(key: RecordKey): boolean {
-    return this.isHeldBy(this.#self, key);
+    return this.isHeldBy(this.#ownStoreName, key);
   }
 
   /**
@@ -297,7 +311,7 @@ export class Catalog extends KnownDefinitions {
     return namespace === 'dropped' ? 0 : (namespace?.versionBase ?? 0);
   }
 
-  /** Whether the key's namespace has `localReads: home`. */
+  /** Whether the key's namespace has `localReads: home`: a region's read lease covers only the keys it wrote last. */
   hasHome(key: RecordKey): boolean {
     const namespace = this.byId(namespaceIdOf(key));
     return namespace !== 'dropped' && namespace?.localReads === 'home';
@@ -305,14 +319,16 @@ export class Catalog extends KnownDefinitions {
 
   /** Whether this store serves the key. */
   isReplicaHere(key: RecordKey): boolean {
-    return this.change ? this.replicas(key).some(({ store }) => store === this.#self) : this.isHeldBy(this.#self, key);
+    return this.change
+      ? this.replicas(key).some(({ store }) => store === this.#ownStoreName)
+      : this.isHeldBy(this.#ownStoreName, key);
   }
 
   /** Whether this store serves all keys of a namespace, and no other store of its region serves any. */
   isSoleRegionalReplicaOf(namespace: Namespace): boolean {
-    const region = this.#placement.regionOfStore(this.#self);
+    const region = this.#placement.regionOfStore(this.#ownStoreName);
     const isAlone = !this.change && region !== undefined && this.#placement.storesOf(region).length === 1;
-    return isAlone && this.byId(namespace.id) === namespace && this.#holdsAllOf(namespace, this.#self);
+    return isAlone && this.byId(namespace.id) === namespace && this.#holdsAllOf(namespace, this.#ownStoreName);
   }
 
   /** Like `isSoleRegionalReplicaOf`, for the namespace of a key. */
@@ -324,8 +340,9 @@ export class Catalog extends KnownDefinitions {
   /**
    * Whether this store may still lack writes of the key because of a layout change, regardless of its claims (replication
    * watermarks). If so, every incoming record must be merged, and a missing record does not prove a deletion.
-   * This holds while the store gains the key in a layout change, or is being bootstrapped after one. Its claims can be misleading
-   * then, because the peer that made a write may have handed the key over, and omitted the write from its replication stream.
+   * This holds while the store gains the key in a layout change, or is being bootstrapped after one. For example, a
+   * peer wrote the key and then handed it over. Its replication stream omits that write, but still raises this store's
+   * claim past it. (`epoch` is 0 until the first online layout change.)
    */
   isArriving(key: RecordKey): boolean {
     return this.layout.epoch > 0 && this.#mayLack(key);

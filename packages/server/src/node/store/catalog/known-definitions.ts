@@ -63,7 +63,10 @@ interface NameGenerations {
 
 /** The events that the catalog emits. */
 export interface CatalogListener {
-  /** The layout has entered a new epoch, as in each phase of a change. Called before any other component sees the new layout. */
+  /**
+   * The layout has entered a new *epoch*, a number that increases with each phase of each layout change. Called before
+   * any other component sees the new layout.
+   */
   onLayoutChange(layout: RunningLayout): void;
   onPlacementChange(namespace: Namespace): void;
   /** The data of the namespace is to be deleted. */
@@ -113,7 +116,8 @@ export class KnownDefinitions {
 
   /** Recomputes the placement of every namespace after the layout has changed. */
   protected placeAgain(): void {
-    for (const [name, entry] of this.#names) this.#hold(name, { ...entry, held: entry.defined.map(this.placed) });
+    for (const [name, entry] of this.#names)
+      this.#setGenerations(name, { ...entry, held: entry.defined.map(this.placed) });
   }
 
   /** Returns the namespace with its effective placement. The running layout may override the placement in its definition. */
@@ -123,10 +127,11 @@ export class KnownDefinitions {
   };
 
   /** Stores the generations of a name, and updates the lookups by id and by name. */
-  #hold(name: string, entry: NameGenerations): void {
+  #setGenerations(name: string, entry: NameGenerations): void {
     this.#names.set(name, entry);
     for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
     this.mayHaveQuotas ||= entry.held.some(({ quotaBytes }) => quotaBytes !== undefined);
+    // A name that has a live namespace lists it first.
     const [first] = entry.held;
     if (first && this.#byName.has(name)) this.#byName.set(name, first);
   }
@@ -158,12 +163,13 @@ export class KnownDefinitions {
 
   /** Learns a chosen definition, unless a newer version is known. */
   learn(name: string, record: VersionedRecord): void {
+    // The record holds a register's value, whose dot has the register's version as its sequence.
     const version = record.siblings[0]?.dot.sequence ?? 0;
-    const before = this.#chosen.get(name)?.version ?? 0;
-    if (version <= before) return;
+    const knownVersion = this.#chosen.get(name)?.version ?? 0;
+    if (version <= knownVersion) return;
     this.#chosen.set(name, { version, definition: definitionIn<object>(record) });
-    const added = this.#hashOf(name, version) - (before === 0 ? 0 : this.#hashOf(name, before));
-    this.fingerprint = (this.fingerprint + added) >>> 0;
+    const hashDifference = this.#hashOf(name, version) - (knownVersion === 0 ? 0 : this.#hashOf(name, knownVersion));
+    this.fingerprint = (this.fingerprint + hashDifference) >>> 0;
     if (name === ACCESS_NAME) {
       this.access = definitionIn<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
       this.#listener.onAccessChange?.(this.access);
@@ -197,34 +203,40 @@ export class KnownDefinitions {
 
   /** Applies a new definition of a namespace, and notifies the listener of drops and placement changes. */
   #set(name: string, definition: Definition): void {
-    const before = this.#names.get(name);
-    const former = this.#byName.get(name);
+    const previousGenerations = this.#names.get(name);
+    const previousNamespace = this.#byName.get(name);
     const live = definition.isDropped ? undefined : namespaceOf(name, definition);
-    const kept = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
-    const defined = live ? [live, ...kept] : kept;
+    const restorable = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
+    const defined = live ? [live, ...restorable] : restorable;
     const held = defined.map(this.placed);
-    const lastGeneration = Math.max(lastGenerationOf(definition), before?.lastGeneration ?? 0);
+    const lastGeneration = Math.max(lastGenerationOf(definition), previousGenerations?.lastGeneration ?? 0);
     if (live) this.#byName.set(name, live);
     else this.#byName.delete(name);
-    this.#hold(name, { lastGeneration, defined, held, dropped: droppedIn(name, definition) });
+    this.#setGenerations(name, { lastGeneration, defined, held, dropped: droppedIn(name, definition) });
     // Check every generation since the last known one, because some may have been created and dropped while this node was down.
-    const past = before?.held.map(({ id }) => id) ?? [];
-    for (let next = (before?.lastGeneration ?? 0) + 1; next <= lastGeneration; next++)
-      past.push(namespaceIdFor(name, next));
-    for (const id of past) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
-    const now = this.#byName.get(name);
-    if (former && now && former.id === now.id && !this.placesAlike(former, now))
-      this.#listener.onPlacementChange?.(now);
+    const candidateIds = previousGenerations?.held.map(({ id }) => id) ?? [];
+    for (let next = (previousGenerations?.lastGeneration ?? 0) + 1; next <= lastGeneration; next++)
+      candidateIds.push(namespaceIdFor(name, next));
+    for (const id of candidateIds) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
+    const currentNamespace = this.#byName.get(name);
+    if (
+      previousNamespace &&
+      currentNamespace &&
+      previousNamespace.id === currentNamespace.id &&
+      !this.placesAlike(previousNamespace, currentNamespace)
+    )
+      this.#listener.onPlacementChange?.(currentNamespace);
   }
 
+  /** Whether two definitions of a namespace put each key on the same stores. */
   protected placesAlike(one: Namespace, other: Namespace): boolean {
     return JSON.stringify(one.placement) === JSON.stringify(other.placement);
   }
 
   #drop(id: NamespaceId): void {
-    const was = this.#byId.get(id);
+    const previousState = this.#byId.get(id);
     this.#byId.set(id, 'dropped');
-    if (was !== 'dropped') this.#listener.onDrop?.(id);
+    if (previousState !== 'dropped') this.#listener.onDrop?.(id);
   }
 
   get(name: string): Namespace | undefined {
@@ -242,8 +254,8 @@ export class KnownDefinitions {
 
   /** The dropped namespaces that can still be restored, ordered by name. */
   restorable(): readonly DroppedNamespace[] {
-    const found = [...this.#names.values()].flatMap(({ dropped }) => dropped);
-    return found.sort((a, b) => (a.name === b.name ? a.droppedAtMs - b.droppedAtMs : a.name < b.name ? -1 : 1));
+    const namespaces = [...this.#names.values()].flatMap(({ dropped }) => dropped);
+    return namespaces.sort((a, b) => (a.name === b.name ? a.droppedAtMs - b.droppedAtMs : a.name < b.name ? -1 : 1));
   }
 
   /** The ids of the dropped namespaces whose data must be deleted. */

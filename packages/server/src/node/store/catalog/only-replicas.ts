@@ -11,13 +11,13 @@ import type { Catalog } from './catalog.ts';
  * some keys. During a layout change, `side` selects the old or the new replicas.
  */
 export function namespacesLostWith(catalog: Catalog, store: StoreName | undefined, side?: Side): readonly string[] {
-  const isLost = (name: StoreName): boolean => name === store || catalog.layout.isRetiredAndAway(name);
-  const areLost = (namespace: Namespace, partition: Partition): boolean => {
+  const isRetired = (name: StoreName): boolean => name === store || catalog.layout.isRetiredAndAway(name);
+  const losesAllReplicas = (namespace: Namespace, partition: Partition): boolean => {
     const replicas = catalog.replicasAt(namespace, partition, side);
     return (
       replicas.some((replica) => store === undefined || replica.store === store) &&
-      replicas.every((replica) => isLost(replica.store))
+      replicas.every((replica) => isRetired(replica.store))
     );
   };
-  return withSomePartition(catalog.all(), areLost).map(({ name }) => name);
+  return withSomePartition(catalog.all(), losesAllReplicas).map(({ name }) => name);
 }

@@ -6,8 +6,8 @@ const BUDGET_MS = 200;
 const PERIOD_MS = 10_000;
 
 /**
- * Decides whether a commit adjusts digests incrementally. If the last period had more changes than the budget can
- * cover, no commit of this period does, because the budget would run out and the chunks would become stale anyway.
+ * Decides whether a commit adjusts digests incrementally. If the last period had more changed rows than the budget
+ * can cover, this period gets no budget at all. It would run out, and the chunks would become stale anyway.
  */
 export class AdjustingBudget {
   #leftMs = 0;

@@ -23,17 +23,19 @@ export interface ScanDependencies {
  * Keeps the digests (for anti-entropy) and sizes of one namespace, in chunks of adjacent keys. A key's hash decides
  * whether a chunk ends at that key. To "scan" a chunk is to read its records and compute these values. A write either
  * adjusts them incrementally, or leaves its chunk stale until the next scan.
+ * A chunk covers the keys above the key `after`, up to and including the key `upTo`. A `PlacedChunk` is a chunk
+ * together with its `after` and whether it is stale.
  */
 export class NamespaceChunks {
   readonly list: ChunkList;
   readonly #dependencies: ScanDependencies;
-  readonly #end: RecordKey;
+  readonly #namespaceEnd: RecordKey;
   /** The most recently queued scan of a chunk. Each new scan waits for it, so that only one runs at a time. */
   #lastScan: Promise<unknown> = Promise.resolve();
 
   constructor(namespace: NamespaceId, dependencies: ScanDependencies) {
     this.#dependencies = dependencies;
-    this.#end = endOfNamespace(namespace);
+    this.#namespaceEnd = endOfNamespace(namespace);
     this.list = new ChunkList(namespace);
   }
 
@@ -54,7 +56,10 @@ export class NamespaceChunks {
    */
   async scanStale(untilMs: number): Promise<void> {
     const { clock } = this.#dependencies;
-    for (let { after } = this.list.at(0) as PlacedChunk; after !== this.#end && clock.monotonicMs() < untilMs; )
+    for (
+      let { after } = this.list.at(0) as PlacedChunk;
+      after !== this.#namespaceEnd && clock.monotonicMs() < untilMs;
+    )
       after = (await this.next(after)).chunk.upTo;
   }
 
@@ -93,6 +98,7 @@ export class NamespaceChunks {
     }
   }
 
+  /** The chunk that contains the smallest key above `key`. `placeOf` returns that chunk's index in the list. */
   #chunkAfter(key: RecordKey): PlacedChunk {
     return this.list.at(this.list.placeOf(above(key))) as PlacedChunk;
   }
@@ -107,38 +113,43 @@ export class NamespaceChunks {
   }
 
   #enqueueScan<Result>(scan: () => Promise<Result>): Promise<Result> {
-    const scanned = this.#lastScan.then(scan);
-    this.#lastScan = scanned.catch(() => undefined);
-    return scanned;
+    const result = this.#lastScan.then(scan);
+    this.#lastScan = result.catch(() => undefined);
+    return result;
   }
 
   async #scan({ chunk, after }: PlacedChunk, forMs: number): Promise<void> {
     const { store, clock, rules } = this.#dependencies;
     const untilMs = clock.monotonicMs() + forMs;
+    // Tracks how far the scan has read, so that a chunk stays stale if a key changes after the scan has read it.
     const reading = new ChunkReading(after);
     this.list.reading = reading;
     try {
       let end = chunk.upTo;
-      let scanned = emptyChunk(end, 0);
+      let scannedChunk = emptyChunk(end, 0);
       let chunkStart = after;
-      const put = (upTo: RecordKey): void => {
-        this.list.put(chunkStart, { ...scanned, upTo, scannedAtMs: clock.monotonicMs() }, reading.endChunk(upTo));
-        [chunkStart, scanned] = [upTo, emptyChunk(end, 0)];
+      const finishChunk = (upTo: RecordKey): void => {
+        this.list.put(chunkStart, { ...scannedChunk, upTo, scannedAtMs: clock.monotonicMs() }, reading.endChunk(upTo));
+        [chunkStart, scannedChunk] = [upTo, emptyChunk(end, 0)];
       };
       while (chunkStart !== end) {
         reading.isReading = true;
-        const { rows, isComplete } = await store.scan(above(reading.upTo), end === this.#end ? end : above(end), PAGE);
+        const { rows, isComplete } = await store.scan(
+          above(reading.upTo),
+          end === this.#namespaceEnd ? end : above(end),
+          PAGE,
+        );
         reading.isReading = false;
         const wallMs = this.#dependencies.wallMs();
         for (const { key, record } of rows) {
           reading.upTo = key;
           const keyHash = rules.hashes.text(key);
-          if (!this.#countRow(scanned, key, keyHash, record, 1, wallMs)) rules.onCorrupt(key);
-          if (endsChunk(keyHash, rules.chunkKeys)) put(key);
+          if (!this.#countRow(scannedChunk, key, keyHash, record, 1, wallMs)) rules.onCorrupt(key);
+          if (endsChunk(keyHash, rules.chunkKeys)) finishChunk(key);
         }
         if (chunkStart !== after && clock.monotonicMs() >= untilMs) return;
         if (!isComplete) await yieldToOthers(clock);
-        else if (end === this.#end) put(end);
+        else if (end === this.#namespaceEnd) finishChunk(end);
         // The key that ended this chunk has been removed, so the chunk now extends to the end of the next one.
         else if (chunkStart !== end) end = this.#chunkAfter(end).chunk.upTo;
       }

@@ -39,14 +39,14 @@ export class NamespaceQuotas {
    */
   report(): ReportedNamespaces {
     const { catalog, storeChunks } = this.#options;
-    const limited = catalog.held().filter(({ quotaBytes }) => quotaBytes !== undefined);
-    const first = this.#reportCount++ % Math.max(1, limited.length);
-    const due = [...limited.slice(first), ...limited.slice(0, first)]
+    const namespacesWithQuota = catalog.held().filter(({ quotaBytes }) => quotaBytes !== undefined);
+    const startIndex = this.#reportCount++ % Math.max(1, namespacesWithQuota.length);
+    const sizesToReport = [...namespacesWithQuota.slice(startIndex), ...namespacesWithQuota.slice(0, startIndex)]
       .map(({ id }) => [id, storeChunks.usage(id).bytes] as const)
       .filter(([id, bytes], at) => at === 0 || bytes !== this.#sent.get(id))
       .slice(0, REPORTED_NAMESPACES_MAX);
-    for (const [id, bytes] of due) this.#sent.set(id, bytes);
-    return due;
+    for (const [id, bytes] of sizesToReport) this.#sent.set(id, bytes);
+    return sizesToReport;
   }
 
   /** Makes the next pings report all namespaces. Called when a peer has connected. */
@@ -55,25 +55,25 @@ export class NamespaceQuotas {
   }
 
   onReport(node: NodeName, reported: ReportedNamespaces): void {
-    const known = this.#reported.get(node) ?? new Map<NamespaceId, number>();
-    this.#reported.set(node, known);
-    for (const [id, bytes] of reported) known.set(id, bytes);
+    const peerSizes = this.#reported.get(node) ?? new Map<NamespaceId, number>();
+    this.#reported.set(node, peerSizes);
+    for (const [id, bytes] of reported) peerSizes.set(id, bytes);
   }
 
   /**
-   * The size in bytes of one copy of the namespace. Every region with replicas holds a complete copy, but a region may lag behind, so the
-   * size in the region with the largest copy is used.
+   * The size in bytes of the namespace, counting each key once. Every region with replicas holds all keys, but a region
+   * may lag behind, so the largest of the regions' sizes is used.
    */
   usedBytes(namespace: Namespace): number {
     const { regions } = this.#options.placement.layout;
-    return Math.max(0, ...regions.map((region) => this.#copyIn(region, namespace)));
+    return Math.max(0, ...regions.map((region) => this.#bytesPerReplicaIn(region, namespace)));
   }
 
-  #copyIn({ name, stores }: LayoutRegion, namespace: Namespace): number {
-    const copies = Math.min(replicasPerRegion(namespace, name), stores.length);
-    if (copies === 0) return 0;
+  #bytesPerReplicaIn({ name, stores }: LayoutRegion, namespace: Namespace): number {
+    const replicaCount = Math.min(replicasPerRegion(namespace, name), stores.length);
+    if (replicaCount === 0) return 0;
     const bytes = stores.reduce((sum, store) => sum + this.#bytesIn(store.name, namespace.id), 0);
-    return Math.round(bytes / copies);
+    return Math.round(bytes / replicaCount);
   }
 
   /**
@@ -81,9 +81,9 @@ export class NamespaceQuotas {
    */
   #bytesIn(store: StoreName, id: NamespaceId): number {
     const { peers, storeChunks, storeName } = this.#options;
-    const own = store === storeName ? storeChunks.usage(id).bytes : 0;
-    const live = peers.nodesOf(store).filter((peer) => peers.isLive(peer));
-    return Math.max(own, ...live.map(({ node }) => this.#reported.get(node)?.get(id) ?? 0));
+    const localBytes = store === storeName ? storeChunks.usage(id).bytes : 0;
+    const liveNodes = peers.nodesOf(store).filter((peer) => peers.isLive(peer));
+    return Math.max(localBytes, ...liveNodes.map(({ node }) => this.#reported.get(node)?.get(id) ?? 0));
   }
 
   /** The usage and the quota of each namespace that has a quota. */

@@ -19,10 +19,13 @@ const CHUNKS_ENTRY = 'namespace-chunks';
 const ENTRY_LENGTH_MAX = 16 * 1024 * 1024;
 
 type SavedChunk = readonly [
+  /** The upper bound of the chunk's keys, inclusive. */
   upTo: RecordKey,
   keys: number,
   bytes: number,
+  /** How many of the keys have a TTL. */
   expiring: number,
+  /** No value of the chunk expires before this time. `null` stands for infinity. */
   expiresAtMs: number | null,
   scannedAtWallMs: number,
   isStale: 0 | 1,
@@ -35,8 +38,9 @@ export interface SavedNamespace {
   /** A hash of the chunk size and the placement when the chunks were computed. If either changes, they are invalid. */
   readonly rules: string;
   /**
-   * The lists of stores to which the chunks' `digests` refer by index. The digest of the keys that two stores share is
-   * the sum of a chunk's digests for all lists that contain both stores.
+   * The lists of stores to which the chunks' `digests` refer by index. For example, with the lists [A, B] and
+   * [A, B, C], the digest of the keys that A and B share is the sum of both digests. For A and C it is the second
+   * alone.
    * Release 0.8.0 saves one list per replica set, and reads these lists by the same rule.
    */
   readonly holders: readonly (readonly StoreName[])[];
@@ -52,18 +56,20 @@ export function savedFormOf(
   wallAheadMs: number,
 ): SavedNamespace {
   const holders: (readonly StoreName[])[] = [];
-  const places = new Map<string, number>();
-  const placeOf = (peers: readonly StoreName[]): number => {
+  const holderIndexes = new Map<string, number>();
+  const holderIndexOf = (peers: readonly StoreName[]): number => {
     const name = peers.join(' ');
-    if (!places.has(name)) places.set(name, holders.push([digests.self, ...peers]) - 1);
-    return places.get(name) as number;
+    if (!holderIndexes.has(name)) holderIndexes.set(name, holders.push([digests.self, ...peers]) - 1);
+    return holderIndexes.get(name) as number;
   };
   const chunks = Array.from({ length: list.length }, (_none, at): SavedChunk => {
     const { chunk, isStale } = list.at(at) as PlacedChunk;
     const { upTo, keys, bytes, expiring, expiresAtMs, scannedAtMs } = chunk;
-    const sums = [...digests.peersByDigest(chunk)].map(([sum, peers]) => [placeOf(peers), sum.toString(16)] as const);
-    const endMs = Number.isFinite(expiresAtMs) ? expiresAtMs : null;
-    return [upTo, keys, bytes, expiring, endMs, Math.round(scannedAtMs + wallAheadMs), isStale ? 1 : 0, sums];
+    const sums = [...digests.peersByDigest(chunk)].map(
+      ([sum, peers]) => [holderIndexOf(peers), sum.toString(16)] as const,
+    );
+    const savedExpiryMs = Number.isFinite(expiresAtMs) ? expiresAtMs : null;
+    return [upTo, keys, bytes, expiring, savedExpiryMs, Math.round(scannedAtMs + wallAheadMs), isStale ? 1 : 0, sums];
   });
   return { id, rules, holders, chunks };
 }
@@ -71,11 +77,12 @@ export function savedFormOf(
 /** Loads the saved chunks into a list that was never scanned. */
 export function restoreChunks(list: ChunkList, saved: SavedNamespace, digests: PeerDigests, wallAheadMs: number): void {
   const holders = saved.holders.map((stores) => stores.map((store) => ({ store })));
+  // `after` is the exclusive lower bound of the next chunk's keys.
   let { after } = list.at(0) as PlacedChunk;
-  for (const [upTo, keys, bytes, expiring, endMs, scannedAtWallMs, isStale, sums] of saved.chunks) {
-    const expiresAtMs = endMs ?? Number.POSITIVE_INFINITY;
+  for (const [upTo, keys, bytes, expiring, savedExpiryMs, scannedAtWallMs, isStale, sums] of saved.chunks) {
+    const expiresAtMs = savedExpiryMs ?? Number.POSITIVE_INFINITY;
     const chunk = { ...emptyChunk(upTo, scannedAtWallMs - wallAheadMs), keys, bytes, expiring, expiresAtMs };
-    for (const [place, sum] of sums) digests.add(chunk, holders[place] ?? [], BigInt(`0x${sum}`));
+    for (const [holderIndex, sum] of sums) digests.add(chunk, holders[holderIndex] ?? [], BigInt(`0x${sum}`));
     list.put(after, chunk, isStale === 1);
     after = upTo;
   }

@@ -68,9 +68,11 @@ export class StoreChunks {
   readonly #catalog: Catalog;
   readonly #scanDependencies: ScanDependencies;
   readonly #namespaces = new Map<NamespaceId, TrackedNamespace>();
+  /** The store id under which the digests and sizes were computed. */
   #scannedId: StoreId;
   /** The sizes from before the node started, or before the latest phase of a layout change. They are used until a scan has finished. */
   #former: Map<NamespaceId, SavedSize>;
+  /** Whether a layout change may have moved keys since the start, so that the sizes in `#former` may be wrong. */
   #haveKeysMoved = false;
   /** The chunks saved before the node started, kept until their namespaces are first used. */
   readonly #saved: Map<NamespaceId, SavedNamespace>;
@@ -96,8 +98,9 @@ export class StoreChunks {
   /** Subscribes to the store's commits. */
   start(): void {
     const store = this.#store;
+    // A shared store has no `onRowChanges`: it does not report the replaced rows, which adjusting a digest requires.
     if (store.onRowChanges) store.onRowChanges(this.#onRowChanges);
-    else store.onCommit(({ rows }: StoreCommit) => this.#flag(rows.map(({ key }) => key)));
+    else store.onCommit(({ rows }: StoreCommit) => this.#flagAsStale(rows.map(({ key }) => key)));
     // The saved chunks are loaded, so delete them from disk. A failure is harmless: a full disk is reported elsewhere,
     // and a digest that still includes a removed row only makes anti-entropy rescan its chunk.
     forgetChunks(store).catch(() => undefined);
@@ -185,8 +188,8 @@ export class StoreChunks {
   #sizes(): Map<NamespaceId, SavedSize> {
     const ids = new Set([...this.#former.keys(), ...this.#namespaces.keys()]);
     ids.delete(CATALOG_NAMESPACE);
-    const kept = [...ids].filter((id) => this.#catalog.byId(id) !== 'dropped');
-    return new Map(kept.map((id) => [id, this.#usageOf(id, this.#namespaces.get(id)?.chunks)]));
+    const undroppedIds = [...ids].filter((id) => this.#catalog.byId(id) !== 'dropped');
+    return new Map(undroppedIds.map((id) => [id, this.#usageOf(id, this.#namespaces.get(id)?.chunks)]));
   }
 
   get chunkKeys(): number {
@@ -195,7 +198,7 @@ export class StoreChunks {
 
   /** Flags the chunks of these keys as stale. Code that removes records must call this, because a shared store does not report removals. */
   onRemoved(keys: Iterable<RecordKey>): void {
-    if (!this.#store.onRowChanges) this.#flag(keys);
+    if (!this.#store.onRowChanges) this.#flagAsStale(keys);
   }
 
   /**
@@ -216,7 +219,7 @@ export class StoreChunks {
     }
   }
 
-  #flag(keys: Iterable<RecordKey>): void {
+  #flagAsStale(keys: Iterable<RecordKey>): void {
     for (const key of keys) this.#namespaces.get(namespaceIdOf(key))?.chunks.list.onChange(key);
   }
 
@@ -227,8 +230,8 @@ export class StoreChunks {
   onGrowth({ key, bytes }: Growth): void {
     const id = namespaceIdOf(key);
     this.of(id)?.list.onGrowth(key, bytes);
-    const former = this.#former.get(id);
-    if (former) former.bytes += bytes;
+    const formerSize = this.#former.get(id);
+    if (formerSize) formerSize.bytes += bytes;
   }
 
   /** The namespaces whose keys this node's store may hold. */
@@ -238,16 +241,17 @@ export class StoreChunks {
 
   /** Returns the chunks of a namespace. `undefined` if the namespace is unknown here, or its data is being purged. */
   of(id: NamespaceId): NamespaceChunks | undefined {
-    // Discard all digests and sizes if the store has a new id, because its data may have been replaced by an older copy, without any commit
-    // that would have flagged them as stale.
+    // Discard all digests and sizes if the store has a new id, because its data may have been rolled back to a
+    // snapshot, without any commit that would have flagged them as stale.
     if (this.#store.id !== this.#scannedId) {
       this.#namespaces.clear();
       this.#saved.clear();
     }
     this.#scannedId = this.#store.id;
     const placement = this.#placementOf(id);
-    const known = this.#namespaces.get(id);
-    if (known && placement && isSamePlacement(known.placement, placement)) return known.chunks;
+    const trackedNamespace = this.#namespaces.get(id);
+    if (trackedNamespace && placement && isSamePlacement(trackedNamespace.placement, placement))
+      return trackedNamespace.chunks;
     this.#namespaces.delete(id);
     const saved = this.#saved.get(id);
     this.#saved.delete(id);
@@ -275,11 +279,11 @@ export class StoreChunks {
 
   #usageOf(id: NamespaceId, chunks: NamespaceChunks | undefined): Usage {
     const { keys = 0, bytes = 0, isScanned = false } = chunks?.list ?? {};
-    const former = isScanned ? undefined : this.#former.get(id);
-    if (!former) return { keys, bytes, isComplete: isScanned };
+    const formerSize = isScanned ? undefined : this.#former.get(id);
+    if (!formerSize) return { keys, bytes, isComplete: isScanned };
     return {
-      keys: Math.max(keys, former.keys),
-      bytes: Math.max(bytes, former.bytes),
+      keys: Math.max(keys, formerSize.keys),
+      bytes: Math.max(bytes, formerSize.bytes),
       isComplete: !this.#haveKeysMoved,
     };
   }

@@ -23,13 +23,13 @@ interface Dependencies {
   readonly hasAllOfLostStores: () => boolean;
   /**
    * Like `hasAllOfLostStores`, for the retired (declared lost) store `id`, and only for keys whose replicas all
-   * satisfy `matters`. False if `id` is not retired.
+   * satisfy `isRelevant`. False if `id` is not retired.
    */
-  readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
+  readonly hasAllOfRetired: (id: StoreId, isRelevant: (store: StoreName) => boolean) => boolean;
   /**
-   * Whether this store is bootstrapped, and its peers have confirmed that its disk is not an older copy.
-   * The store then has all *settled* writes: those that every store had, and that session tokens therefore replace with
-   * the single entry `SETTLED`.
+   * Whether this store is bootstrapped, and its peers have confirmed that its disk was not rolled back.
+   * Such a store has all *settled* writes: those that had reached every store. To stay small, a session token lists the
+   * single entry `SETTLED` instead of those writes. `appliedOf(SETTLED)` is 1 if this store has them, and otherwise 0.
    */
   readonly isIntact: () => boolean;
 }
@@ -73,8 +73,8 @@ export class AppliedSequences {
   }
 
   /**
-   * The sequence up to which this store has merged all writes of `store`. It includes any deferred claim, which is
-   * only in memory until the next commit, so never report the result to a peer.
+   * The sequence up to which this store has merged all writes of `store`. The latest advance of this claim may be
+   * *deferred*, which means that it is only in memory until the next commit. So never report the result to a peer.
    */
   appliedOf = (store: StoreId): Sequence => {
     if (store === this.#store.id) return this.#store.sequence;
@@ -96,7 +96,7 @@ export class AppliedSequences {
 
   /** Whether this store has every write that the session has seen and that is relevant to this key. */
   isCovered(key: RecordKey, token: SessionToken): boolean {
-    return token.size === 0 || this.isListingCovered(token, this.#holders(key));
+    return token.size === 0 || this.isListingCovered(token, this.#isHolderOf(key));
   }
 
   /**
@@ -106,40 +106,41 @@ export class AppliedSequences {
    */
   isCachedCopyFreshEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
     const appliedOf = (store: StoreId) => (store === SETTLED ? this.appliedOf(store) : sequenceIn(claims, store));
-    return token.size === 0 || coversSession(appliedOf, token, this.#holders(key));
+    return token.size === 0 || coversSession(appliedOf, token, this.#isHolderOf(key));
   }
 
-  #holders(key: RecordKey): (store: StoreName) => boolean {
+  #isHolderOf(key: RecordKey): (store: StoreName) => boolean {
     const replicas = this.#catalog.holders(key);
     return (name) => replicas.some((replica) => replica.store === name);
   }
 
   /**
    * Whether this store may serve a listing to the session: it has every write that the session has seen, except those
-   * that are permanently lost. Only writes of the stores for which `matters` is true are considered.
+   * that are permanently lost. Only writes of the stores for which `isRelevant` is true are considered.
    */
-  isListingCovered(token: SessionToken, matters: (store: StoreName) => boolean): boolean {
-    if (coversSession(this.appliedOf, token, matters)) return true;
+  isListingCovered(token: SessionToken, isRelevant: (store: StoreName) => boolean): boolean {
+    if (coversSession(this.appliedOf, token, isRelevant)) return true;
     const isLost = (id: StoreId, sequence: Sequence): boolean =>
-      this.#isLost(id, sequence) || this.#dependencies.hasAllOfRetired(id, matters);
-    const existing = new Map([...token].filter(([id, sequence]) => !isLost(id, sequence)));
-    return existing.size < token.size && coversSession(this.appliedOf, existing, matters);
+      this.#isLost(id, sequence) || this.#dependencies.hasAllOfRetired(id, isRelevant);
+    const survivingWrites = new Map([...token].filter(([id, sequence]) => !isLost(id, sequence)));
+    return survivingWrites.size < token.size && coversSession(this.appliedOf, survivingWrites, isRelevant);
   }
 
   /**
    * Whether the writes of the store `id` up to `sequence` are permanently lost. Sessions do not wait for such writes,
-   * because no replica could ever serve them. Writes are lost with their disk. They also count as lost if they were made
-   * in an earlier cluster with the same store names, and only imported records name them.
-   * The proof is a report from every other node that is not retired, stating that its store has a different id and lacks the
-   * writes. The reports must be newer than the first session that named the writes, because a store may take a new id at any
-   * time. If some stores still have some of the writes, anti-entropy repair spreads those.
+   * because no replica could ever serve them. For example, a client saw write 90 of a disk that died after replicating
+   * up to 85. Writes also count as lost if they were made in an earlier cluster with the same store names, and only
+   * imported records name them.
+   * The proof is a report from every other node that is not retired, stating that its store has a different id and
+   * lacks the writes. The reports must have been made after a session first named the writes, because a store may take
+   * a new id at any time. If some stores still have some of the writes, anti-entropy repair spreads those.
    */
   #isLost(id: StoreId, sequence: Sequence): boolean {
     const name = storeNameOf(id);
     if (id === this.#store.id || id === SETTLED || this.appliedOf(id) >= sequence) return false;
-    const isOwn = name === storeNameOf(this.#store.id);
+    const isFormerOwnId = name === storeNameOf(this.#store.id);
     const nodes = this.#peers.nodesOf(name);
-    if (!(isOwn || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
+    if (!(isFormerOwnId || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
     const firstSeenAtMs = this.#firstSeenAtMs(id, sequence);
     for (const { reportedAtMs, storeId, storeName, applied } of this.#peers.all()) {
       if (storeName !== name && this.#catalog.layout.isRetiredAndAway(storeName)) continue;
@@ -149,8 +150,8 @@ export class AppliedSequences {
   }
 
   #firstSeenAtMs(id: StoreId, sequence: Sequence): number {
-    const known = this.#unknown.get(id);
-    if (known && known.sequence >= sequence) return known.firstSeenAtMs;
+    const trackedWrites = this.#unknown.get(id);
+    if (trackedWrites && trackedWrites.sequence >= sequence) return trackedWrites.firstSeenAtMs;
     const firstSeenAtMs = this.#clock.monotonicMs();
     this.#unknown.delete(id);
     for (const oldest of this.#unknown.keys()) {

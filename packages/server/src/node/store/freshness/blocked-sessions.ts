@@ -13,7 +13,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' |
 /** A session, and the stores that may have written the keys that it requests. */
 export interface WaitingSession {
   readonly token: SessionToken;
-  /** Whether the writes of this store are relevant to the request. */
+  /** Whether the writes of the given store are relevant to the request. */
   readonly matters: (store: StoreName) => boolean;
 }
 
@@ -29,6 +29,7 @@ const NEW_SESSION = 'A new session, or the level quorum, does not wait for these
  */
 export function deadlineOfCall(context: Dependencies, session: WaitingSession, deadline: Deadline): Deadline {
   if (absentWriters(context, session).length === 0) return deadline;
+  // End `RETURN_TRIP_MS` early, but allow at least half of the remaining time.
   return deadline.share(1, Math.max(deadline.leftMs / 2, deadline.leftMs - RETURN_TRIP_MS));
 }
 
@@ -58,7 +59,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
   });
 }
 
-/** The stores that are down, and from which the session has seen writes that some live store has not confirmed. */
+/** The stores that are down and made writes that the session has seen, but that some live store may still lack. */
 function absentWriters(
   { appliedSequences, peers, self }: Dependencies,
   { token, matters }: WaitingSession,
@@ -66,6 +67,7 @@ function absentWriters(
   const writers = new Set<StoreName>();
   for (const [id, sequence] of token) {
     const name = storeNameOf(id);
+    // `SETTLED` is no store. It is the token's entry for the writes that had already reached every store.
     if (id === SETTLED || name === self.store || peers.isStoreLive(name) || !matters(name)) continue;
     const isLackedElsewhere = [...peers.all()].some(
       (peer) => matters(peer.storeName) && peers.isLive(peer) && sequenceIn(peer.applied, id) < sequence,

@@ -47,7 +47,7 @@ export class CatchUp {
   readonly #backlogs = new Map<StoreName, Backlog>();
   #isBehind = true;
   /** Whether the node still delays its readiness. */
-  #isWaiting = true;
+  #delaysReadiness = true;
   /** When the node started, or was last partitioned from its peers. */
   #returnedAtMs = 0;
   #tickedAtMs = 0;
@@ -68,8 +68,9 @@ export class CatchUp {
     const nowMs = this.#context.clock.monotonicMs();
     const { isCutOff } = this;
     if (isCutOff || nowMs - this.#tickedAtMs > SUSPECT_MS) this.onMissed(nowMs);
-    // A pause leaves the node ready, because an overload can pause all nodes at once.
-    if (isCutOff) [this.#isWaiting, this.#returnedAtMs] = [true, nowMs];
+    // A late tick means that the process was paused. Unlike a partition, that leaves the node ready, because
+    // an overload can pause all nodes at once.
+    if (isCutOff) [this.#delaysReadiness, this.#returnedAtMs] = [true, nowMs];
     this.#tickedAtMs = nowMs;
     this.onProgress();
   }
@@ -98,12 +99,12 @@ export class CatchUp {
    * again only if the node is cut off again.
    */
   get isCatchingUp(): boolean {
-    return this.#isWaiting;
+    return this.#delaysReadiness;
   }
 
   /** Whether this node still waits for the writes of a store. */
   awaits(name: StoreName): boolean {
-    return this.#isWaiting && this.#isExpectedSoon(name);
+    return this.#delaysReadiness && this.#isExpectedSoon(name);
   }
 
   /** Called when a peer has reported its progress, or its changes were merged. */
@@ -113,8 +114,8 @@ export class CatchUp {
     // A bootstrap copies all data, and has its own rules for requests and readiness.
     const stores = bootstrap.isBootstrapped() ? peers.otherStores().map(([name]) => name) : [];
     for (const name of stores) this.#recordBacklog(peers.ofStore(name) as Peer);
-    this.#isWaiting &&= stores.some((name) => this.#isExpectedSoon(name));
-    this.#isBehind = this.#isWaiting || this.#lagsRegion(stores.filter((name) => this.#isInRegion(name)));
+    this.#delaysReadiness &&= stores.some((name) => this.#isExpectedSoon(name));
+    this.#isBehind = this.#delaysReadiness || this.#lagsRegion(stores.filter((name) => this.#isInRegion(name)));
   }
 
   #recordBacklog(peer: Peer): void {
@@ -133,16 +134,16 @@ export class CatchUp {
     if (!backlog) return spentMs < (isServing ? STREAM_START_MS : FIRST_HELLO_MS);
     const { cursor, applied } = this.#positionOf(backlog.id);
     if (!isServing || applied >= backlog.to) return false;
-    const done = Math.min(1, (cursor - backlog.from) / Math.max(1, backlog.to - backlog.from));
-    return spentMs < STREAM_START_MS + done * (CATCH_UP_MS_MAX - STREAM_START_MS);
+    const fractionDone = Math.min(1, (cursor - backlog.from) / Math.max(1, backlog.to - backlog.from));
+    return spentMs < STREAM_START_MS + fractionDone * (CATCH_UP_MS_MAX - STREAM_START_MS);
   }
 
   /** Whether this store may lack writes that `neighbours`, the other stores of its region, had when it reconnected. */
   #lagsRegion(neighbours: readonly StoreName[]): boolean {
     const { peers } = this.#context;
-    const live = neighbours.filter((name) => peers.isStoreLive(name));
-    if (live.length === 0) return neighbours.length > 0;
-    return live.some((name) => {
+    const liveNeighbours = neighbours.filter((name) => peers.isStoreLive(name));
+    if (liveNeighbours.length === 0) return neighbours.length > 0;
+    return liveNeighbours.some((name) => {
       const backlog = this.#backlogs.get(name);
       return !backlog || this.#lacks(backlog.id, backlog.to) || backlog.claims.some((claim) => this.#lacks(...claim));
     });
@@ -164,6 +165,7 @@ export class CatchUp {
     return peers.nodesOf(name).some((peer) => peer.region === region && !peers.sharesStore(peer));
   }
 
+  /** This store's progress with the stream of `id`: `cursor` is how far it has read, and `applied` is its claim. */
   #positionOf(id: StoreId): StreamPosition {
     return this.#context.deferredClaims.positionOf(id) ?? START_POSITION;
   }

@@ -17,6 +17,10 @@ interface DeferredClaim {
  * A claim (replication watermark) also advances over writes to keys that this store does not hold. Such an advance
  * brings no row, so it is *deferred*: kept in memory until the store's next commit. In a large cluster most writes
  * concern only a few stores, and syncing every advance would make each write cost a sync on every disk.
+ * For example, the claim on disk is 100, and the origin's writes 101 to 120 were all to other stores' keys. The
+ * deferred claim is then 120.
+ * In a `StreamPosition`, `applied` is the claim, `cursor` is how far the origin's stream has been read, and `isFilled`
+ * says that the stream has been read to its end at least once.
  * Invariants:
  * - A deferred claim is true of the data on disk, so this node's requests may rely on it. A crash loses only the claim, and no data.
  * - Peers, backups and garbage collection see only `Store.positions`, which is durable.
@@ -35,20 +39,25 @@ export class DeferredClaims {
   }
 
   /** Adds the deferred claim to a stored position, unless that position has been reset or is already past the claim. */
-  extend(origin: StoreId, stored: StreamPosition | undefined): StreamPosition | undefined {
+  extend(origin: StoreId, storedPosition: StreamPosition | undefined): StreamPosition | undefined {
     const deferred = this.#deferred.get(origin);
-    if (!deferred || !hasReadToEnd(stored) || stored.applied < deferred.from || stored.applied >= deferred.to)
-      return stored;
+    if (
+      !deferred ||
+      !hasReadToEnd(storedPosition) ||
+      storedPosition.applied < deferred.from ||
+      storedPosition.applied >= deferred.to
+    )
+      return storedPosition;
     return { cursor: deferred.to, applied: deferred.to, isFilled: true };
   }
 
   /** Raises the claim about `origin` over a range without rows. Returns false if the range does not directly follow the claim. */
   defer(origin: StoreId, from: Sequence, to: Sequence, nowMs: number): boolean {
-    const stored = this.#store.positions.get(origin);
-    const known = this.extend(origin, stored);
-    if (!hasReadToEnd(stored) || known?.applied !== from || to <= from) return false;
-    const sinceMs = known === stored ? nowMs : (this.#deferred.get(origin) as DeferredClaim).sinceMs;
-    this.#deferred.set(origin, { from: stored.applied, to, sinceMs });
+    const storedPosition = this.#store.positions.get(origin);
+    const extendedPosition = this.extend(origin, storedPosition);
+    if (!hasReadToEnd(storedPosition) || extendedPosition?.applied !== from || to <= from) return false;
+    const sinceMs = extendedPosition === storedPosition ? nowMs : (this.#deferred.get(origin) as DeferredClaim).sinceMs;
+    this.#deferred.set(origin, { from: storedPosition.applied, to, sinceMs });
     return true;
   }
 
@@ -62,11 +71,11 @@ export class DeferredClaims {
   addTo<Result>(decision: UpdateDecision<Result>, view: UpdateView): UpdateDecision<Result> {
     let positions: Map<StoreId, StreamPosition> | undefined;
     for (const origin of this.#deferred.keys()) {
-      const stored = view.position(origin);
-      const known = this.extend(origin, stored);
-      if (!known || known === stored || decision.positions?.has(origin)) continue;
+      const storedPosition = view.position(origin);
+      const extendedPosition = this.extend(origin, storedPosition);
+      if (!extendedPosition || extendedPosition === storedPosition || decision.positions?.has(origin)) continue;
       positions ??= new Map(decision.positions);
-      positions.set(origin, known);
+      positions.set(origin, extendedPosition);
     }
     if (!positions) return decision;
     // A decision may be an instance of a class, so its fields are copied by name instead of spread.

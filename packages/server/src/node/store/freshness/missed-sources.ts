@@ -18,11 +18,14 @@ type Dependencies = Pick<NodeContext, 'catchUp' | 'peers' | 'self'>;
  */
 export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
   const others = replicas.filter(({ store }) => store !== self.store);
-  const near = others.filter(({ region }) => region === self.region).map(({ store }) => store);
-  if (near.length > 0) return { stores: near, needed: quorumOf(near.length + 1) - 1 };
+  const storesInRegion = others.filter(({ region }) => region === self.region).map(({ store }) => store);
+  if (storesInRegion.length > 0) return { stores: storesInRegion, needed: quorumOf(storesInRegion.length + 1) - 1 };
+  // `catchUp.awaits` is true only while the node delays its readiness for that store's writes.
   const hasNeighbours = peers.otherStores().some(([, [node]]) => node?.region === self.region);
-  const far = hasNeighbours ? others.map(({ store }) => store).filter((store) => catchUp.awaits(store)) : [];
-  return { stores: far, needed: far.length };
+  const storesElsewhere = hasNeighbours
+    ? others.map(({ store }) => store).filter((store) => catchUp.awaits(store))
+    : [];
+  return { stores: storesElsewhere, needed: storesElsewhere.length };
 }
 
 /** Gives a node that has just started a short time to connect to `needed` of these stores. */

@@ -2,10 +2,10 @@ import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../context.ts';
 
 /**
- * A store learns from its peers whether its disk was rolled back to a snapshot. This returns whether, since it started,
- * the node has received a hello (a peer's first message) from a store that cannot have been rolled back with its own.
- * Not every peer qualifies, because the stores of one machine are restored from a snapshot together, and would confirm each
- * other's older disks. So this requires a store in another region or zone, or else a majority of all stores.
+ * A store learns from its peers whether its disk was rolled back to a snapshot. But two stores on one machine are
+ * rolled back together, and each would confirm that the other is up to date. So an independent witness is needed.
+ * Returns whether, since it started, this node has received a hello (a peer's first message) from a store in another
+ * region or zone, or else from enough stores to form a majority with its own.
  */
 export function hasOutsideWitness({
   peers,

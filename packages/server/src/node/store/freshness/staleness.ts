@@ -34,9 +34,10 @@ export function isWrittenByReplicasOnly(
 }
 
 /**
- * The staleness of this store's row for a key. In a strong namespace, this is `UNFLAGGED_MS` more than
- * `stalenessMs`, which counts a value as present as soon as its notice has arrived, although the row may still lack it.
- * A reader may report the smaller number only if it checks that its key has no such outstanding value.
+ * The staleness of this store's row for a key. In a strong namespace, this is `UNFLAGGED_MS` more than `stalenessMs`.
+ * That function counts a value as present once its notice has arrived, but the row may get the value that much later.
+ * A reader may report `stalenessMs` instead only if it checks that no notice for its key is still waiting for its
+ * value.
  */
 export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
   return rowStalenessMsIn(context, namespaceOf(context, namespaceIdOf(key)), key);
@@ -89,7 +90,7 @@ export function stalenessMsIn(
     const node = nodes[0];
     if (!node || peers.sharesStore(node)) continue;
     if (namespace && replicasPerRegion(namespace, node.region) === 0) continue;
-    const latestMs = latest(nodes, isStrong);
+    const latestMs = latestFreshAtMs(nodes, isStrong);
     if (latestMs === undefined) return null;
     oldestMs = Math.min(oldestMs, isStrong ? registersFreshAtMs(nodes, latestMs) : latestMs);
   }
@@ -103,9 +104,10 @@ export function stalenessMsIn(
 }
 
 /**
- * The time up to which this node knows of all chosen values that the nodes of one store proposed. Each node sends
- * notices only for its own proposals, so the node with the oldest report decides. But the values of an unreachable node
- * arrive by replication, so the result is at most `UNFLAGGED_MS` before `latestMs`, the newest report of any of them.
+ * The time up to which this node knows of all chosen values that the nodes of one store proposed.
+ * Each node sends notices only for its own proposals. So if two nodes last reported 1 s and 3 s ago, the result is 3 s
+ * ago. But the values of an unreachable node still arrive by replication, so the result is at most `UNFLAGGED_MS`
+ * before `latestMs`, the newest report of any of the nodes.
  */
 function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
   let earliestMs = latestMs;
@@ -114,7 +116,7 @@ function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
 }
 
 /** The latest time at which this store was known to be caught up with another store, over all nodes of that store. */
-function latest(nodes: readonly Peer[], isStrong: boolean): number | undefined {
+function latestFreshAtMs(nodes: readonly Peer[], isStrong: boolean): number | undefined {
   let latestMs: number | undefined;
   for (const node of nodes) {
     const freshAtMs = isStrong ? node.registersFreshAtMs : node.freshAtMs;

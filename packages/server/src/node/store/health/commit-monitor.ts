@@ -1,5 +1,6 @@
 /**
- * The disk counts as stalled once updates have been pending for this many ticks and none has finished. A healthy sync takes milliseconds.
+ * The disk counts as stalled once updates have been pending for this many ticks (of 500 ms) and none has finished. A
+ * healthy sync takes milliseconds.
  */
 const STALLED_TICKS = 5;
 /**
@@ -20,14 +21,14 @@ export class CommitMonitor {
    */
   commitMs = 0;
   readonly #nowMs: () => number;
-  #running = 0;
+  #pendingUpdates = 0;
   /** When an update last finished, or started while none was running. Time spent queueing therefore does not count. */
   #lastProgressAtMs = 0;
   /** The sum of this tick's commit durations, and the sum of their squares. They yield the weighted mean. */
   #sumMs = 0;
   #squaresMs = 0;
   #hasWritten = false;
-  #ticksWithoutEnd = 0;
+  #ticksWithoutProgress = 0;
   /** How many more ticks with fast commits end the current stall. 0 if the disk is not stalled. */
   #quickTicksLeft = 0;
 
@@ -40,7 +41,7 @@ export class CommitMonitor {
   }
 
   onBegin(): void {
-    if (this.#running++ === 0) this.#lastProgressAtMs = this.#nowMs();
+    if (this.#pendingUpdates++ === 0) this.#lastProgressAtMs = this.#nowMs();
   }
 
   /** Records the end of an update. One without writes is fast on any disk, so it does not count towards a recovery. */
@@ -50,26 +51,26 @@ export class CommitMonitor {
     this.#sumMs += ms;
     this.#squaresMs += ms * ms;
     this.#hasWritten ||= hasWritten;
-    this.#running -= 1;
-    this.#ticksWithoutEnd = 0;
+    this.#pendingUpdates -= 1;
+    this.#ticksWithoutProgress = 0;
   }
 
   /** Ends a stall at once. Used when the cause was an unreachable database, and not slow commits. */
   clearStall(): void {
-    this.#ticksWithoutEnd = 0;
+    this.#ticksWithoutProgress = 0;
     this.#quickTicksLeft = 0;
   }
 
   /** Returns whether this tick produced a measurement of the disk. */
   onTick(): boolean {
     const hasWritten = this.#hasWritten;
-    const runningMs = this.#running > 0 ? this.#nowMs() - this.#lastProgressAtMs : 0;
+    const runningMs = this.#pendingUpdates > 0 ? this.#nowMs() - this.#lastProgressAtMs : 0;
     const meanMs = (this.#squaresMs + runningMs ** 2) / Math.max(1, this.#sumMs + runningMs);
     this.commitMs = hasWritten ? meanMs : Math.max(this.commitMs, runningMs);
     [this.#sumMs, this.#squaresMs, this.#hasWritten] = [0, 0, false];
     if (this.isStalled && hasWritten)
       this.#quickTicksLeft = meanMs <= QUICK_MS ? this.#quickTicksLeft - 1 : QUICK_TICKS;
-    if (this.#running > 0 && ++this.#ticksWithoutEnd >= STALLED_TICKS) this.#quickTicksLeft = QUICK_TICKS;
-    return hasWritten || this.#running > 0;
+    if (this.#pendingUpdates > 0 && ++this.#ticksWithoutProgress >= STALLED_TICKS) this.#quickTicksLeft = QUICK_TICKS;
+    return hasWritten || this.#pendingUpdates > 0;
   }
 }

@@ -54,6 +54,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.peers.hasAnyHello;
   }
 
+  /** This node's store may belong to another cluster, so the node must reject requests. */
   get isOfOtherCluster(): boolean {
     return this.#from.membership.isBarred;
   }
@@ -66,6 +67,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.losses.isOwnDiskFenced;
   }
 
+  /** This node's cluster file places keys in a way that the cluster has not agreed on. */
   get isFileDisputed(): boolean {
     return this.#from.bootstrap.isFileDisputed;
   }
@@ -80,6 +82,7 @@ export class LiveFacts implements NodeFacts {
     );
   }
 
+  /** The store started empty, and peers reject it, or another node of the store uses a different database. */
   get isRejectedWhileEmpty(): boolean {
     if (this.#from.splitStore.isOnEmptySide) return true;
     return this.#from.bootstrap.isNeverBootstrapped && this.#from.rejections.ofEmptyStore !== undefined;
@@ -110,6 +113,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.gate.isHeld && this.#from.gate.isReady;
   }
 
+  /** Writes are blocked only because a refill (copying lost rows back from other replicas) is starting. */
   get isRefillStarting(): boolean {
     return this.#from.gate.isHeldForRefill;
   }
@@ -164,8 +168,8 @@ export class LiveFacts implements NodeFacts {
   }
 
   /**
-   * Whether another store can serve clients instead of this one. Of stores that have all lost rows (are *incomplete*),
-   * only an earlier name counts, so that the first one stays ready.
+   * Whether another store can serve clients instead of this one. A peer that has lost rows (is *incomplete*) counts
+   * only if its name sorts before this store's. So if all stores are incomplete, the first by name stays ready.
    */
   get hasReadyPeerStore(): boolean {
     const { incompleteStores, peers, self } = this.#from;

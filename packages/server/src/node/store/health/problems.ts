@@ -30,11 +30,13 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   const { status, peers, clusterClock, metrics, adapterProblems } = context;
   const aheadMs = clusterClock.ownAheadMs();
   const cacheProblem = context.cacheProblem?.();
+  // A problem text, set if another server of the shared database is also a primary, with a different history.
   const otherPrimary = context.store.shared?.otherPrimary;
   const rejections = [...peers.all()].flatMap(({ node, rejection }) =>
     rejection ? [[node, rejection.reason] as const] : [],
   );
   return [
+    // `troubles` lists the abnormal states that the node is in.
     ...status.troubles.map((state) => reasonOf(state, context)),
     ...incompletePeers(context),
     ...(context.splitStore.problem ? [context.splitStore.problem] : []),
@@ -66,8 +68,8 @@ function reasonOf(state: AbnormalState, context: ProblemSources): string {
  */
 function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
   if (incompleteStores.ids().length === 0) return [];
-  // A peer reports only one state, so one in `majority-lost` may know that it is incomplete too. It is skipped, because
-  // after such a loss this store may not have the rows either.
+  // A peer reports only one state, so a peer in `majority-lost` (a majority of some keys' replicas lost their data)
+  // may know that it is incomplete too. That peer is skipped, because this store may then lack the rows as well.
   const mayKnow = (state: string | undefined): boolean => state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
     const peer = peers.ofStore(name);
@@ -77,8 +79,8 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
 }
 
 function linkProblems({ links, peers }: ProblemSources): readonly string[] {
-  const failing = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
-  return failing.map(
+  const failingPeers = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
+  return failingPeers.map(
     ({ node }) => `large messages do not get through its link to ${node}: check the MTU and packet loss`,
   );
 }
@@ -98,6 +100,7 @@ function shortList(names: readonly string[]): string {
   return names.slice(0, NAMES_MAX).join(', ') + more;
 }
 
+/** The names that the text for a state mentions: of clusters, of corrupt files, or of stores that lost their data. */
 function namesIn(state: AbnormalState, { store, lostKeys, losses, membership }: ProblemSources): readonly string[] {
   if (state === 'other-cluster') return [membership.bothClusters()];
   if (state === 'damaged') return store.corruptFiles ?? [];

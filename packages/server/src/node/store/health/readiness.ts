@@ -11,6 +11,7 @@ import type { NodeContext } from '../context.ts';
 /** Whether this store is being bootstrapped onto an empty disk, or after corruption. Other bootstraps keep the store's existing data. */
 export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
   if (bootstrap.isBootstrapped()) return false;
+  // `salvage` records a recovery from corrupt files. Its stage is `filled` once the bootstrap after it has finished.
   return bootstrap.isNeverBootstrapped || (lostKeys.salvage?.stage ?? 'filled') !== 'filled';
 }
 
@@ -40,27 +41,27 @@ export function isReachable(
 /**
  * Waits until this store is known not to have lost writes, so that it may write. Checks in a loop,
  * because writes can be blocked again meanwhile.
- * @throws the error from `late` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
+ * @throws the error from `timeoutError` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
  */
 export async function untilWritable(
   { askToWrite }: Pick<NodeContext, 'askToWrite'>,
   deadline: Deadline,
-  late: () => Error,
+  timeoutError: () => Error,
 ): Promise<void> {
-  for (let unblocked = askToWrite(); unblocked; unblocked = askToWrite()) await deadline.race(unblocked, late);
+  for (let unblocked = askToWrite(); unblocked; unblocked = askToWrite()) await deadline.race(unblocked, timeoutError);
 }
 
 /**
  * Like `untilWritable`, for reads and votes. A full disk is not reported to them as STORE_FULL. It only means that this
- * store cannot count towards their quorum, so they fail with the error from `late`.
+ * store cannot count towards their quorum, so they fail with the error from `timeoutError`.
  */
 export function untilReady(
   context: Pick<NodeContext, 'askToWrite'>,
   deadline: Deadline,
-  late: () => Error,
+  timeoutError: () => Error,
 ): Promise<void> {
-  return untilWritable(context, deadline, late).catch((error: unknown) => {
-    throw error instanceof MeridianError && error.code === 'STORE_FULL' ? late() : error;
+  return untilWritable(context, deadline, timeoutError).catch((error: unknown) => {
+    throw error instanceof MeridianError && error.code === 'STORE_FULL' ? timeoutError() : error;
   });
 }
 

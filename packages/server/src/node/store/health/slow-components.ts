@@ -1,6 +1,7 @@
 // Grades this node's disk and links, reports the grades to peers, and lists the components that are slow.
 // A *grade* rates a component's recent performance: `WELL` is healthy, and requests avoid components with worse grades.
 // A bad grade is *lasting* once it has persisted long enough to be reported to operators.
+// `peers.own` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -19,14 +20,15 @@ export function gradeComponents(
   context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self' | 'status'>,
 ): void {
   const { clock, links, localStore, log, peers } = context;
-  const [all, before] = [[...peers.all()], peers.own.grade];
+  const [allPeers, previousGrade] = [[...peers.all()], peers.own.grade];
   // An unreachable database does not count as stalled, so that it is used again as soon as it responds.
   if (!context.status.isStoreReachable) localStore.commits.clearStall();
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
-  for (const peer of all) {
+  for (const peer of allPeers) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
-    // A peer that has announced its shutdown must not lower the grade of its link.
+    // A peer that has announced its shutdown must not lower the grade of its link, so its disconnect is excused.
     if (peer.isLeaving) peer.link.excuse();
+    // `via` is the node that relays the link, if any.
     if (peer.isUp) peer.link.onRoute(links.troubleOf(peer.node).via);
     peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
@@ -34,17 +36,17 @@ export function gradeComponents(
     .otherStores()
     .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.reportedGrades.commitMs ?? []);
   peers.own.gradeDisk(commitMs, othersCommitMs);
-  peers.own.gradeLinks(all, clock.monotonicMs(), all.length > 0 ? peers.own.processor.grade : WELL);
+  peers.own.gradeLinks(allPeers, clock.monotonicMs(), allPeers.length > 0 ? peers.own.processor.grade : WELL);
   // Whether this node has a bad link to a node of its own region that reports no general problem with its links.
-  peers.own.hasBadNearLink = all.some(
+  peers.own.hasBadNearLink = allPeers.some(
     (peer) =>
       peer.region === context.self.region &&
       peer.isUp &&
       peer.reportedGrades.links === WELL &&
       linkGradeOf(peer) !== WELL,
   );
-  if ((before === WELL) === (peers.own.grade === WELL)) return;
-  if (before !== WELL) log.info({ event: 'node.speed_recovered' }, 'this node is no longer slow');
+  if ((previousGrade === WELL) === (peers.own.grade === WELL)) return;
+  if (previousGrade !== WELL) log.info({ event: 'node.speed_recovered' }, 'this node is no longer slow');
   else
     log.info(
       { event: 'node.slow', part: peers.own.links === WELL ? 'disk' : 'processor or network' },
@@ -56,12 +58,12 @@ export function gradeComponents(
 export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commits.commitMs);
   const isWell = commitMs < REPORTED_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
-  const toAll: Extras = [
+  const extrasForEveryPeer: Extras = [
     ...(own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true] as const] : []),
     ...(own.slowLinks.length > 0 ? [[EXTRA.slowLinks, own.slowLinks] as const] : []),
   ];
   const grades = [commitMs, own.disk.grade, own.links, link.grading.grade, link.grading.isLasting];
-  return isWell ? toAll : [...toAll, [EXTRA.grades, grades]];
+  return isWell ? extrasForEveryPeer : [...extrasForEveryPeer, [EXTRA.grades, grades]];
 }
 
 /**
@@ -76,9 +78,10 @@ export function slowComponents({ peers }: Pick<Dependencies, 'peers'>): {
   const { disk, links, processor } = peers.own;
   // A CPU-starved process also sees its commits finish late.
   if (links !== WELL && processor.isLasting) return { disk: false, node: true, links: [] };
-  const [only] = peers.count === 1 ? peers.all() : [];
+  const [onlyPeer] = peers.count === 1 ? peers.all() : [];
   // With only two nodes, it is impossible to determine which one is slow.
-  if (only) return { disk: disk.isLasting, node: false, links: only.link.grading.isLasting ? [only.node] : [] };
+  if (onlyPeer)
+    return { disk: disk.isLasting, node: false, links: onlyPeer.link.grading.isLasting ? [onlyPeer.node] : [] };
   const isLinkToBlame = (peer: Peer): boolean =>
     peer.link.grading.isLasting && peer.reportedGrades.links === WELL && peers.isLive(peer);
   return {

@@ -30,6 +30,7 @@ export class WriteProbe {
     if (this.#context.store.isShortOfRoom?.()) return true;
     const { peers, status } = this.#context;
     // An unreachable database is not probed here, because its adapter checks whether it responds again.
+    // `peers.own` holds this node's own health grades, of which `WELL` is the healthy one.
     return (
       status.isStoreReachable && (!status.isStoreWorking || peers.own.isCommitLate || peers.own.disk.grade !== WELL)
     );

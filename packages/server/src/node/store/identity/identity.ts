@@ -54,10 +54,10 @@ export interface IdentityEvents {
 
 /**
  * Decides whether this store may keep its id after a start.
- * A write is identified by (store id, sequence), and no such pair may be used twice. A store whose disk is
- * older than what its peers have seen would reuse the sequences of lost writes, and the peers would drop the
- * new writes as duplicates. So such a store takes a new id before its next write, and is bootstrapped from its
- * peers again. `WriteGate` blocks all writes until this is decided.
+ * A write is identified by (store id, sequence), and no such pair may be used twice. Suppose that a disk is rolled back
+ * to sequence 70, and peers have seen its writes up to 90. The store would use 71 again, and the peers would drop that
+ * write as a duplicate. So the store takes a new id before its next write, and is bootstrapped from its peers again.
+ * `WriteGate` blocks all writes (is *held*) until this is decided.
  * Peers report what they have seen in their *hello*, the first message on a connection. The store is *verified* once
  * those reports show no loss, or it has a new id.
  */
@@ -71,10 +71,10 @@ export class StoreIdentity {
    * The sequence up to which this disk certainly holds all of the store's own writes. The store's current sequence may be higher, but can
    * hide a loss: records merged from peers get sequences too, and may have reused those of lost writes. `undefined` for a shared store.
    */
-  #surelyHeldTo: Sequence | undefined;
+  #ownWritesIntactUpTo: Sequence | undefined;
   /**
-   * Whether the store's files may be an older copy. If so, the store keeps its id only after every other store has reported how many of
-   * this store's writes it has seen.
+   * Whether the store's files may be an older copy of the originals, such as a restored snapshot. If so, the store
+   * keeps its id only after every other store has reported how many of this store's writes it has seen.
    */
   #mayBeCopy: boolean;
   /** Whether the store is known to be up to date, or has a new id. Until then it sends no changes to its peers. */
@@ -94,7 +94,7 @@ export class StoreIdentity {
     this.#events = events;
     this.#waitingSinceMs = context.clock.monotonicMs();
     this.#mayBeCopy = mayBeCopy(context.store);
-    this.#surelyHeldTo = context.store.shared ? undefined : heldAtStart(context.store);
+    this.#ownWritesIntactUpTo = context.store.shared ? undefined : heldAtStart(context.store);
   }
 
   /**
@@ -121,6 +121,7 @@ export class StoreIdentity {
     this.#tickCount += 1;
     this.#recordHeldAtStart();
     if (this.#tickCount % TICKS_PER_FILE_RECORDING === 1) this.#recordFile();
+    // A gate that is both held and ready waits for the first write, which would make the store take a new id.
     if (this.#gate.isHeld && this.#gate.isReady && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
@@ -138,8 +139,8 @@ export class StoreIdentity {
   /** Whether this node has exchanged hellos with all peers, or has waited for them long enough. */
   get hasMetOthers(): boolean {
     const { peers, clock } = this.#context;
-    const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#helloTimeoutMs;
-    return peers.count === 0 || peers.areAllMet || isOver;
+    const hasTimedOut = clock.monotonicMs() - this.#waitingSinceMs >= this.#helloTimeoutMs;
+    return peers.count === 0 || peers.areAllMet || hasTimedOut;
   }
 
   get #helloTimeoutMs(): number {
@@ -156,7 +157,7 @@ export class StoreIdentity {
     this.#cancelTimer();
     this.#cancelTimer = clock.timer(this.#helloTimeoutMs, () => {
       if (peers.hasAnyHello) this.#stopWaiting();
-      else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewCopy() : this.#renewAsPrecaution()));
+      else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewPossibleCopy() : this.#renewAsPrecaution()));
     });
   }
 
@@ -173,7 +174,7 @@ export class StoreIdentity {
     if (!this.#gate.isHeld || this.#mustRenew) return;
     const leftMs = this.#waitingSinceMs + OLD_COPY_HELLOS_MS - clock.monotonicMs();
     if (!this.#mustAskAll || peers.hasHelloFromAllStores) this.#openIfCurrent();
-    else if (this.#mayBeCopy) this.#renewCopy();
+    else if (this.#mayBeCopy) this.#renewPossibleCopy();
     else if (leftMs > 0) this.#stopWaitingIn(leftMs);
     // A store has not responded, so take a new id as a precaution. Skip the bootstrap, because probably
     // nothing was lost, and quorums may need this store while the other is down.
@@ -196,6 +197,7 @@ export class StoreIdentity {
   get #mustAskAll(): boolean {
     const { store, peers } = this.#context;
     const isInUse = peers.sharingStore().some(({ storeId }) => storeId !== undefined);
+    // `birth` is a value that differs for each copy of the store's files. It is `undefined` if there is no such value.
     return this.#mayBeCopy || (store.birth === undefined && !isInUse);
   }
 
@@ -218,7 +220,7 @@ export class StoreIdentity {
     store.shared.refresh().then(
       () => {
         if (!this.#gate.isHeld || this.#mustRenew) return;
-        if (seen > store.sequence) this.#renewBehind(seen as Sequence);
+        if (seen > store.sequence) this.#renewAfterLostWrites(seen as Sequence);
         else this.#openGate();
       },
       () => {
@@ -245,8 +247,12 @@ export class StoreIdentity {
   #recordHeldAtStart(): void {
     const { store, log } = this.#context;
     if (this.#isVerified) inBackground(log, 'recording that the store is up to date', forgetHeldAtStart(store));
-    else if (this.#surelyHeldTo !== undefined)
-      inBackground(log, 'recording what the store held at its start', recordHeldAtStart(store, this.#surelyHeldTo));
+    else if (this.#ownWritesIntactUpTo !== undefined)
+      inBackground(
+        log,
+        'recording what the store held at its start',
+        recordHeldAtStart(store, this.#ownWritesIntactUpTo),
+      );
   }
 
   /**
@@ -274,9 +280,12 @@ export class StoreIdentity {
     const seen = sequenceIn(peer.applied, store.id);
     // Compare with the store's sequence at startup too, because records merged from other stores may have advanced the current sequence
     // past the lost writes.
-    const isSurelyBehind = !this.#isVerified && this.#surelyHeldTo !== undefined && seen > this.#surelyHeldTo;
+    const isSurelyBehind =
+      !this.#isVerified && this.#ownWritesIntactUpTo !== undefined && seen > this.#ownWritesIntactUpTo;
     this.takeNewIdIfBehind(seen, isSurelyBehind);
     if (!bootstrap.isBootstrapped() || this.#isRenewing) return;
+    // `skipped` lists the stores that the last bootstrap could not reach. If they share no key with this store
+    // (`areUnrelated`), another bootstrap would copy nothing from them, so the peer's claims are only inherited.
     const { skipped } = bootstrap;
     if (!this.#lacksWritesSeenBy(peer)) skipped.forget(peer.storeName);
     else if (skipped.areUnrelated) inBackground(log, 'inheriting claims', skipped.inherit(peer.applied));
@@ -284,14 +293,14 @@ export class StoreIdentity {
   }
 
   /**
-   * Calls `then` once the store's state is current. A shared store is first reread from its database,
+   * Calls `action` once the store's state is current. A shared store is first reread from its database,
    * which another node may have changed.
    */
-  #afterRefresh(then: () => void): void {
+  #afterRefresh(action: () => void): void {
     const { shared } = this.#context.store;
     // A failure can be ignored: nothing is written while the database is down, and the next ping repeats the check.
-    if (shared) shared.refresh().then(then, () => undefined);
-    else then();
+    if (shared) shared.refresh().then(action, () => undefined);
+    else action();
   }
 
   /**
@@ -310,11 +319,11 @@ export class StoreIdentity {
   #bootstrapAgainIfLacking(peer: Peer): void {
     const { bootstrap, log } = this.#context;
     if (!bootstrap.isBootstrapped() || this.#isRenewing || !this.#lacksWritesSeenBy(peer)) return;
-    const refilled = bootstrap.begin(
+    const bootstrapStarted = bootstrap.begin(
       'this store is missing writes that it made under an earlier id and that its peers have seen',
       'suspected',
     );
-    refilled
+    bootstrapStarted
       .then(() => this.#events.followAllAgain())
       .catch((error: unknown) =>
         log.error(
@@ -331,24 +340,24 @@ export class StoreIdentity {
   takeNewIdIfBehind(seen: Sequence, isSurelyBehind = false): void {
     const { store } = this.#context;
     if (this.#isRenewing || (seen <= store.sequence && !isSurelyBehind)) return;
-    if (!store.shared || isSurelyBehind) this.#renewBehind(seen);
+    if (!store.shared || isSurelyBehind) this.#renewAfterLostWrites(seen);
     else {
       const { id } = store;
       this.#afterRefresh(() => {
-        if (!this.#isRenewing && store.id === id && seen > store.sequence) this.#renewBehind(seen);
+        if (!this.#isRenewing && store.id === id && seen > store.sequence) this.#renewAfterLostWrites(seen);
       });
     }
   }
 
   /** Takes a new id and bootstraps the store again, because a peer has seen writes, up to `seen`, that it has lost. */
-  #renewBehind(seen: Sequence): void {
+  #renewAfterLostWrites(seen: Sequence): void {
     const warning = 'peers have seen writes from it that it no longer has';
     const reason = 'its disk is older than what its peers have seen of it';
     this.#renew(warning, reason, () => this.takeNewIdIfBehind(seen, true), { seen, rollback: 'proven' });
   }
 
   /**
-   * Takes a new id and bootstraps the store again, because the store was retired while it was offline. The other
+   * Takes a new id and bootstraps the store again, because it was retired (declared lost) while offline. The other
    * stores may have removed tombstones that this store never saw, so neither its data nor its replication
    * positions can be trusted. `onRenewed` is called once the store has the new id.
    */
@@ -356,7 +365,7 @@ export class StoreIdentity {
     if (this.#isRenewing) return;
     // Taking a new id normally lowers the store's claim to the writes of its old id, in case some were lost. Skip that if the disk is known
     // to have lost nothing, because it may be the only disk that has all of those writes.
-    if (this.#isVerified) this.#surelyHeldTo = undefined;
+    if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const reason = 'it was retired while it was away';
     this.#renew('it was retired while it was offline', reason, () => this.renewRetired(onRenewed), { onRenewed });
   }
@@ -368,7 +377,7 @@ export class StoreIdentity {
    */
   renewRejoined(onRenewed: () => Promise<void>): void {
     if (this.#isRenewing) return;
-    this.#surelyHeldTo = NO_SEQUENCE;
+    this.#ownWritesIntactUpTo = NO_SEQUENCE;
     const reason = 'it comes back after it had left the layout';
     this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(onRenewed), { onRenewed });
   }
@@ -376,7 +385,7 @@ export class StoreIdentity {
   /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
   renewIncomplete(): void {
     if (this.#isRenewing) return;
-    if (this.#isVerified) this.#surelyHeldTo = undefined;
+    if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const { bootstrap, store } = this.#context;
     const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.currentUpTo;
     const warning = 'an operator requested a refill';
@@ -415,20 +424,20 @@ export class StoreIdentity {
    * Takes a new id and bootstraps the store again, because its files may be an older copy, and a store
    * that did not respond may have seen writes that the copy lacks.
    */
-  #renewCopy(): void {
+  #renewPossibleCopy(): void {
     if (this.#isRenewing || !this.#gate.isHeld) return;
     const warning = 'its files may be an older copy, and not all peers were reachable';
-    this.#renew(warning, 'it may be an older copy', () => this.#renewCopy(), { rollback: 'suspected' });
+    this.#renew(warning, 'it may be an older copy', () => this.#renewPossibleCopy(), { rollback: 'suspected' });
   }
 
   /**
-   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also bootstrapped again. `again` is the retry, which
-   * is called later if the id cannot be stored.
+   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also bootstrapped again.
+   * `retry` is called later if the id cannot be stored.
    */
   #renew(
     warning: string,
     bootstrapReason: string | undefined,
-    again: (wasFull: boolean) => void,
+    retry: (wasFull: boolean) => void,
     { seen, onRenewed, ...cause }: Renewal = {},
   ): void {
     const { store, log, losses } = this.#context;
@@ -441,11 +450,11 @@ export class StoreIdentity {
       { event: 'store.new_id', store: store.id, sequence: store.sequence, seen },
       `this store takes a new id, because ${warning}`,
     );
-    const renewed =
+    const newIdStored =
       bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);
     // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
     // replication is blocked too.
-    renewed.then(onRenewed).then(
+    newIdStored.then(onRenewed).then(
       () => {
         this.#isRenewing = false;
         this.#mustRenew = false;
@@ -465,7 +474,7 @@ export class StoreIdentity {
           this.#gate.failWaiting(storeFull());
         }
         this.#cancelTimer();
-        this.#cancelTimer = this.#context.clock.timer(RENEW_AGAIN_MS, () => again(isFull));
+        this.#cancelTimer = this.#context.clock.timer(RENEW_AGAIN_MS, () => retry(isFull));
       },
     );
   }
@@ -485,10 +494,13 @@ export class StoreIdentity {
   async #takeNewId(): Promise<void> {
     const { store, peers } = this.#context;
     const { id } = store;
-    const heldTo = this.#surelyHeldTo;
+    const lastOwnSequence = this.#ownWritesIntactUpTo;
     // Start both calls together, so that one commit stores the new id and lowers this store's claim to the writes of its old id.
-    await Promise.all([store.renewId(), heldTo === undefined ? undefined : this.#lowerClaim(id, heldTo)]);
-    this.#surelyHeldTo = undefined;
+    await Promise.all([
+      store.renewId(),
+      lastOwnSequence === undefined ? undefined : this.#lowerClaim(id, lastOwnSequence),
+    ]);
+    this.#ownWritesIntactUpTo = undefined;
     // If the old id was listed as having lost rows, list the new id too, unless a bootstrap is restoring those rows.
     const { bootstrap, incompleteStores } = this.#context;
     if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
@@ -497,14 +509,14 @@ export class StoreIdentity {
   }
 
   /**
-   * Records that this store has the writes of its former id only up to `heldTo`. If it claimed more, it would drop the lost writes as
-   * superseded when its peers send them back.
+   * Records that this store has the writes of its former id only up to `lastOwnSequence`. If it claimed more, it would
+   * drop the lost writes as superseded when its peers send them back.
    */
-  async #lowerClaim(formerId: StoreId, heldTo: Sequence): Promise<void> {
+  async #lowerClaim(formerId: StoreId, lastOwnSequence: Sequence): Promise<void> {
     await changePositions(this.#context.store, (view) => {
       const position = view.position(formerId);
-      if (position === undefined || position.applied <= heldTo) return [];
-      return [[formerId, { ...position, cursor: heldTo, applied: heldTo }]];
+      if (position === undefined || position.applied <= lastOwnSequence) return [];
+      return [[formerId, { ...position, cursor: lastOwnSequence, applied: lastOwnSequence }]];
     });
   }
 }

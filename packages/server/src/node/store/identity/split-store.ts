@@ -27,9 +27,9 @@ export class SplitStore {
   readonly #context: Dependencies;
   readonly #beganEmpty: boolean;
   /** The peers that have reported this node's store id at some time, and so have used the same database. */
-  readonly #agreed = new WeakSet<Peer>();
+  readonly #peersOnceOnSameDatabase = new WeakSet<Peer>();
   /** For each peer that reports another store id: both ids, and since when they have differed. */
-  readonly #differing = new WeakMap<Peer, { readonly ids: string; readonly sinceMs: number }>();
+  readonly #mismatches = new WeakMap<Peer, { readonly ids: string; readonly sinceMs: number }>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -38,11 +38,12 @@ export class SplitStore {
 
   onTick(): void {
     const { peers, log } = this.#context;
-    const others = peers.sharingStore().filter((peer) => this.#usesOtherDatabase(peer));
-    this.isOnEmptySide = this.#beganEmpty && others.some((peer) => !this.#agreed.has(peer));
+    const peersOnOtherDatabase = peers.sharingStore().filter((peer) => this.#usesOtherDatabase(peer));
+    this.isOnEmptySide =
+      this.#beganEmpty && peersOnOtherDatabase.some((peer) => !this.#peersOnceOnSameDatabase.has(peer));
     const problem =
-      others[0] &&
-      `it uses a different database than ${others[0].node}, although they share a store: point all their database URLs to the correct database, and restart the nodes that use the wrong one`;
+      peersOnOtherDatabase[0] &&
+      `it uses a different database than ${peersOnOtherDatabase[0].node}, although they share a store: point all their database URLs to the correct database, and restart the nodes that use the wrong one`;
     if (problem && !this.problem)
       log.error(
         { event: 'store.databases_differ', reason: problem },
@@ -53,15 +54,17 @@ export class SplitStore {
 
   #usesOtherDatabase(peer: Peer): boolean {
     const { clock, peers, store } = this.#context;
-    if (peer.storeId === store.id) this.#agreed.add(peer);
+    if (peer.storeId === store.id) this.#peersOnceOnSameDatabase.add(peer);
     if (peer.storeId === store.id || !peer.isServing || !peers.isLive(peer) || !store.shared?.isResponding) {
-      this.#differing.delete(peer);
+      this.#mismatches.delete(peer);
       return false;
     }
     const ids = `${store.id} ${peer.storeId}`;
-    const known = this.#differing.get(peer);
-    if (known?.ids === ids) return Math.min(peer.reportedAtMs, store.shared.metadataAsOfMs) - known.sinceMs >= AGREE_MS;
-    this.#differing.set(peer, { ids, sinceMs: clock.monotonicMs() });
+    const mismatch = this.#mismatches.get(peer);
+    // Both ids must be confirmed `AGREE_MS` later: the peer's by a report, and this node's by a read of the database.
+    if (mismatch?.ids === ids)
+      return Math.min(peer.reportedAtMs, store.shared.metadataAsOfMs) - mismatch.sinceMs >= AGREE_MS;
+    this.#mismatches.set(peer, { ids, sinceMs: clock.monotonicMs() });
     return false;
   }
 }

@@ -6,12 +6,12 @@ import { MeridianError } from '@meridian/core/base/errors';
  */
 export class WriteGate {
   /** What blocked writes await. Set while the gate is closed (*held*). */
-  #held: PromiseWithResolvers<void> | undefined;
+  #opening: PromiseWithResolvers<void> | undefined;
   #onFirstWait: (() => void) | undefined;
   /** Whether a write has arrived since the gate was closed. */
-  #isWanted = false;
+  #hasWriteArrived = false;
   /** Set once the node is stopping. */
-  #isRejected = false;
+  #isStopping = false;
   #isForRefill = false;
 
   /**
@@ -19,13 +19,13 @@ export class WriteGate {
    * node stops first or its disk has no space for a new id, and nothing may be written then.
    */
   readonly wait = (): Promise<void> | undefined => {
-    const held = this.#held;
-    if (held === undefined) return undefined;
-    this.#isWanted = true;
+    const opening = this.#opening;
+    if (opening === undefined) return undefined;
+    this.#hasWriteArrived = true;
     const onFirstWait = this.#onFirstWait;
     this.#onFirstWait = undefined;
     onFirstWait?.();
-    return held.promise;
+    return opening.promise;
   };
 
   /**
@@ -33,11 +33,11 @@ export class WriteGate {
    * write will make the store take a new id, which opens the gate.
    */
   get isReady(): boolean {
-    return this.#held === undefined || this.#onFirstWait !== undefined;
+    return this.#opening === undefined || this.#onFirstWait !== undefined;
   }
 
   get isHeld(): boolean {
-    return this.#held !== undefined;
+    return this.#opening !== undefined;
   }
 
   /**
@@ -51,15 +51,17 @@ export class WriteGate {
   /** Closes the gate. */
   hold(isForRefill = false): void {
     this.#isForRefill = isForRefill && !this.isHeld;
-    this.#held ??= newHold();
-    if (this.#isRejected) this.refuse();
+    this.#opening ??= newHold();
+    if (this.#isStopping) this.refuse();
   }
 
-  /** Keeps the gate closed until a write waits at it, and then calls `then`, which must cause the gate to open. */
-  holdUntilWanted(then: () => void): void {
-    if (this.#held === undefined) return;
-    if (this.#isWanted) then();
-    else this.#onFirstWait = then;
+  /**
+   * Keeps the gate closed until a write waits at it, and then calls `onFirstWrite`, which must cause the gate to open.
+   */
+  holdUntilWanted(onFirstWrite: () => void): void {
+    if (this.#opening === undefined) return;
+    if (this.#hasWriteArrived) onFirstWrite();
+    else this.#onFirstWait = onFirstWrite;
   }
 
   /** Keeps a write that waits at the closed gate from making the store take a new id. This undoes `holdUntilWanted`. */
@@ -69,18 +71,18 @@ export class WriteGate {
 
   /** Fails the writes that are currently waiting. The gate stays closed, and later writes wait again. */
   failWaiting(error: Error): void {
-    if (this.#held === undefined || this.#isRejected) return;
-    this.#held.reject(error);
-    this.#held = newHold();
+    if (this.#opening === undefined || this.#isStopping) return;
+    this.#opening.reject(error);
+    this.#opening = newHold();
   }
 
   open(): void {
-    if (this.#isRejected) return;
-    const held = this.#held;
-    this.#held = undefined;
+    if (this.#isStopping) return;
+    const opening = this.#opening;
+    this.#opening = undefined;
     this.#onFirstWait = undefined;
-    this.#isWanted = false;
-    held?.resolve();
+    this.#hasWriteArrived = false;
+    opening?.resolve();
   }
 
   /**
@@ -88,9 +90,9 @@ export class WriteGate {
    * again.
    */
   refuse(): void {
-    this.#isRejected = true;
+    this.#isStopping = true;
     this.#onFirstWait = undefined;
-    this.#held?.reject(
+    this.#opening?.reject(
       new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.'),
     );
   }

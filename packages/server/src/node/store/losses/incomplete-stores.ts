@@ -6,10 +6,11 @@ import type { Store } from '../../../ports/store.ts';
 const INCOMPLETE_STORES_ENTRY = 'incomplete-stores';
 
 /**
- * The ids of stores that are known to lack rows that their claims (replication watermarks) cover, as after a partial restore of a
- * database. A missing record in such a store does not prove a delete. Pings spread the ids, and each store keeps them on disk.
+ * The ids of stores that are known to have lost rows, as after a partial restore of a database. Their claims
+ * (replication watermarks) still say that they have those rows.
+ * A missing record in such a store does not prove a delete. Pings spread the ids, and each store keeps them on disk.
  * A refill (copying the rows from other replicas again) gives the store a new id. The old id stays listed, because
- * backups still contain copies of that store.
+ * backups made under that id still exist.
  */
 export class IncompleteStores {
   readonly #store: Store;

@@ -24,8 +24,9 @@ interface Dependencies {
  * The majority losses that this node knows of: cases where a majority of some keys' replicas lost
  * their data. Pings spread the losses, and each store keeps them on disk.
  * A loss is *open* until an operator *accepts* it. Accepting raises each affected namespace's *version base*, the
- * number that new key versions must exceed. A loss's `mark` is an upper bound on those bases when it was detected, so a
- * base above the mark shows that the loss was accepted.
+ * number that new key versions must exceed. The base therefore shows whether a loss was accepted: when a loss is
+ * detected, it gets a `mark` at or above the current bases, say 500. It is open in a namespace until the base
+ * exceeds 500.
  * Invariant: a store that came back empty or rolled back has the loss on disk before it votes, and votes
  * on no lost key until the loss is accepted. Every majority for such a key includes one of these stores,
  * so it does not matter how late the other nodes learn of the loss.
@@ -36,7 +37,7 @@ export class Losses {
   #entry: string | undefined;
   #open: readonly Loss[] = [];
   /** The inputs from which `#open` was computed. `#open` is cached because every strong request needs it. */
-  #openFor: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
+  #openInputs: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
   #sent = { known: this.#known, pings: 0 };
 
   constructor(dependencies: Dependencies) {
@@ -59,10 +60,10 @@ export class Losses {
     const { known } = this;
     if (known.length === 0) return known;
     const definitions = this.#dependencies.catalog.fingerprint;
-    if (this.#openFor?.known !== known || this.#openFor.definitions !== definitions) {
-      this.#openFor = { known, definitions };
+    if (this.#openInputs?.known !== known || this.#openInputs.definitions !== definitions) {
+      this.#openInputs = { known, definitions };
       this.#open = known
-        .map((loss) => ({ ...loss, namespaces: loss.namespaces.filter((id) => this.#acceptedBelow(id) <= loss.mark) }))
+        .map((loss) => ({ ...loss, namespaces: loss.namespaces.filter((id) => this.#versionBaseOf(id) <= loss.mark) }))
         .filter(({ namespaces }) => namespaces.length > 0);
     }
     return this.#open;
@@ -76,15 +77,19 @@ export class Losses {
   }
 
   /** The namespace's version base: losses with a lower mark are accepted. Infinite if it is dropped or unknown. */
-  #acceptedBelow(id: NamespaceId): number {
+  #versionBaseOf(id: NamespaceId): number {
     const { catalog } = this.#dependencies;
     if (id === CATALOG_NAMESPACE) return catalog.layout.latest?.lossesAcceptedBelow ?? 0;
     const namespace = catalog.byId(id);
     return namespace === undefined || namespace === 'dropped' ? Number.POSITIVE_INFINITY : (namespace.versionBase ?? 0);
   }
 
-  /** Identifies the current placement of keys. Under another one, it is unknown which keys the lost stores held. */
-  get #placedBy(): number {
+  /**
+   * Identifies the current placement of keys: by the layout's epoch (a count of the phases of online layout changes),
+   * or else by a hash of the cluster file's layout. If a loss was recorded under another placement, it is unknown which
+   * keys its stores held.
+   */
+  get #placementId(): number {
     return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
   }
 
@@ -108,7 +113,7 @@ export class Losses {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return undefined;
     const mayHaveHeld = ({ placedBy, stores }: Loss): boolean =>
-      placedBy !== this.#placedBy || catalog.layout.isChanging || areMajorityOf(stores, catalog.replicas(key));
+      placedBy !== this.#placementId || catalog.layout.isChanging || areMajorityOf(stores, catalog.replicas(key));
     return open.find((loss) => loss.namespaces.includes(id) && mayHaveHeld(loss));
   }
 
@@ -135,13 +140,13 @@ export class Losses {
 
   /** Builds a `Loss` for the current time, without recording it. */
   describe(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
-    // The mark must also cover a version base that consensus chose, but that no surviving store knows to be chosen yet.
-    // `versionByClock` covers it, because that is above every version that was issued until now.
-    const bases = namespaces.map((id) => this.#acceptedBelow(id)).filter(Number.isFinite);
+    // Consensus may have chosen a higher version base that no surviving store knows of yet. The mark must cover that
+    // base too. `versionByClock` does, because it is above every version that was issued until now.
+    const bases = namespaces.map((id) => this.#versionBaseOf(id)).filter(Number.isFinite);
     const highest = Math.max(versionByClock(this.#dependencies.clusterClock.wallMs()), ...bases);
     // Pings identify a rollback by its mark, so the mark must differ from that of empty disks detected at the same time.
     const mark = isRollback ? highest + 1 : highest;
-    return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placedBy, isRollback };
+    return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placementId, isRollback };
   }
 
   /** The losses take effect immediately, and are durable when the promise resolves. */

@@ -57,7 +57,7 @@ export class LostKeys {
   }
 
   /** The keys that this store cannot serve at the moment. */
-  #lost(): readonly KeySpan[] {
+  #unavailableSpans(): readonly KeySpan[] {
     const { lost = [], stage } = this.salvage ?? {};
     const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#dependencies.isBootstrapped());
     return isBootstrapped ? this.withoutReplica() : lost;
@@ -65,12 +65,12 @@ export class LostKeys {
 
   /** Whether any keys that were lost with corrupt files are still missing, so that a backup of the store would be incomplete. */
   get hasAny(): boolean {
-    return this.#lost().length > 0;
+    return this.#unavailableSpans().length > 0;
   }
 
   /** Whether any key from `from` up to `to` may be lost. Without `to`, it checks only the key `from`. */
   has(from: RecordKey, to?: RecordKey): boolean {
-    return isAmong(this.#lost(), from, to);
+    return isAmong(this.#unavailableSpans(), from, to);
   }
 
   /**

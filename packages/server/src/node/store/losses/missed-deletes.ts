@@ -6,14 +6,15 @@ import type { Store } from '../../../ports/store.ts';
 
 const MISSED_DELETES_ENTRY = 'missed-deletes';
 
+/** `upTo` covers the writes whose values may have been deleted: for each store id, the highest sequence. */
 type StoredState = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
 
 /**
- * Records that this store counts towards quorums, but may still hold values whose tombstones it never saw.
- * The last step of a bootstrap asks the peers which values they have deleted and garbage-collected. This state remains
- * if the bootstrap finished without a reliable response from some peer.
- * Such a peer is a *witness* until the next anti-entropy comparison with it: if the peer lacks one of
- * the old values, that value was deleted.
+ * While a store is away, its peers may delete a key and garbage-collect the tombstone. The store then still holds the
+ * value. So the last step of a bootstrap asks the peers which values they have deleted.
+ * If the bootstrap finishes without a reliable response from some peer, this class records that peer as a *witness*.
+ * The store then counts towards quorums, but may still hold deleted values. The next anti-entropy comparison with the
+ * witness finds them: if the witness has merged the write of an old value but lacks its key, the value was deleted.
  */
 export class MissedDeletes {
   readonly #store: Store;
@@ -47,11 +48,11 @@ export class MissedDeletes {
   }
 
   /**
-   * Removes the witness `store` after a complete comparison with it. `before` is the `state` from before that
+   * Removes the witness `store` after a complete comparison with it. `stateBefore` is the `state` before that
    * comparison. If more writes were added since, the comparison did not cover them, and the witness stays.
    */
-  async settle(store: StoreName, before: string | undefined): Promise<void> {
-    const [witnessesBefore, upToBefore] = parseState(before);
+  async settle(store: StoreName, stateBefore: string | undefined): Promise<void> {
+    const [witnessesBefore, upToBefore] = parseState(stateBefore);
     if (!witnessesBefore.includes(store)) return;
     await this.#change(([witnesses, upTo]) => [
       witnesses.filter((name) => name !== store || upTo.join() !== upToBefore.join()),

@@ -14,12 +14,17 @@ import type { WallClock } from '../../../ports/clock.ts';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
 /*
- * A backup copies the stores at slightly different times, so it could contain only a part of a transaction. A restore
- * can complete such a transaction from its *commit markers*, which record in a key that the transaction committed. But
- * markers are removed once all of the transaction's intents are resolved (replaced by their values).
- * So while the stores are copied for a *cut* (a consistent snapshot, see `node/backup/snapshots.ts`), each store has a
- * *hold*: it accepts no commit marker and no resolved idempotency record (a transaction's stored result), and removes
- * no register. No transaction can then be resolved and lose its markers between the copies of two stores.
+ * A backup copies the stores at slightly different times, so it could contain only a part of a transaction. For
+ * example, a transaction writes x and y. The backup copies x as an intent (a provisional value), and y later, with its
+ * final value. A restore can still complete x, as long as y has a *commit marker*: a record that the transaction
+ * committed. But markers are removed once all intents are resolved (replaced by their values).
+ *
+ * So each store has a *hold* while the stores are copied for a consistent snapshot (a *cut*, see
+ * `node/backup/snapshots.ts`). During the hold, the store delays these writes:
+ * - a value with a commit marker;
+ * - a resolved idempotency record (a transaction's stored result);
+ * - the removal of a register.
+ * No transaction can then be resolved and have its markers removed between the backups of two stores.
  * Holds are saved in the store's metadata, so that they apply to all nodes that share the store.
  */
 
@@ -67,7 +72,7 @@ export function release(store: Store, cut: string): Promise<boolean> {
 /**
  * Applies the holds to a store update. Returns `undefined` if a hold blocks the update, and otherwise
  * the decision to store. If only expired holds would block the update, the returned decision also
- * removes them, so that `release` can detect that they were broken.
+ * removes them, so that `release` can detect that a write got past them.
  */
 export function unlessHeld<Result>(
   decision: UpdateDecision<Result>,
@@ -82,11 +87,15 @@ export function unlessHeld<Result>(
   return { ...decision, notes: new Map([...(decision.notes ?? []), entryOf([])]) };
 }
 
-/** Whether a hold blocks this write: it removes a register, or newly accepts a value that may resolve an intent. */
-function mustWait(key: RecordKey, record: Uint8Array | null, stored: () => Uint8Array | undefined): boolean {
+/**
+ * Whether a hold blocks this write: it removes a register (`record` is `null`), or newly accepts a value that may
+ * resolve an intent. `readStoredRow` returns the key's row from before the write.
+ */
+function mustWait(key: RecordKey, record: Uint8Array | null, readStoredRow: () => Uint8Array | undefined): boolean {
   if (record && !(isRegisterBytes(record) && (hasMarkersInRegister(record) || isIdempotencyRecordKey(key))))
     return false;
-  const before = stored();
+  // `before` is the row that this write replaces.
+  const before = readStoredRow();
   if (!record) return before !== undefined && isRegisterBytes(before);
   const { accepted } = decodeRegister(record);
   if (!accepted || !mayResolveIntent(key, accepted.value)) return false;

@@ -23,9 +23,9 @@ export function scheduleComparisons(store: Store, others: readonly StoreName[]):
 /** Updates the stored list of pending comparisons by compare-and-set, with retries. `change` returns `undefined` to leave it as it is. */
 export async function changePendingEntry(store: Store, change: (stored: Pending) => string | undefined): Promise<void> {
   for (;;) {
-    const before = store.metadataEntry(PENDING_ENTRY);
-    const after = change(pendingIn(before));
-    if (after === undefined || (await store.replaceMetadataEntry(PENDING_ENTRY, before, after))) return;
+    const oldEntry = store.metadataEntry(PENDING_ENTRY);
+    const newEntry = change(pendingIn(oldEntry));
+    if (newEntry === undefined || (await store.replaceMetadataEntry(PENDING_ENTRY, oldEntry, newEntry))) return;
     // The compare-and-set failed because another node that shares this store has changed the list. Read the list again.
     await store.shared?.refresh();
   }
@@ -39,8 +39,8 @@ interface Pending {
 
 export function pendingIn(entry: string | undefined): Pending {
   const words = (entry ?? '').split(' ').filter((word) => word !== '');
-  const added = words.find((word) => word.startsWith('#'));
-  return { pending: new Set(words.filter((word) => word !== added)), added: Number(added?.slice(1) ?? 0) };
+  const counterWord = words.find((word) => word.startsWith('#'));
+  return { pending: new Set(words.filter((word) => word !== counterWord)), added: Number(counterWord?.slice(1) ?? 0) };
 }
 
 export function encodePending(pending: ReadonlySet<string>, added: number): string {

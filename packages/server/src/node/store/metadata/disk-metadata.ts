@@ -14,19 +14,19 @@ const FILE_SEPARATOR = ' ';
  * The metadata entry that holds `<store id> <sequence>` as of the store's start. It exists only until
  * the store is known to have lost no writes.
  */
-const HELD_ENTRY = 'held-at-start';
+const START_SEQUENCE_ENTRY = 'held-at-start';
 
 /**
  * Whether the store's file differs from the file on which the store last ran. If so, the store was moved to another disk, or is an older
  * copy that may lack writes that its peers have seen.
  */
 export function mayBeCopy(store: Store): boolean {
-  const known = store.metadataEntry(FILE_ENTRY);
-  return known !== undefined && store.birth !== undefined && !isAmong(known, store.birth);
+  const recordedFiles = store.metadataEntry(FILE_ENTRY);
+  return recordedFiles !== undefined && store.birth !== undefined && !isAmong(recordedFiles, store.birth);
 }
 
-function isAmong(known: string, birth: string): boolean {
-  return known.split(FILE_SEPARATOR).includes(birth);
+function isAmong(recordedFiles: string, birth: string): boolean {
+  return recordedFiles.split(FILE_SEPARATOR).includes(birth);
 }
 
 /** Records the identity of the store's file. Call this once the store is known to be up to date, or has a new id. */
@@ -39,18 +39,18 @@ export async function recordFile(store: Store): Promise<void> {
 /**
  * The sequence up to which an embedded store certainly has all of its own writes. Normally that is its current sequence.
  *
- * The exception is a store whose last run ended before the check for lost writes. Records merged during that run may have reused the
- * sequences of lost writes. So the result is then the sequence at which that run started.
+ * The exception is a store whose last run ended before the check for lost writes. For example, it started at sequence
+ * 70, and merged records up to 95. Those may have reused the sequences of lost writes, so the result is 70.
  */
 export function heldAtStart(store: Store): Sequence {
-  const [id, held] = (store.metadataEntry(HELD_ENTRY) ?? '').split(' ');
-  return id === store.id ? (Math.min(Number(held), store.sequence) as Sequence) : store.sequence;
+  const [id, startSequence] = (store.metadataEntry(START_SEQUENCE_ENTRY) ?? '').split(' ');
+  return id === store.id ? (Math.min(Number(startSequence), store.sequence) as Sequence) : store.sequence;
 }
 
 /** Persists the result of `heldAtStart`. Call this before anything is merged, so that the metadata entry reaches the disk first. */
-export async function recordHeldAtStart(store: Store, held: Sequence): Promise<void> {
-  const text = `${store.id} ${held}`;
-  if (store.metadataEntry(HELD_ENTRY) !== text) await store.setMetadataEntry(HELD_ENTRY, text);
+export async function recordHeldAtStart(store: Store, startSequence: Sequence): Promise<void> {
+  const text = `${store.id} ${startSequence}`;
+  if (store.metadataEntry(START_SEQUENCE_ENTRY) !== text) await store.setMetadataEntry(START_SEQUENCE_ENTRY, text);
 }
 
 /**
@@ -58,5 +58,5 @@ export async function recordHeldAtStart(store: Store, held: Sequence): Promise<v
  * the store's first write, so that the deletion reaches the disk ahead of that write.
  */
 export async function forgetHeldAtStart(store: Store): Promise<void> {
-  if (store.metadataEntry(HELD_ENTRY)) await store.setMetadataEntry(HELD_ENTRY, '');
+  if (store.metadataEntry(START_SEQUENCE_ENTRY)) await store.setMetadataEntry(START_SEQUENCE_ENTRY, '');
 }

@@ -9,8 +9,10 @@ import type { UpdateView } from '../../../ports/store.ts';
 const EXPIRY_PROMISE_ENTRY = 'expiry-promise';
 
 /**
- * The store treats every value that expires by `pastMs` as expired. The other two fields keep an earlier promise that
- * was made while the cluster's clock ran ahead: `aheadPastMs` applies only to the writes that `aheadSeen` covers.
+ * The store treats every value that expires by `pastMs` as expired.
+ * The other two fields keep a promise that was made while the cluster's clock ran ahead. For example, the clock said
+ * 13:00 at 12:00, so `aheadPastMs` is about 13:00. That time applies only to the writes in the version vector
+ * `aheadSeen`, so that values written after the clock was corrected do not expire early.
  */
 type StoredPromise = readonly [
   pastMs: number,

@@ -18,14 +18,14 @@ export function recordedEpoch(store: Pick<Store, 'metadataEntry'>): number {
 }
 
 /**
- * Reports this store's progress in a layout change, capped at `known`, the phase that this node follows. A
+ * Reports this store's progress in a layout change, capped at `nodeEpoch`, the phase that this node follows. A
  * shared store may be further ahead, because another of its nodes may have advanced it.
  */
-export function layoutProgress(store: Pick<Store, 'metadataEntry'>, known: number): LayoutProgress {
+export function layoutProgress(store: Pick<Store, 'metadataEntry'>, nodeEpoch: number): LayoutProgress {
   const epoch = recordedEpoch(store);
   return {
-    epoch: Math.min(epoch, known),
-    isDone: epoch === known && Number(store.metadataEntry(DONE_ENTRY) ?? 0) === epoch,
+    epoch: Math.min(epoch, nodeEpoch),
+    isDone: epoch === nodeEpoch && Number(store.metadataEntry(DONE_ENTRY) ?? 0) === epoch,
   };
 }
 

@@ -3,12 +3,12 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Store, UpdateView } from '../../../ports/store.ts';
 
 /**
- * Stores the replication positions that `change` returns, in a transaction that writes no records. They are durable when the promise
- * resolves.
+ * Stores the replication positions (how far this store has read each other store's stream) that `computePositions`
+ * returns, in a transaction that writes no records. They are durable when the promise resolves.
  */
 export function changePositions(
   store: Store,
-  change: (view: UpdateView) => readonly (readonly [StoreId, StreamPosition])[],
+  computePositions: (view: UpdateView) => readonly (readonly [StoreId, StreamPosition])[],
 ): Promise<void> {
-  return store.update([], (view) => ({ writes: [], positions: new Map(change(view)), result: undefined }));
+  return store.update([], (view) => ({ writes: [], positions: new Map(computePositions(view)), result: undefined }));
 }

@@ -39,9 +39,10 @@ export function raisedFloor(
 const COUNT_PREFIX = 'register-removals/';
 
 /**
- * How many times this store has removed registers of a namespace, or has agreed to remove them. A
- * snapshot read of several keys reads them twice. An unchanged count proves that a key without a row was not created
- * and removed between the two reads. `undefined` until the first snapshot read has started the count.
+ * How many times this store has removed registers of a namespace, or has agreed to remove them.
+ * A snapshot read of several keys reads them twice, to check that none has changed. A key that has no row both times
+ * could still have been created and removed in between. An unchanged count rules that out.
+ * `undefined` until the first snapshot read has started the count.
  */
 export function removalCountOf(metadata: MetadataView, id: NamespaceId): number | undefined {
   const count = metadata.metadataEntry(COUNT_PREFIX + id);

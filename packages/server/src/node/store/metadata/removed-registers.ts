@@ -6,10 +6,10 @@ import { floorOfNamespace } from './register-floors.ts';
 const KEYS_MAX = 2_000;
 
 /**
- * Lists the deleted registers that this process most recently garbage-collected, or agreed to. If one store's backup
+ * Lists the deleted registers that this process most recently garbage-collected, or agreed to remove. If a backup
  * lacks a key, a restore must know whether the store removed the key or never received it. On disk, the store keeps
- * only a *floor* per namespace: the highest Paxos round of any removed register. That shows only that any key up to
- * this round may have been removed. With this list, a restore can distinguish the two cases.
+ * only a *floor* per namespace: the highest Paxos round of any removed register. With a floor of 9, any missing key
+ * whose round is 9 or lower may have been removed. With this list, a restore can distinguish the two cases.
  */
 export class RemovedRegisters {
   /** The Paxos round of each removed register's tombstone, oldest removal first. */
@@ -28,15 +28,15 @@ export class RemovedRegisters {
   ): void {
     if (!this.#unlistedRounds.has(id)) this.#unlistedRounds.set(id, floorOfNamespace(view, id).round);
     for (const [key, round] of tombstones) {
-      const before = this.#rounds.get(key) ?? 0;
+      const listedRound = this.#rounds.get(key) ?? 0;
       this.#rounds.delete(key);
-      this.#rounds.set(key, Math.max(before, round));
+      this.#rounds.set(key, Math.max(listedRound, round));
     }
     for (const [key, round] of this.#rounds) {
       if (this.#rounds.size <= KEYS_MAX) break;
       this.#rounds.delete(key);
-      const unlisted = this.#unlistedRounds.get(namespaceIdOf(key));
-      if (unlisted !== undefined && unlisted < round) this.#unlistedRounds.set(namespaceIdOf(key), round);
+      const unlistedRound = this.#unlistedRounds.get(namespaceIdOf(key));
+      if (unlistedRound !== undefined && unlistedRound < round) this.#unlistedRounds.set(namespaceIdOf(key), round);
     }
   }
 

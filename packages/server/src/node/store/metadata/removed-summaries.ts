@@ -38,47 +38,48 @@ type StoredSummary = Omit<Removed, 'seen' | 'scope'> & {
   readonly seen: [StoreId, Sequence][];
   readonly scope?: EncodedScope;
 };
-type Placing = Pick<Catalog, 'byId' | 'hasRegionOfSeveralStores' | 'partitionIn'>;
+type PartitionLookup = Pick<Catalog, 'byId' | 'hasRegionOfSeveralStores' | 'partitionIn'>;
 
 const PREFIX = 'removed/';
 
 /**
- * Keeps enough information about removed tombstones and expired records that a later write of the same key
- * supersedes them. Each namespace has one summary with a version vector, and a write to a key without a record
- * starts from the part of that vector for its partition (`replication/removed-writes.ts`). The summary is a
- * metadata entry, which is updated in the transaction that removes the records.
+ * A key is deleted, this store garbage-collects its tombstone, and a client writes the key again. The new write must
+ * supersede the tombstone on replicas that still have it, so it needs the version vector of the removed record.
+ * Each namespace therefore has one summary, which joins the version vectors of all its removed records. A write to a
+ * key without a record starts from the part of that vector for its partition (`replication/removed-writes.ts`).
+ * The summary is a metadata entry, which is updated in the transaction that removes the records.
  */
 export class RemovedSummaries {
   /** Caches the name of the last metadata entry, because a newly built string is slow to look up. */
-  #last = { id: '', name: PREFIX };
+  #lastEntryName = { id: '', name: PREFIX };
   /** Caches the parsed summaries, because every write to a new key reads one. */
-  readonly #known = new Map<NamespaceId, ParsedSummary>();
+  readonly #parsedSummaries = new Map<NamespaceId, ParsedSummary>();
   /** The per-partition vectors of the most recently used summary. Caching them for every namespace would take a lot of memory. */
-  #recent: { readonly removed?: Removed; readonly byPartition: Map<Partition, VersionVector> } = {
+  #recentVectors: { readonly removed?: Removed; readonly byPartition: Map<Partition, VersionVector> } = {
     byPartition: new Map(),
   };
 
   /** The summary of the records that were removed from a namespace. `undefined` if none were. */
   of(view: Pick<UpdateView, 'metadataEntry'>, id: NamespaceId): Removed | undefined {
-    if (id !== this.#last.id) this.#last = { id, name: PREFIX + id };
-    const text = view.metadataEntry(this.#last.name);
+    if (id !== this.#lastEntryName.id) this.#lastEntryName = { id, name: PREFIX + id };
+    const text = view.metadataEntry(this.#lastEntryName.name);
     if (text === undefined) return undefined;
-    const known = this.#known.get(id);
-    if (known?.text === text) return known.removed;
+    const cachedSummary = this.#parsedSummaries.get(id);
+    if (cachedSummary?.text === text) return cachedSummary.removed;
     const stored = JSON.parse(text) as StoredSummary;
     const removed = { ...stored, seen: new Map(stored.seen), scope: decodeScope(stored.scope) };
-    this.#known.set(id, { text, removed });
+    this.#parsedSummaries.set(id, { text, removed });
     return removed;
   }
 
   /** The removed writes that a new record of this key must supersede. */
-  before(view: Pick<UpdateView, 'metadataEntry'>, key: RecordKey, catalog: Placing): VersionVector | undefined {
+  before(view: Pick<UpdateView, 'metadataEntry'>, key: RecordKey, catalog: PartitionLookup): VersionVector | undefined {
     const removed = this.of(view, namespaceIdOf(key));
     if (!removed?.scope) return removed?.seen;
-    if (removed !== this.#recent.removed) this.#recent = { removed, byPartition: new Map() };
+    if (removed !== this.#recentVectors.removed) this.#recentVectors = { removed, byPartition: new Map() };
     const partition = catalog.partitionIn({ partitionBy: removed.scope.by }, key);
-    const vector = this.#recent.byPartition.get(partition) ?? removedIn(removed, partition);
-    this.#recent.byPartition.set(partition, vector);
+    const vector = this.#recentVectors.byPartition.get(partition) ?? removedIn(removed, partition);
+    this.#recentVectors.byPartition.set(partition, vector);
     return vector;
   }
 
@@ -89,14 +90,15 @@ export class RemovedSummaries {
     nowMs = Number.POSITIVE_INFINITY,
   ): ReadonlyMap<string, string> {
     const entries = new Map<string, string>();
-    for (const [id, now] of removed) {
-      const before = this.of(view, id);
-      const upTo = Math.max(now.upTo, before?.upTo ?? 0);
-      const { seen, scope } = joinRemoved(before ? [before, now] : [now]);
+    for (const [id, newRemovals] of removed) {
+      const oldSummary = this.of(view, id);
+      const upTo = Math.max(newRemovals.upTo, oldSummary?.upTo ?? 0);
+      const { seen, scope } = joinRemoved(oldSummary ? [oldSummary, newRemovals] : [newRemovals]);
       // Discard a stored time that is in the future. It came from a clock that was ahead, and would hide all new times.
-      const earlierMs = now.expiredUpToMs && (before?.expiredUpToMs ?? 0) > nowMs ? 0 : before?.expiredUpToMs;
-      const expiredUpToMs = Math.max(earlierMs ?? 0, now.expiredUpToMs ?? 0) || undefined;
-      const unshownAtMs = now.unshownAtMs ?? before?.unshownAtMs;
+      const earlierMs =
+        newRemovals.expiredUpToMs && (oldSummary?.expiredUpToMs ?? 0) > nowMs ? 0 : oldSummary?.expiredUpToMs;
+      const expiredUpToMs = Math.max(earlierMs ?? 0, newRemovals.expiredUpToMs ?? 0) || undefined;
+      const unshownAtMs = newRemovals.unshownAtMs ?? oldSummary?.unshownAtMs;
       const text = JSON.stringify({
         upTo,
         seen: [...seen],
@@ -110,11 +112,13 @@ export class RemovedSummaries {
   }
 }
 
+/** The metadata entry with the time of the last *untraced* removal: that of a value without a tombstone. */
 const UNTRACED = 'removed-untraced';
 
 /**
- * Returns the metadata entry that makes the next backup a full copy. Store it when this store removes values that were deleted elsewhere,
- * and whose tombstones it never held. The existing backup still has those values, and would never get tombstones for them.
+ * Returns the metadata entry that makes the next backup a full one. Store it when this store removes values that were
+ * deleted elsewhere, and whose tombstones it never held. The existing backup still has those values, and would never
+ * get tombstones for them.
  */
 export function untracedRemoval(nowMs: number): readonly [string, string] {
   return [UNTRACED, String(nowMs)];
@@ -134,9 +138,9 @@ interface RemovedRow {
 }
 
 /** Summarizes the rows that are being removed, for each namespace. Registers have no version vector, and so need no `catalog`. */
-export function removedOf(rows: readonly RemovedRow[], catalog?: Placing): Map<NamespaceId, Removed> {
+export function removedOf(rows: readonly RemovedRow[], catalog?: PartitionLookup): Map<NamespaceId, Removed> {
   const removed = new Map<NamespaceId, Removed>();
-  for (const [id, ofNamespace] of Map.groupBy(rows, ({ key }) => namespaceIdOf(key))) {
+  for (const [id, namespaceRows] of Map.groupBy(rows, ({ key }) => namespaceIdOf(key))) {
     // With one store per region, every partition has the same writers.
     const namespace = catalog?.hasRegionOfSeveralStores ? catalog.byId(id) : undefined;
     const writesOf = ({ key, vector }: RemovedRow): RemovedWrites =>
@@ -144,10 +148,10 @@ export function removedOf(rows: readonly RemovedRow[], catalog?: Placing): Map<N
         ? removedAt(vector, namespace.partitionBy ?? 'key', catalog.partitionIn(namespace, key))
         : { seen: vector };
     removed.set(id, {
-      ...joinRemoved(ofNamespace.map(writesOf)),
-      upTo: ofNamespace.reduce((most, { sequence }) => Math.max(most, sequence), 0) as Sequence,
-      expiredUpToMs: ofNamespace.reduce((most, { expiredAtMs }) => Math.max(most, expiredAtMs ?? 0), 0),
-      unshownAtMs: ofNamespace.findLast(({ unshownAtMs }) => unshownAtMs !== undefined)?.unshownAtMs,
+      ...joinRemoved(namespaceRows.map(writesOf)),
+      upTo: namespaceRows.reduce((most, { sequence }) => Math.max(most, sequence), 0) as Sequence,
+      expiredUpToMs: namespaceRows.reduce((most, { expiredAtMs }) => Math.max(most, expiredAtMs ?? 0), 0),
+      unshownAtMs: namespaceRows.findLast(({ unshownAtMs }) => unshownAtMs !== undefined)?.unshownAtMs,
     });
   }
   return removed;

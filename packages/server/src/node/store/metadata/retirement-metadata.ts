@@ -1,4 +1,6 @@
-// Records which stores this store has been compared with (by anti-entropy) since a store was retired.
+// When a store is retired (declared lost), its last writes may have reached only some of the surviving stores. So the
+// survivors compare their data by anti-entropy. This metadata entry records which comparisons this store has made
+// since.
 // `repair/retirement-comparisons.ts` writes the entry.
 
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
@@ -41,9 +43,15 @@ export function entryWithComparison(
   [store, version]: readonly [StoreName, number],
   survivors: readonly StoreName[],
 ): string {
-  const before = comparedSinceIn(metadataEntry, id);
-  const withStore = new Map(before.withStore).set(store, Math.max(version, before.withStore.get(store) ?? 0));
-  const withAll = Math.max(before.withAll, Math.min(version, ...survivors.map((name) => withStore.get(name) ?? 0)));
-  const later = [...withStore].filter(([, since]) => since > withAll);
-  return [id, withAll, ...later.map((entry) => entry.join(':'))].join(' ');
+  const previousState = comparedSinceIn(metadataEntry, id);
+  const withStore = new Map(previousState.withStore).set(
+    store,
+    Math.max(version, previousState.withStore.get(store) ?? 0),
+  );
+  const withAll = Math.max(
+    previousState.withAll,
+    Math.min(version, ...survivors.map((name) => withStore.get(name) ?? 0)),
+  );
+  const entriesAboveAll = [...withStore].filter(([, since]) => since > withAll);
+  return [id, withAll, ...entriesAboveAll.map((entry) => entry.join(':'))].join(' ');
 }

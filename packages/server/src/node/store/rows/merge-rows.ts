@@ -51,10 +51,10 @@ interface MergedRow {
 }
 
 /**
- * How to interpret a key for which the store has no record. If the store's claims (replication watermarks) cover an
- * incoming write, the store normally had that write and has garbage-collected it, so the merge drops its value. But the
- * store may have lost the row instead. It would then store the incoming version vector without the values, and that
- * record would delete the values on the other replicas.
+ * How to interpret a key for which the store has no record. Suppose that write 7 of store A arrives, and this store
+ * claims to have merged A's writes up to 10. Normally the key was deleted and garbage-collected here, so the merge
+ * drops the value. But this store may have lost the row instead. Dropping the value would then store a record that has
+ * seen write 7 and has no value, and that record would delete the value on the other replicas.
  */
 export interface MissingRecords {
   /** Whether a bootstrap is copying records. A bootstrap stores them in full, and its last step removes those that were deleted. */
@@ -94,7 +94,7 @@ export function mergeRows(
   rows: readonly RowToMerge[],
   { wallMs, isBootstrap, takesAll, addChosen, isArriving, missingRecords, decompress }: MergeRules,
 ): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
-  const written = new Map<RecordKey, MergedRow>();
+  const mergedByKey = new Map<RecordKey, MergedRow>();
   let missingOwnSequence: Sequence | undefined;
   let newConflicts = 0;
   // Look up claims one by one, because `view.applied` would copy the claims about all stores.
@@ -108,29 +108,31 @@ export function mergeRows(
   };
   const merge = (row: RowToMerge, at: number): void => {
     if (isRegisterBytes(row.bytes)) {
-      const before = written.get(row.key)?.bytes ?? view.record(at);
+      const storedBytes = mergedByKey.get(row.key)?.bytes ?? view.record(at);
       const floor = floorOf(view, row.key);
-      const bytes = mergeRegister(row.key, before, row.bytes, isBootstrap, addChosen, floor, takesAll);
-      if (bytes) written.set(row.key, { key: row.key, bytes, record: undefined, isConflict: false });
+      const bytes = mergeRegister(row.key, storedBytes, row.bytes, isBootstrap, addChosen, floor, takesAll);
+      if (bytes) mergedByKey.set(row.key, { key: row.key, bytes, record: undefined, isConflict: false });
       return;
     }
     const incoming = decodeRecord(row.bytes);
     const ownSequence = incoming.vector.get(view.store);
     if (ownSequence !== undefined && ownSequence >= view.nextSequence)
       missingOwnSequence = Math.max(missingOwnSequence ?? 0, ownSequence) as Sequence;
-    const before = view.record(at);
-    const local = written.get(row.key)?.record ?? (before && decodeRecord(before));
+    const storedBytes = view.record(at);
+    const local = mergedByKey.get(row.key)?.record ?? (storedBytes && decodeRecord(storedBytes));
     const claims = isArriving(row.key) || (isCopying && !local) ? EMPTY_VECTOR : applied;
+    // In the outcome, `isIncoming` means that the merged record equals the incoming one, and `hasRivals` that
+    // concurrent partial updates of a field conflict.
     let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
     if (!local && !outcome.isIncoming && claims === applied) {
       // The claims made the merge drop incoming writes of a key that has no local record. Merge again, and drop only
-      // writes that this store may really have garbage-collected. From a dead record with partial updates, drop
-      // nothing:
-      // the claims of a new disk may cover the TTL write that expired it, but not the updates, and storing only those
-      // would resurrect the key.
-      const isEnded = incoming.changes && isDeadAt(incoming, wallMs);
-      outcome = mergeRecords(undefined, incoming, isEnded ? EMPTY_VECTOR : removedOf(row.key));
+      // writes that this store may really have garbage-collected.
+      // Drop nothing from a deleted or expired record that has partial updates (`changes`). For example, a counter
+      // expired through a TTL write. A new disk's claims may cover that write but not the increments, and storing only
+      // the increments would resurrect the key.
+      const isDeadWithUpdates = incoming.changes && isDeadAt(incoming, wallMs);
+      outcome = mergeRecords(undefined, incoming, isDeadWithUpdates ? EMPTY_VECTOR : removedOf(row.key));
     }
     const { record } = outcome;
     invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
@@ -143,7 +145,7 @@ export function mergeRows(
       newConflicts += 1;
     const bytes = outcome.isIncoming ? row.bytes : encodeRecord(record);
     const isConflict = outcome.hasRivals || hasSeveralValues(record, wallMs);
-    written.set(row.key, { key: row.key, bytes, record, isConflict });
+    mergedByKey.set(row.key, { key: row.key, bytes, record, isConflict });
   };
   rows.forEach((row, at) => {
     try {
@@ -151,11 +153,11 @@ export function mergeRows(
     } catch (error) {
       // Skip the incoming row if the local record is corrupt. The row is not lost, because `CorruptRecords` will
       // replace the local record with the copies of all other replicas, which include this row.
-      const before = view.record(at);
-      if (before === undefined || isReadable(before)) throw error;
+      const storedBytes = view.record(at);
+      if (storedBytes === undefined || isReadable(storedBytes)) throw error;
     }
   });
-  const merged = [...written.values()];
+  const merged = [...mergedByKey.values()];
   const result: MergeResult = {
     changed: merged.map(({ key, isConflict }) => ({ key, isConflict })),
     newConflicts,

@@ -24,7 +24,8 @@ export interface ValueBytes {
 
 /**
  * Caches register values in memory, so that other nodes can send a delta against such a value instead of a full value.
- * The cache serves nothing else. It may be stale, because a delta has a hash that verifies its base. It has two kinds:
+ * The cache serves nothing else. It may be stale, because a delta has a hash that verifies its base. It holds two kinds
+ * of values:
  * - A large value that was transferred over a link, until the store has it. The store may reject it at
  * first, because it has promised a higher ballot, or has garbage-collected registers with higher ballots.
  * - On a shared store, the most recently read or written values, because reading one would cost a database request.
@@ -71,18 +72,18 @@ export class RecentValues {
   /** Called with a register that was read from the store, or committed to it. */
   onStored({ key, record }: Pick<StoredRow, 'key' | 'record'>): void {
     if (record.length >= LARGE_BYTES) this.#keepRow(key, record);
-    const kept = this.#values.get(key);
-    if (!kept && record.length < this.#storedFromBytes) return;
+    const cachedValue = this.#values.get(key);
+    if (!cachedValue && record.length < this.#storedFromBytes) return;
     const { accepted } = decodeBallots(record);
-    if (!accepted || (kept && compareBallots(accepted, kept.ballot) < 0)) return;
+    if (!accepted || (cachedValue && compareBallots(accepted, cachedValue.ballot) < 0)) return;
     this.#forget(key);
     const value = record.length >= this.#storedFromBytes && valueBytesOf(decodeRegister(record).accepted);
     if (value) this.#keep(key, value);
   }
 
   #keep(key: RecordKey, { ballot, bytes }: ValueBytes): void {
-    const kept = this.#values.get(key);
-    if (kept && compareBallots(ballot, kept.ballot) < 0) return;
+    const cachedValue = this.#values.get(key);
+    if (cachedValue && compareBallots(ballot, cachedValue.ballot) < 0) return;
     this.#forget(key);
     // Copy a small view of a large buffer, because the view would keep its whole message in memory.
     this.#values.put(key, {
