@@ -417,7 +417,7 @@ describe('MeridianClient', () => {
 
   it('gives a page no region and no date if its response has none', async () => {
     const fetch = async () => Response.json({ items: [] });
-    expect(await client({ fetch }).listPage()).toStrictEqual({ items: [] });
+    expect(await client({ fetch }).listPage({})).toStrictEqual({ items: [] });
   });
 
   it('reads receipts and raw values', async () => {

@@ -217,7 +217,7 @@ class Shop {
     else if (wanted.kind === 'keys') throw new InvariantBroken(11, `missing keys cannot be added: ${response.error}`);
     else await checkNothingBetter(response.error, command, [this.#times.backedUpMs]);
     const text = response.plan ? response.notes : response.error;
-    if (text.includes('in no snapshot') && response.warnings.includes('disks-lost'))
+    if (text.includes('no transaction-consistent snapshot') && response.warnings.includes('disks-lost'))
       throw new InvariantBroken(11, `lost writes are both taken and left out in "${text}"`);
     const owesTime = atMs === undefined && this.#afterLoss && response.warnings.includes('left-out');
     if (owesTime && advisedBy(text, command).length === 0) throw new InvariantBroken(11, `no time in "${text}"`);

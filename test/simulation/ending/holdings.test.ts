@@ -61,7 +61,7 @@ it('the list of what may stay names only classes and fields that exist', () => {
   const unknown = Object.entries(KEPT).flatMap(([type, fields]) =>
     fields
       .split(' ')
-      .filter((field) => !classes.get(type)?.some((source) => field === '*' || source.includes(` ${field}`)))
+      .filter((field) => !classes.get(type)?.some((source) => field === '*' || new RegExp(` ${field}\\b`).test(source)))
       .map((field) => `${type} ${field}`),
   );
   expect(unknown).toEqual([]);

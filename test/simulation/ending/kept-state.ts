@@ -101,7 +101,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   AdjustingBudget: '#leftMs',
   BackgroundScan: '#remainingNamespaces',
   CommitTimes: '#checkpoints',
-  DatabaseTransactionQueue: '#expected',
+  DatabaseTransactionQueue: '#expectedWriters',
   Demand: '*',
   StrikeCounter: '#strikes',
   KeptRows: '#samples',

@@ -283,7 +283,7 @@ export async function backupWorksWithoutLogOfWriters(): Promise<void> {
     await production.start();
     await production.save('order', 'real');
     await ensureOneWriter(production, { order: 'real' });
-    deepStrictEqual((await restoredBy(production.restore())).notes.includes('not detected'), 'list' in denied);
+    deepStrictEqual((await restoredBy(production.restore())).notes.includes('cannot be detected'), 'list' in denied);
     deepStrictEqual((await verifyBackup(backups, SILENT)).damage, []);
     const warnings = async () => (await inVirtualTime(production.cluster, production.service.status.health())).warnings;
     match(String(await warnings()), /second writers.*not detected/);

@@ -3,7 +3,7 @@ import { answer } from '../../answers.testing.ts';
 import type { HttpAnswer } from '../../connection.ts';
 import { MeridianUnreachableError } from '../../errors.ts';
 import type { Json } from '../../json-text.ts';
-import { path } from '../../paths.ts';
+import { keyPath } from '../../paths.ts';
 import { Batcher, type Candidate, copyOf } from './batcher.ts';
 
 const REGION = { 'meridian-region': 'us' };
@@ -29,7 +29,7 @@ function adding(calls: Partial<Candidate>[], reply?: HttpAnswer | Error) {
     send,
   };
   const outcomes = calls.map((call, at) =>
-    batcher.add({ ...shared, keyPath: path`/kv/${String(at)}`, operation: () => String(at) as Json, ...call }),
+    batcher.add({ ...shared, keyPath: keyPath('shop', String(at)), operation: () => String(at) as Json, ...call }),
   );
   return { batcher, batches, outcomes: Promise.all(outcomes) };
 }
@@ -60,7 +60,7 @@ describe('the calls of one turn', () => {
     ['write', 'read', [[2, 3]]],
     ['write', 'write', [[2, 3]]],
   ])('batch a %s and a %s of one key only if both read', async (first, second, expected) => {
-    const ofKey = [first, second].map((call) => ({ keyPath: path`/kv/k`, isRead: call === 'read' }));
+    const ofKey = [first, second].map((call) => ({ keyPath: keyPath('shop', 'k'), isRead: call === 'read' }));
     const { batches, outcomes } = adding([...ofKey, {}, {}, { isRead: true, namespace: 'other' }]);
     await outcomes;
     expect(batches).toEqual(expected);

@@ -21,8 +21,8 @@ it('reads the past of a restored key, up to the highest version', () => {
 });
 
 it.each([
-  ['a body', { body: Uint8Array.of(1) }, 'no past'],
-  ['a version that leaves no room', { version: VERSION_BASE_MAX + 1 }, 'no past'],
+  ['a body', { body: Uint8Array.of(1) }, 'the metadata of a restored key'],
+  ['a version that leaves no room', { version: VERSION_BASE_MAX + 1 }, 'the metadata of a restored key'],
   ['a reply of an unknown kind', answering(1, 4, ...REST), 'unknown kind'],
   ['bytes after a reply', answering(1, FLAGS, ...REST, 0), 'bytes after'],
 ])('rejects a past with %s', (_what, changes, reason) => {

@@ -24,7 +24,7 @@ it.each([
   [{ recordsCorruptRecently: 1 }, ['other bytes than were written']],
   [{ filesCorrupt: 1 }, ['other bytes than were written']],
   [{ corruptFiles: ['a', 'b', 'c', 'd'] }, ['a, b, c and 1 more']],
-  [{ isFailing: true }, ['do not get through its link to eu-1']],
+  [{ isFailing: true }, ['does not cross its link to eu-1']],
   [{ isDiskSlow: true, isLinkSlow: true }, ['its disk is much slower', 'link to eu-1 is unsteady']],
   [{ isDiskSlow: true, isStoreWorking: false }, []],
   [{ isDiskSlow: true, isLinkSlow: true, isStarved: true }, ['CPU is overloaded']],

@@ -80,9 +80,7 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
 
 function linkProblems({ links, peers }: ProblemSources): readonly string[] {
   const failingPeers = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
-  return failingPeers.map(
-    ({ node }) => `large messages do not get through its link to ${node}: check the MTU and packet loss`,
-  );
+  return failingPeers.map(({ node }) => `large data does not cross its link to ${node}: check the MTU and packet loss`);
 }
 
 /** Formats a duration in the largest unit (s, min or h) that gives a value of at least two. */
