@@ -51,11 +51,11 @@ async function fetchAccess(connection: Connection): Promise<Access> {
   const client = connection.client();
   // During an upgrade, a load balancer may route to a node of the previous release, which lacks this
   // route. Assume all permissions then: the node itself rejects what is not allowed.
-  const granted = client.grants().catch((error: unknown) => {
+  const grantsRequest = client.grants().catch((error: unknown) => {
     if (!isRejected(error)) throw error;
     return ALL_GRANTS;
   });
-  const [grants, namespaces] = await Promise.all([granted, client.namespaces()]);
+  const [grants, namespaces] = await Promise.all([grantsRequest, client.namespaces()]);
   return { rights: userPermissionsOf(grants), namespaces };
 }
 
@@ -65,15 +65,16 @@ interface ViewsProps extends Access {
 }
 
 function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsProps): VNode {
+  // `place` is the user's location in the console (view, namespace, open key), and `go` navigates to another.
   const [place, go] = usePlace();
   const defaultNamespace = namespaces.find(({ name }) => name === 'default') ?? namespaces[0];
   const namespace = place.namespace ?? defaultNamespace?.name ?? 'default';
-  const allowed = VIEWS.filter((view) => isAllowed(view, permissions, namespaces));
-  const view = place.view && allowed.includes(place.view) ? place.view : allowed[0];
+  const allowedViews = VIEWS.filter((view) => isAllowed(view, permissions, namespaces));
+  const view = place.view && allowedViews.includes(place.view) ? place.view : allowedViews[0];
   return (
     <Frame
       endpoint={endpoint}
-      views={allowed}
+      views={allowedViews}
       view={view}
       // The open key and the region are kept while the user visits another view.
       onView={(next) => go(next === view ? { view, namespace: place.namespace } : { ...place, view: next })}
@@ -83,6 +84,7 @@ function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsP
         <Overview
           connection={connection}
           namespaces={namespaces}
+          // In the demo cluster, admins may cut the emulated links between regions.
           mayCut={permissions.mayOnCluster('admin')}
           onOpen={(name) => go({ view: 'Keys', namespace: name })}
         />

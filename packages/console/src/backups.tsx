@@ -11,25 +11,25 @@ import { usePolling } from './use-polling.ts';
 const EVERY_MS = 2_000;
 
 export function Backups({ connection }: { readonly connection: Connection }): VNode {
-  const ask = useCallback(() => connection.client().backups(), [connection]);
-  const { value: backups, error } = usePolling(ask, EVERY_MS);
+  const loadBackups = useCallback(() => connection.client().backups(), [connection]);
+  const { value: backups, error } = usePolling(loadBackups, EVERY_MS);
   if (!backups) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Querying all stores…'}</p>;
   const { stores, missing, uncovered } = backups;
-  const isNone = stores.every(({ state }) => state === 'none');
+  const hasNoBackups = stores.every(({ state }) => state === 'none');
   return (
     <section>
       <h2>Backups</h2>
-      {isNone && (
+      {hasNoBackups && (
         <p>
           No store has been backed up since its node started. Configure a target in the cluster file, or take a one-off
           backup with <code>meridian backup create TARGET</code>.
         </p>
       )}
       {missing.length > 0 && <p class="failure">No response from {missing.join(', ')}.</p>}
-      {!isNone && uncovered.length > 0 && (
+      {!hasNoBackups && uncovered.length > 0 && (
         <p class="warning">No target in the cluster file covers {uncovered.join(', ')}.</p>
       )}
-      {!isNone && (
+      {!hasNoBackups && (
         <table>
           <thead>
             <tr>
@@ -52,6 +52,7 @@ export function Backups({ connection }: { readonly connection: Connection }): VN
 }
 
 function Row({ store }: { readonly store: BackupStatus['stores'][number] }): VNode {
+  // `share` is the fraction of a running backup that is done.
   const { state, share, problem, records, bytes, completeAtMs } = store;
   return (
     <tr>

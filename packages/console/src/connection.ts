@@ -11,7 +11,7 @@ export class Connection {
   readonly endpoint: string;
   readonly token: string | undefined;
   readonly #clients = new Map<string, MeridianClient>();
-  readonly #others = new Map<string, Connection>();
+  readonly #connectionsByEndpoint = new Map<string, Connection>();
 
   constructor(endpoint: string, token?: string) {
     this.endpoint = endpoint;
@@ -20,15 +20,15 @@ export class Connection {
 
   /** A connection to another node, with the same token. */
   to(endpoint: string): Connection {
-    const other = this.#others.get(endpoint) ?? new Connection(endpoint, this.token);
-    this.#others.set(endpoint, other);
+    const other = this.#connectionsByEndpoint.get(endpoint) ?? new Connection(endpoint, this.token);
+    this.#connectionsByEndpoint.set(endpoint, other);
     return other;
   }
 
   /** One client per namespace, so that each keeps its session. */
   client(namespace = 'default'): MeridianClient {
-    const known = this.#clients.get(namespace);
-    if (known) return known;
+    const cachedClient = this.#clients.get(namespace);
+    if (cachedClient) return cachedClient;
     const options: ClientOptions = { endpoint: this.endpoint, namespace, token: this.token, parse: parseExact };
     const client = new MeridianClient(options);
     this.#clients.set(namespace, client);

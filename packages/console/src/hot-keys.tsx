@@ -9,8 +9,8 @@ const SHOWN_MAX = 10;
 
 /** The table of this node's hot keys. Renders nothing if no key stands out, or the client may not list any. */
 export function HotKeys({ connection }: { readonly connection: Connection }): VNode | null {
-  const ask = useCallback(() => connection.client().busiestKeys(), [connection]);
-  const { value: keys } = usePolling(ask, EVERY_MS);
+  const loadHotKeys = useCallback(() => connection.client().busiestKeys(), [connection]);
+  const { value: keys } = usePolling(loadHotKeys, EVERY_MS);
   if (!keys?.length) return null;
   return (
     <section>

@@ -11,8 +11,8 @@ import { usePolling } from './use-polling.ts';
 const EVERY_MS = 3_000;
 
 export function SlowRequests({ connection }: { readonly connection: Connection }): VNode {
-  const ask = useCallback(() => connection.client().slowRequests(), [connection]);
-  const { value: requests, error } = usePolling(ask, EVERY_MS);
+  const loadRequests = useCallback(() => connection.client().slowRequests(), [connection]);
+  const { value: requests, error } = usePolling(loadRequests, EVERY_MS);
   if (!requests) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>;
   return (
     <section>

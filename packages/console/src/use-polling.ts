@@ -25,7 +25,7 @@ export function usePolling<Value>(load: () => Promise<Value>, everyMs: number): 
   const [state, setState] = useState<Outcome<Value>>({});
   const current = useRef<Poller<Value>>(undefined);
   useEffect(() => {
-    const poller = new Poller(load, (outcome) => setState((before) => ({ ...before, ...outcome })));
+    const poller = new Poller(load, (outcome) => setState((previousState) => ({ ...previousState, ...outcome })));
     const onVisibility = (): void => {
       if (!document.hidden) void poller.run();
     };
@@ -58,7 +58,7 @@ class Poller<Value> {
   /** When the current pause began. `undefined` while a request is in flight, or once polling has stopped. */
   #pausedAtMs: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #requests = 0;
+  #requestCount = 0;
   #isStopped = false;
 
   constructor(load: () => Promise<Value>, onOutcome: (outcome: Outcome<Value>) => void) {
@@ -71,14 +71,14 @@ class Poller<Value> {
     clearTimeout(this.#timer);
     this.#pausedAtMs = undefined;
     this.#pauseMsMax = Number.POSITIVE_INFINITY;
-    this.#requests++;
-    const number = this.#requests;
+    this.#requestCount++;
+    const requestNumber = this.#requestCount;
     const outcome = await this.#load().then(
       (value) => ({ value, error: undefined }),
       (error: unknown) => ({ error }),
     );
     // Discards the outcome if a later request has started.
-    if (this.#isStopped || number !== this.#requests) return;
+    if (this.#isStopped || requestNumber !== this.#requestCount) return;
     this.#onOutcome(outcome);
     if (needsToken(outcome.error)) return;
     this.#pausedAtMs = performance.now();

@@ -51,31 +51,31 @@ interface MirroredEntry<Value> {
 /** The mirrors of one client. */
 export class Mirrors {
   readonly #requests: Requests;
-  readonly #open = new Set<WatchedCopy<unknown>>();
+  readonly #openMirrors = new Set<WatchingMirror<unknown>>();
 
   constructor(requests: Requests) {
     this.#requests = requests;
   }
 
   get isEmpty(): boolean {
-    return this.#open.size === 0;
+    return this.#openMirrors.size === 0;
   }
 
   async open<Value>(watched: Watched, options: MirrorOptions): Promise<Mirror<Value>> {
-    const copy = new WatchedCopy<unknown>(this.#requests, watched, options);
-    const forget = this.#requests.lifetime.whenClosing(() => copy.close());
-    this.#open.add(copy);
+    const mirror = new WatchingMirror<unknown>(this.#requests, watched, options);
+    const unregister = this.#requests.lifetime.whenClosing(() => mirror.close());
+    this.#openMirrors.add(mirror);
     await new Promise<void>(
       (resolve, reject) =>
-        void copy
+        void mirror
           .follow(resolve)
           .catch(reject)
           .finally(() => {
-            forget();
-            this.#open.delete(copy);
+            unregister();
+            this.#openMirrors.delete(mirror);
           }),
     );
-    return copy as Mirror<Value>;
+    return mirror as Mirror<Value>;
   }
 
   /**
@@ -83,16 +83,17 @@ export class Mirrors {
    * `undefined` if the key has no mirror.
    */
   async untilShown(namespace: string, key: string, { context }: Partial<Versioned>): Promise<boolean | undefined> {
-    const copies = [...this.#open].filter((copy) => copy.follows(namespace, key));
-    if (copies.length === 0 || !context) return undefined;
-    return (await Promise.all(copies.map((copy) => copy.untilShown(key, { context })))).every(Boolean);
+    const mirrors = [...this.#openMirrors].filter((mirror) => mirror.follows(namespace, key));
+    if (mirrors.length === 0 || !context) return undefined;
+    return (await Promise.all(mirrors.map((mirror) => mirror.untilShown(key, { context })))).every(Boolean);
   }
 }
 
-class WatchedCopy<Value> implements Mirror<Value> {
+class WatchingMirror<Value> implements Mirror<Value> {
   readonly #requests: Requests;
   readonly #watched: Watched;
   readonly #options: MirrorOptions;
+  /** Parses the events, and tracks which writes of each key they have delivered. */
   readonly #order: EventOrder<Value>;
   readonly #closing = new AbortController();
   readonly #entriesByKey = new Map<string, MirroredEntry<Value>>();
@@ -170,8 +171,8 @@ class WatchedCopy<Value> implements Mirror<Value> {
 
   /** Runs the watch. Ends when the mirror is closed, if the watch is rejected before it is ready, or if an event cannot be parsed. */
   async follow(onReady: () => void): Promise<void> {
-    const { namespace, onError, signal: given } = this.#options;
-    const signal = given ? AbortSignal.any([given, this.#closing.signal]) : this.#closing.signal;
+    const { namespace, onError, signal: callerSignal } = this.#options;
+    const signal = callerSignal ? AbortSignal.any([callerSignal, this.#closing.signal]) : this.#closing.signal;
     const onConnected = (connection: Connected): void => {
       this.#connection = connection;
       const aheadMs = connection.timeMs - Date.now();
@@ -186,8 +187,8 @@ class WatchedCopy<Value> implements Mirror<Value> {
       onConnected,
     };
     try {
-      for await (const sent of sentEvents(this.#requests, this.#watched, options)) {
-        for (const event of this.#order.take(sent)) this.#apply(event);
+      for await (const sentEvent of sentEvents(this.#requests, this.#watched, options)) {
+        for (const event of this.#order.take(sentEvent)) this.#apply(event);
         for (const check of this.#checks) check();
         if (this.#isReady) onReady();
       }
@@ -205,15 +206,15 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   #apply(event: WatchEvent<Value>): void {
-    if (event.key !== undefined) this.#change(event);
+    if (event.key !== undefined) this.#applyKeyEvent(event);
     this.#isReady ||= event.type === 'ready';
     this.#lastEventAtMs = performance.now();
     if (!('stalenessMs' in event) || event.stalenessMs === null) return;
     this.#freshAt = { wallMs: Date.now() - event.stalenessMs, monotonicMs: performance.now() - event.stalenessMs };
   }
 
-  #change(event: KeyEvent<Value>): void {
-    const before = this.#entriesByKey.get(event.key)?.entry;
+  #applyKeyEvent(event: KeyEvent<Value>): void {
+    const previousEntry = this.#entriesByKey.get(event.key)?.entry;
     if (event.type === 'delete') this.#entriesByKey.delete(event.key);
     else
       this.#entriesByKey.set(event.key, {
@@ -221,7 +222,12 @@ class WatchedCopy<Value> implements Mirror<Value> {
         changesAtMs: Math.min(...valuesIn(event).map(expiryMsOf)),
       });
     // After a `reset` event the node resends all keys. Listeners are called only for those that have changed.
-    if (event.type === 'delete' ? !before : before?.context === event.context && isSameValue(before, event)) return;
+    if (
+      event.type === 'delete'
+        ? !previousEntry
+        : previousEntry?.context === event.context && isSameValue(previousEntry, event)
+    )
+      return;
     for (const listener of this.#listeners) {
       try {
         listener(event);
@@ -237,13 +243,13 @@ class WatchedCopy<Value> implements Mirror<Value> {
   }
 
   #isWatched(key: string): boolean {
-    const { prefix, key: only } = this.#watched;
-    return prefix === undefined ? key === only : String(key).startsWith(prefix);
+    const { prefix, key: watchedKey } = this.#watched;
+    return prefix === undefined ? key === watchedKey : String(key).startsWith(prefix);
   }
 
   untilShown(key: string, write: Versioned): Promise<boolean> {
     return new Promise((resolve) => {
-      const end = (isVisible: boolean): void => {
+      const finish = (isVisible: boolean): void => {
         clearTimeout(timer);
         this.#checks.delete(check);
         resolve(isVisible);
@@ -255,9 +261,9 @@ class WatchedCopy<Value> implements Mirror<Value> {
           // In Cloudflare Workers, one request cannot abort another request's connection.
         }
       };
-      const check = (): void => void (this.#order.has(key, write) && end(true));
+      const check = (): void => void (this.#order.has(key, write) && finish(true));
       const isSilent = performance.now() - this.#lastEventAtMs > SILENT_MS_MAX;
-      const timer = setTimeout(() => end(false), isSilent ? 0 : VISIBLE_WITHIN_MS);
+      const timer = setTimeout(() => finish(false), isSilent ? 0 : VISIBLE_WITHIN_MS);
       this.#checks.add(check);
       check();
     });
@@ -279,7 +285,10 @@ function isSameValue(one: Entry, other: Entry): boolean {
   );
 }
 
-/** The entry with the concurrent values that are still live, if there are any. */
+/**
+ * The entry without its expired siblings, or `undefined` if no value is left. `overruled`, which lists the deletes
+ * that lost to a concurrent write, is passed on unchanged.
+ */
 function withoutExpired<Value>(
   { key, context, siblings = [], overruled }: Entry<Value>,
   nowMs: number,
@@ -299,8 +308,8 @@ function withoutExpired<Value>(
 }
 
 /** Deep-freezes a value. All readers share the same objects, so none may modify them. */
-function frozen<Given>(given: Given): Given {
-  if (typeof given === 'object' && given !== null && !ArrayBuffer.isView(given))
-    Object.values(Object.freeze(given)).forEach(frozen);
-  return given;
+function frozen<Value>(value: Value): Value {
+  if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
+    Object.values(Object.freeze(value)).forEach(frozen);
+  return value;
 }

@@ -16,10 +16,10 @@ export class SentEvents {
     const events: SentEvent[] = [];
     const lines = piece.split('\n');
     const rest = lines.pop() as string;
-    for (const end of lines) {
-      const line = this.#pieces.length === 0 ? end : this.#pieces.splice(0).join('') + end;
+    for (const lastPiece of lines) {
+      const line = this.#pieces.length === 0 ? lastPiece : this.#pieces.splice(0).join('') + lastPiece;
       if (line !== '' && line !== '\r') this.#addField(line.endsWith('\r') ? line.slice(0, -1) : line);
-      else events.push(...this.#end());
+      else events.push(...this.#finishEvent());
     }
     if (rest !== '') this.#pieces.push(rest);
     return events;
@@ -29,11 +29,11 @@ export class SentEvents {
     const colon = line.indexOf(':');
     if (colon <= 0) return;
     const [name, text] = [line.slice(0, colon), line.slice(line[colon + 1] === ' ' ? colon + 2 : colon + 1)];
-    const before = name === 'data' ? this.#fields.get(name) : undefined;
-    this.#fields.set(name, before === undefined ? text : `${before}\n${text}`);
+    const earlierData = name === 'data' ? this.#fields.get(name) : undefined;
+    this.#fields.set(name, earlierData === undefined ? text : `${earlierData}\n${text}`);
   }
 
-  #end(): readonly SentEvent[] {
+  #finishEvent(): readonly SentEvent[] {
     const fields = this.#fields;
     const data = fields.get('data');
     this.#fields = new Map();

@@ -53,24 +53,25 @@ export async function* sentEvents(
   const troubles = new Troubles(options.onError);
   let [failures, hasEverConnected, wasReady, wasRejected] = [0, false, false, false];
   let connectionAbort = new AbortController();
-  const better = new BetterNode(
-    (reachAbove, searching) => connect(requests, watched, { ...options, cursor, signal: searching }, reachAbove),
+  const nodeSearch = new BetterNode(
+    (reachAbove, searchSignal) => connect(requests, watched, { ...options, cursor, signal: searchSignal }, reachAbove),
     () => connectionAbort.abort(),
   );
   try {
     for (; ; failures++) {
       let isConnected = false;
       try {
-        const response = better.end() ?? (await connect(requests, watched, { ...options, cursor }));
+        // Ending the search returns an open stream to a node with a higher reach, if it has found one.
+        const response = nodeSearch.end() ?? (await connect(requests, watched, { ...options, cursor }));
         [isConnected, hasEverConnected] = [true, true];
         const { endpoint } = requests.connection;
         const delays = new Delays();
         connectionAbort = new AbortController();
         const timeMs = Date.parse(response.headers.get('date') ?? '');
         options.onConnected?.({ endpoint, timeMs, drop: () => connectionAbort.abort() });
-        const ended = AbortSignal.any([signal, connectionAbort.signal]);
+        const endSignal = AbortSignal.any([signal, connectionAbort.signal]);
         let isReady = false;
-        for await (const sent of eventsIn(response, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
+        for await (const sent of eventsIn(response, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), endSignal)) {
           if (sent.type === 'error') throw errorIn(sent);
           // Adds the time in transit to the staleness that the event reports. If this machine may have slept, that
           // time can no longer be measured on this connection.
@@ -79,18 +80,18 @@ export async function* sentEvents(
           if (event.type === 'ready') [failures, isReady, wasReady, wasRejected] = [0, true, true, false];
           // A `reset` restarts the watch from the full state. A stream that is already open to a better node would
           // resume from a cursor before the reset, so it is discarded.
-          if (event.type === 'reset') discard(better.end());
+          if (event.type === 'reset') discard(nodeSearch.end());
           yield event;
           signal.throwIfAborted();
           cursor = event.id ?? cursor;
           if (!freshness || !isReady) continue;
           troubles.onFreshness(freshness, endpoint);
-          better.onFreshness(freshness);
+          nodeSearch.onFreshness(freshness);
         }
       } catch (error) {
         signal.throwIfAborted();
-        if (better.isFound) continue;
-        better.end();
+        if (nodeSearch.isFound) continue;
+        nodeSearch.end();
         // `isPassing` means transient. A non-transient error in an open stream, such as an expired token, is final
         // only if the next connection fails too, because that connection may send a new token.
         const isFinal = !isPassing(error) && (!isConnected || wasRejected);
@@ -101,10 +102,11 @@ export async function* sentEvents(
       await pause(Math.random() * backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
   } finally {
-    discard(better.end());
+    discard(nodeSearch.end());
   }
 }
 
+/** Opens an event stream. With `reachAbove`, a node accepts only if its reach is higher than that. */
 async function connect(
   requests: Requests,
   watched: Watched,
@@ -126,6 +128,7 @@ async function connect(
     return response;
   }
   await response.stream?.cancel();
+  // The response is not an event stream. `foreign` makes the error for a server that is not a Meridian node.
   throw foreign(requests.connection.endpoint, response.status);
 }
 
@@ -142,13 +145,13 @@ async function* eventsIn(
   const reader = (stream as ReadableStream<Uint8Array>).getReader();
   const [decoder, events] = [new TextDecoder(), new SentEvents()];
   const cancel = (): void => void reader.cancel().catch(() => undefined);
-  let silence: string | undefined;
+  let silenceReason: string | undefined;
   const giveUp = (reason: string): void => {
-    silence = reason;
+    silenceReason = reason;
     cancel();
   };
-  const broken = (reason: string, cause?: unknown) =>
-    new MeridianUnreachableError(endpoint, reason, { isTimeout: silence !== undefined, wasSent: true, cause });
+  const connectionError = (reason: string, cause?: unknown) =>
+    new MeridianUnreachableError(endpoint, reason, { isTimeout: silenceReason !== undefined, wasSent: true, cause });
   const stopListening = liveness?.whenSilent(() => giveUp('the node does not respond to other calls'));
   signal.addEventListener('abort', cancel);
   try {
@@ -156,13 +159,13 @@ async function* eventsIn(
       const timer = setTimeout(() => giveUp(`the watch was silent for ${silenceMs} ms`), silenceMs);
       const { value } = await reader
         .read()
-        .catch((error: unknown) => Promise.reject(broken(failureOf(error).reason, error)))
+        .catch((error: unknown) => Promise.reject(connectionError(failureOf(error).reason, error)))
         .finally(() => clearTimeout(timer));
       if (!value) break;
       liveness?.onHeard();
       yield* events.take(decoder.decode(value, { stream: true }));
     }
-    throw broken(silence ?? 'the watch was closed');
+    throw connectionError(silenceReason ?? 'the watch was closed');
   } finally {
     stopListening?.();
     signal.removeEventListener('abort', cancel);

@@ -32,6 +32,7 @@ export class Troubles {
     this.#failingSinceMs = undefined;
     const { reach = 1 } = freshness;
     const wasCutOff = this.#isCutOff;
+    // `isLeftBehind`: the node cannot reach some replicas, and the watch's staleness is high or unknown.
     this.#isCutOff = reach <= 0.5 && isLeftBehind(freshness);
     if (!this.#isCutOff || wasCutOff) return;
     const detail = `${endpoint} cannot reach a majority of the replicas, so the watch is missing changes made elsewhere.`;

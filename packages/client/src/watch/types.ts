@@ -25,7 +25,7 @@ export interface WatchOptions extends CommonOptions {
 
 export type MirrorOptions = CommonOptions;
 
-interface AtCursor {
+interface WithCursor {
   /**
    * Store it once the event is processed, and pass it to a later `watch` on any node. It is `undefined` from a
    * `reset` until `ready`, because a watcher that stops in between has to start over.
@@ -33,13 +33,13 @@ interface AtCursor {
   readonly cursor: string | undefined;
 }
 
-export interface PutEvent<Value = unknown> extends Entry<Value>, AtCursor {
+export interface PutEvent<Value = unknown> extends Entry<Value>, WithCursor {
   readonly type: 'put';
   /** Only in strong namespaces. */
   readonly version?: number;
 }
 
-export interface DeleteEvent extends AtCursor {
+export interface DeleteEvent extends WithCursor {
   readonly type: 'delete';
   readonly key: string;
   readonly value?: undefined;
@@ -52,7 +52,7 @@ export interface DeleteEvent extends AtCursor {
 
 export type KeyEvent<Value = unknown> = PutEvent<Value> | DeleteEvent;
 
-interface AboutStream extends AtCursor {
+interface StreamStatusEvent extends WithCursor {
   readonly key?: undefined;
   readonly value?: undefined;
 }
@@ -63,16 +63,16 @@ export type WatchEvent<Value = unknown> =
    * The full state follows. Before `ready`, a `delete` is emitted for each key that this watch has
    * emitted a `put` for and that no longer exists.
    */
-  | (AboutStream & { readonly type: 'reset'; readonly reason: string })
+  | (StreamStatusEvent & { readonly type: 'reset'; readonly reason: string })
   /** The watch has caught up. It has every write that any region had acknowledged `stalenessMs` ago; `null` if that is unknown. */
-  | (AboutStream & {
+  | (StreamStatusEvent & {
       readonly type: 'ready' | 'progress';
       readonly stalenessMs: number | null;
       /** The fraction of the namespace's replicas that the node can reach, if less than 1. */
       readonly reach?: number;
     })
   /** The watch has switched to other stores as its source of changes. Some earlier events may repeat. */
-  | (AboutStream & { readonly type: 'moved' });
+  | (StreamStatusEvent & { readonly type: 'moved' });
 
 /** The events of a watch, for `for await`. The watch connects when the first event is requested, and ends with the loop. */
 export interface Watch<Value = unknown> extends AsyncIterableIterator<WatchEvent<Value>> {

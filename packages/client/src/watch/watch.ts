@@ -8,30 +8,33 @@ import { EventOrder } from './event-order.ts';
 import { sentEvents } from './stream.ts';
 import type { Watch, WatchEvent, Watched, WatchOptions } from './types.ts';
 
-type Given = WatchOptions & { readonly prefix?: string | undefined; readonly key?: string | undefined };
+type OptionsWithTarget = WatchOptions & { readonly prefix?: string | undefined; readonly key?: string | undefined };
 
 /** Parses the arguments of `watch` or `mirror`. A string is a prefix, and any option is accepted in either argument. */
 export function watchedIn(
   method: string,
-  [target, given, third]: readonly unknown[],
-  accepted = WATCH,
+  [target, secondArgument, thirdArgument]: readonly unknown[],
+  acceptedOptions = WATCH,
 ): readonly [Watched, WatchOptions] {
   if (typeof (target ?? '') !== 'string' && !isRecord(target))
     throw refusal(
       'prefix',
       `\`${method}\` takes one prefix, such as 'flags/', or \`{ key }\`. For several keys, use a prefix that they share.`,
     );
-  if (typeof given === 'function' || typeof third === 'function')
+  if (typeof secondArgument === 'function' || typeof thirdArgument === 'function')
     throw refusal(
       'options',
       `\`${method}\` takes no callback. Use \`for await\` with a watch, or \`onChange\` of a mirror.`,
     );
-  const first = optionsOf(
+  const targetOptions = optionsOf(
     method,
-    typeof target === 'string' ? { prefix: target } : (target as Given | undefined),
-    accepted,
+    typeof target === 'string' ? { prefix: target } : (target as OptionsWithTarget | undefined),
+    acceptedOptions,
   );
-  const { prefix, key, ...options } = { ...first, ...optionsOf(method, given as Given | undefined, accepted) };
+  const { prefix, key, ...options } = {
+    ...targetOptions,
+    ...optionsOf(method, secondArgument as OptionsWithTarget | undefined, acceptedOptions),
+  };
   if (key !== undefined && prefix !== undefined)
     throw refusal('key', `\`${method}\` takes either \`key\` or \`prefix\`.`);
   if (key === undefined && prefix === undefined && Object.hasOwn(target ?? {}, 'key'))
@@ -48,7 +51,7 @@ export function watch<Value>(requests: Requests, watched: Watched, options: Watc
   const cursor = options.cursor;
   async function* events(): AsyncGenerator<WatchEvent<Value>, undefined> {
     const order = new EventOrder<Value>(requests.parse, cursor);
-    const forget = requests.lifetime.whenClosing(() => closing.abort());
+    const unregister = requests.lifetime.whenClosing(() => closing.abort());
     try {
       for await (const sent of sentEvents(requests, watched, { ...options, cursor, signal }))
         for (const event of order.take(sent))
@@ -56,11 +59,11 @@ export function watch<Value>(requests: Requests, watched: Watched, options: Watc
     } catch (error) {
       if (!closing.signal.aborted) throw error;
     } finally {
-      forget();
+      unregister();
     }
   }
   const generator = events();
-  const watching: Watch<Value> = {
+  const iterator: Watch<Value> = {
     next: () => generator.next(),
     // Aborts first, because a generator alone would end only after its next event.
     return: () => {
@@ -68,7 +71,7 @@ export function watch<Value>(requests: Requests, watched: Watched, options: Watc
       return generator.return(undefined);
     },
     close: () => closing.abort(),
-    [Symbol.asyncIterator]: () => watching,
+    [Symbol.asyncIterator]: () => iterator,
   };
-  return watching;
+  return iterator;
 }

@@ -33,30 +33,30 @@ interface ChartProps {
 export function Chart({ title, lines, textOf, timeline }: ChartProps): VNode {
   const { periods, fromMs, toMs, pointed, onPoint } = timeline;
   const highest = Math.max(0, ...lines.flatMap(({ valueIn }) => periods.map((period) => valueIn(period) ?? 0)));
-  const top = roundedUp(highest);
+  const axisMax = roundedUp(highest);
   // An all-zero chart hides the axis maximum: as the only number above zero, it would be mistaken for a measurement.
   const isFlat = highest === 0;
-  const shown = pointed ?? periods.at(-1);
+  const legendPeriod = pointed ?? periods.at(-1);
   const pathFor = ({ valueIn }: Line): string =>
     pathOf(
       periods.map((period) => ({ atMs: period.endMs, value: valueIn(period) })),
       fromMs,
       toMs,
-      top,
+      axisMax,
     );
   return (
     <figure class="chart">
       <figcaption>{title}</figcaption>
       <div class="plot">
         <div class="axis values" aria-hidden="true">
-          <span>{isFlat ? '' : textOf(top)}</span>
+          <span>{isFlat ? '' : textOf(axisMax)}</span>
           <span>0</span>
         </div>
         <svg
           viewBox="0 0 100 100"
           preserveAspectRatio="none"
           role="img"
-          aria-label={isFlat ? `${title}, nothing above 0` : `${title}, from 0 to ${textOf(top)}`}
+          aria-label={isFlat ? `${title}, nothing above 0` : `${title}, from 0 to ${textOf(axisMax)}`}
           onPointerMove={({ currentTarget, clientX }) => {
             const { left, width } = currentTarget.getBoundingClientRect();
             onPoint(fromMs + ((toMs - fromMs) * (clientX - left)) / width);
@@ -78,7 +78,7 @@ export function Chart({ title, lines, textOf, timeline }: ChartProps): VNode {
         {lines.map(({ name, colour, valueIn }) => (
           <li key={name}>
             <span class={`dot ${colour}`} />
-            {name} <b class="figure">{textOf(shown ? valueIn(shown) : null)}</b>
+            {name} <b class="figure">{textOf(legendPeriod ? valueIn(legendPeriod) : null)}</b>
           </li>
         ))}
       </ul>

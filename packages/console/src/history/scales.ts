@@ -24,11 +24,11 @@ export function roundedUp(value: number): number {
  * Makes an SVG path in a box of 100 by 100. Each unbroken run of samples begins with a line of length zero, so that an isolated sample is
  * drawn as a dot.
  */
-export function pathOf(samples: readonly Sample[], fromMs: number, toMs: number, top: number): string {
+export function pathOf(samples: readonly Sample[], fromMs: number, toMs: number, axisMax: number): string {
   return samples
     .map(({ atMs, value }, at) => {
       if (value === null) return '';
-      const point = `${((100 * (atMs - fromMs)) / (toMs - fromMs)).toFixed(1)} ${(100 - (100 * value) / top).toFixed(1)}`;
+      const point = `${((100 * (atMs - fromMs)) / (toMs - fromMs)).toFixed(1)} ${(100 - (100 * value) / axisMax).toFixed(1)}`;
       return (samples[at - 1]?.value ?? null) === null ? `M${point}h0` : `L${point}`;
     })
     .join('');

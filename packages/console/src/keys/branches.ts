@@ -28,7 +28,7 @@ export interface Branches {
 /** Limits the requests per page, because each large folder costs a request. The remaining folders load when the user asks for more. */
 const REQUESTS_MAX = 20;
 /** A page of the tree is complete once it has this many items. */
-const FOUND_ENOUGH = 100;
+const ITEMS_PER_PAGE = 100;
 
 /** Returns the folder directly below `prefix` that contains the key, or `undefined` if the key is not in such a folder. */
 export function folderOf(key: string, prefix: string): string | undefined {
@@ -44,7 +44,7 @@ export async function branchesPage(
 ): Promise<Branches> {
   const items: Branch[] = [];
   let next = from;
-  for (let requests = 0; requests < REQUESTS_MAX && items.length < FOUND_ENOUGH; requests++) {
+  for (let requests = 0; requests < REQUESTS_MAX && items.length < ITEMS_PER_PAGE; requests++) {
     const page = await fetchPage(next);
     items.push(...branchesIn(page, prefix));
     if (page.cursor === undefined) return { items };
@@ -63,7 +63,11 @@ export async function matchesPage(
 ): Promise<Branches> {
   const items: Branch[] = [];
   let next: Position | undefined = from;
-  for (let left = matches ? REQUESTS_MAX : 1; next && left > 0 && items.length < FOUND_ENOUGH; left--) {
+  for (
+    let requestsLeft = matches ? REQUESTS_MAX : 1;
+    next && requestsLeft > 0 && items.length < ITEMS_PER_PAGE;
+    requestsLeft--
+  ) {
     const page = await fetchPage(next);
     items.push(...page.items.filter(({ key }) => matches?.(key) ?? true).map(leafOf));
     next = page.cursor === undefined ? undefined : { cursor: page.cursor };

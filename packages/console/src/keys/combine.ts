@@ -18,21 +18,21 @@ export interface Combination {
  * `values` must be the winner. Returns `undefined` if the values differ in content type, or cannot be edited as text.
  */
 export function combinationOf(values: readonly ValueSeen[]): Combination | undefined {
-  const shown = values.map(shownValue);
-  const kind = shown[0]?.kind;
+  const displayForms = values.map(shownValue);
+  const kind = displayForms[0]?.kind;
   const isAlike = values.every(
-    ({ contentType }, at) => contentType === values[0]?.contentType && shown[at]?.kind === kind,
+    ({ contentType }, at) => contentType === values[0]?.contentType && displayForms[at]?.kind === kind,
   );
-  if (!isAlike || kind === 'bytes' || shown.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_MAX)
+  if (!isAlike || kind === 'bytes' || displayForms.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_MAX)
     return undefined;
-  if (kind === 'text') return combinedTexts(shown.map(({ text }) => text));
+  if (kind === 'text') return combinedTexts(displayForms.map(({ text }) => text));
   const undecided: (readonly string[])[] = [];
-  const all = combined(
+  const mergedValue = combined(
     values.map(({ value }) => value),
     [],
     undecided,
   );
-  return { text: indented(jsonText(all)), undecided };
+  return { text: indented(jsonText(mergedValue)), undecided };
 }
 
 /**
@@ -64,10 +64,10 @@ function combined(values: readonly unknown[], path: readonly string[], undecided
       ([name]) => name,
     );
     return Object.fromEntries(
-      [...fields].map(([name, found]) => [
+      [...fields].map(([name, fieldEntries]) => [
         name,
         combined(
-          found.map(([, value]) => value),
+          fieldEntries.map(([, value]) => value),
           [...path, name],
           undecided,
         ),
@@ -80,15 +80,15 @@ function combined(values: readonly unknown[], path: readonly string[], undecided
 
 /** The multiset union: the first list, then what the others add. Each item gets its highest count in any list. */
 function unionOf<Item>(lists: readonly (readonly Item[])[]): readonly Item[] {
-  const taken = new Map<string, number>();
+  const countsInUnion = new Map<string, number>();
   return lists.flatMap((list) => {
     const counts = new Map<string, number>();
     return list.filter((item) => {
       const text = jsonText(item);
       const count = (counts.get(text) ?? 0) + 1;
       counts.set(text, count);
-      if (count <= (taken.get(text) ?? 0)) return false;
-      taken.set(text, count);
+      if (count <= (countsInUnion.get(text) ?? 0)) return false;
+      countsInUnion.set(text, count);
       return true;
     });
   });

@@ -31,12 +31,12 @@ export async function followChanges(
   follower.onLiveness('connecting');
   await pause(START_AFTER_MS, signal);
   while (!signal.aborted) {
-    const end = await untilFlooded(client, prefix, follower, signal).then<Liveness, Liveness>(
+    const stateAfterWatch = await untilFlooded(client, prefix, follower, signal).then<Liveness, Liveness>(
       () => 'flooded',
       () => 'unavailable',
     );
     if (signal.aborted) return;
-    follower.onLiveness(end);
+    follower.onLiveness(stateAfterWatch);
     await pause(RETRY_MS, signal);
   }
 }
@@ -58,6 +58,7 @@ async function untilFlooded(
   for await (const event of events) {
     if (event.key === undefined) {
       isResetting = event.type === 'reset' || (isResetting && event.type !== 'ready');
+      // `moved` only says that the watch now reads from other stores, not whether it is up to date.
       if (event.type !== 'moved') onLiveness(isResetting ? 'connecting' : 'live');
       continue;
     }

@@ -4,19 +4,19 @@ const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
 export function indented(json: string): string {
   const parts: string[] = [];
   let depth = 0;
-  let before = '';
-  const line = (): string => `\n${'  '.repeat(depth)}`;
+  let previousToken = '';
+  const newLine = (): string => `\n${'  '.repeat(depth)}`;
   for (const [token] of json.matchAll(TOKENS)) {
-    const isOpened = before === '{' || before === '[';
+    const followsOpeningBracket = previousToken === '{' || previousToken === '[';
     if (token === '}' || token === ']') {
       depth--;
-      parts.push(isOpened ? token : line() + token);
+      parts.push(followsOpeningBracket ? token : newLine() + token);
     } else {
-      parts.push(isOpened || before === ',' ? line() + token : token);
+      parts.push(followsOpeningBracket || previousToken === ',' ? newLine() + token : token);
       if (token === '{' || token === '[') depth++;
       if (token === ':') parts.push(' ');
     }
-    before = token;
+    previousToken = token;
   }
   return parts.join('');
 }

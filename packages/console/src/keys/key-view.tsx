@@ -48,13 +48,13 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
   const [draft, setDraft] = useState<Draft>();
   const [failure, setFailure] = useState<unknown>();
   const [isWriting, setIsWriting] = useState(false);
-  const runWrite = async (change: () => Promise<unknown>, after?: () => void): Promise<void> => {
+  const runWrite = async (change: () => Promise<unknown>, onSuccess?: () => void): Promise<void> => {
     setFailure(undefined);
     setIsWriting(true);
     try {
       await change();
       await refresh();
-      after?.();
+      onSuccess?.();
     } catch (error) {
       setFailure(error);
     }
@@ -62,7 +62,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
   };
   const entry = found?.entry;
   // The user's draft is kept, whatever happens to the key meanwhile.
-  const edited = draft?.from ?? (entry?.siblings ? undefined : entry);
+  const editedEntry = draft?.from ?? (entry?.siblings ? undefined : entry);
   return (
     <article>
       <h2>
@@ -73,6 +73,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       {found && !entry && !draft && may('write') && (
         <NewKey client={client} name={name} onCreated={(key) => void refresh().then(() => onChange(key))} />
       )}
+      {/* Warns of deletes and field removals that had no effect, because a concurrent write won. */}
       {overruledSentences(entry?.overruled, momentText).map((sentence) => (
         <p key={sentence} class="warning">
           {sentence}
@@ -92,9 +93,10 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
           onCombine={may('write') && !draft ? (combination) => setDraft(draftOf(combination, entry)) : undefined}
           onKeep={
             may('write') && !draft
-              ? (kept) =>
+              ? (keptSibling) =>
                   void runWrite(
-                    () => client.put(name, kept.value, { ...keptAttributesOf(kept), context: entry.context }),
+                    () =>
+                      client.put(name, keptSibling.value, { ...keptAttributesOf(keptSibling), context: entry.context }),
                     () => onChange(name),
                   )
               : undefined
@@ -102,21 +104,21 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
         />
       )}
       {draft?.undecided && <CombinationWarning undecided={draft.undecided} />}
-      {edited && (
+      {editedEntry && (
         <Editor
-          entry={edited}
+          entry={editedEntry}
           draft={draft?.text}
           // Not while saving: the watch can report the user's own save before the save's response arrives.
-          isOutdated={!isWriting && edited.head.etag !== entry?.head.etag}
+          isOutdated={!isWriting && editedEntry.head.etag !== entry?.head.etag}
           onDraft={(text) => {
-            setDraft(text === undefined ? undefined : { ...draft, text, from: edited });
+            setDraft(text === undefined ? undefined : { ...draft, text, from: editedEntry });
             if (text === undefined) setFailure(undefined);
           }}
           onSave={
             may('write')
               ? (value) =>
                   void runWrite(
-                    () => client.put(name, value, { ...keptAttributesOf(edited), context: edited.context }),
+                    () => client.put(name, value, { ...keptAttributesOf(editedEntry), context: editedEntry.context }),
                     () => setDraft(undefined),
                   )
               : undefined
@@ -152,14 +154,15 @@ function useKey(
   // A large value is cached in `large`, and polls return that copy until the counter `changes` increases.
   const changes = useRef(0);
   const large = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
-  const ask = useCallback(async () => {
-    const before = changes.current;
-    if (large.current?.changes === before) return large.current.found;
+  const readKey = useCallback(async () => {
+    const changeCountAtRead = changes.current;
+    if (large.current?.changes === changeCountAtRead) return large.current.found;
     const found = await client.read(name);
-    large.current = found.entry && shownValue(found.entry).bytes > SHOWN_MAX ? { found, changes: before } : undefined;
+    large.current =
+      found.entry && shownValue(found.entry).bytes > SHOWN_MAX ? { found, changes: changeCountAtRead } : undefined;
     return found;
   }, [client, name]);
-  const { value, error, refresh, refreshSoon } = usePolling(ask, isWatched ? WATCHED_EVERY_MS : EVERY_MS);
+  const { value, error, refresh, refreshSoon } = usePolling(readKey, isWatched ? WATCHED_EVERY_MS : EVERY_MS);
   const readSoon = (): void => {
     changes.current++;
     refreshSoon(large.current ? LARGE_PAUSE_MS : PAUSE_MS);

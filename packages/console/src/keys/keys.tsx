@@ -21,7 +21,9 @@ interface KeysProps {
   readonly connection: Connection;
   readonly namespaces: readonly NamespaceInfo[];
   readonly rights: UserPermissions;
+  /** The user's location in the console, as kept in the URL: the namespace, region, prefix and open key. */
   readonly place: Place & { readonly namespace: string };
+  /** Navigates to another location. */
   readonly go: Go;
 }
 
@@ -48,24 +50,24 @@ function RegionKeys({
   place,
   go,
 }: KeysProps & { readonly regions: readonly Region[] }): VNode {
-  const { namespace, prefix: searched = permissions.prefixIn(namespace) } = place;
-  const { prefix, matches } = useMemo(() => searchOf(searched), [searched]);
+  const { namespace, prefix: searchText = permissions.prefixIn(namespace) } = place;
+  const { prefix, matches } = useMemo(() => searchOf(searchText), [searchText]);
   const mayRead = permissions.may('read', namespace, prefix);
   const [isOnlyConflicts, setIsOnlyConflicts] = useState(false);
-  const [wantsNew, setWantsNew] = useState(false);
+  const [wantsNewKeyForm, setWantsNewKeyForm] = useState(false);
   const [ownChanges, setOwnChanges] = useState(0);
   const client = connection.client(namespace);
   const changes = useChanges(client, prefix, mayRead);
   const listing = useListing(client, { prefix, matches, isOnlyConflicts, withSizes: mayRead }, changes);
   const region = regions.find((one) => one.connection === connection)?.name ?? listing.region;
   /** What the detail pane shows: a key, or the form for a new key. */
-  const open = place.key === undefined ? (wantsNew ? 'new' : undefined) : { key: place.key };
+  const paneContent = place.key === undefined ? (wantsNewKeyForm ? 'new' : undefined) : { key: place.key };
   const show = (key?: string, isNew = false): void => {
-    setWantsNew(isNew);
+    setWantsNewKeyForm(isNew);
     go({ ...place, key });
   };
   const fragmentAtRender = location.hash;
-  const changed = (key?: string): void => {
+  const onOwnWrite = (key?: string): void => {
     // A write can complete after the user has navigated elsewhere. In that case, do not navigate back to its key.
     if (location.hash === fragmentAtRender) show(key);
     setOwnChanges((count) => count + 1);
@@ -76,7 +78,7 @@ function RegionKeys({
   const listsEntirePrefix = prefix !== '' && !isOnlyConflicts && !matches && (listing.value?.items.length ?? 0) > 0;
   const mayDeleteAll = listsEntirePrefix && permissions.may('delete', namespace, prefix);
   return (
-    <div class={open ? 'keys opened' : 'keys'}>
+    <div class={paneContent ? 'keys opened' : 'keys'}>
       <RegionSwitch regions={regions} current={region} place={place} />
       <form class="find" onSubmit={(event) => event.preventDefault()}>
         <label>
@@ -95,7 +97,7 @@ function RegionKeys({
           Prefix
           <input
             type="search"
-            value={searched}
+            value={searchText}
             placeholder="cart: or cart:*:items"
             spellcheck={false}
             autocomplete="off"
@@ -118,7 +120,7 @@ function RegionKeys({
           </button>
         )}
       </form>
-      {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => changed()} />}
+      {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => onOwnWrite()} />}
       <LivenessIndicator liveness={changes.liveness} />
       <div class="columns">
         <div class="list">
@@ -129,32 +131,32 @@ function RegionKeys({
           />
         </div>
         <div class="pane">
-          {open && (
+          {paneContent && (
             <button type="button" class="plain back" onClick={() => show()}>
               ← All keys
             </button>
           )}
-          {open === undefined && listing.value?.items.length !== 0 && (
+          {paneContent === undefined && listing.value?.items.length !== 0 && (
             <p class="hint nothing">Choose a key to see its value.</p>
           )}
-          {open === 'new' && <NewKey client={client} onCreated={changed} />}
-          {typeof open === 'object' && (
+          {paneContent === 'new' && <NewKey client={client} onCreated={onOwnWrite} />}
+          {typeof paneContent === 'object' && (
             <KeyView
-              key={`${namespace}/${open.key}`}
+              key={`${namespace}/${paneContent.key}`}
               client={client}
-              name={open.key}
-              isWatched={changes.liveness === 'live' && open.key.startsWith(prefix)}
-              changedAtMs={changes.recent.get(open.key)}
-              may={(verb) => permissions.may(verb, namespace, open.key)}
-              onChange={changed}
+              name={paneContent.key}
+              isWatched={changes.liveness === 'live' && paneContent.key.startsWith(prefix)}
+              changedAtMs={changes.recent.get(paneContent.key)}
+              may={(verb) => permissions.may(verb, namespace, paneContent.key)}
+              onChange={onOwnWrite}
             />
           )}
-          {typeof open === 'object' && mayInspect(permissions, namespace, open.key) && (
+          {typeof paneContent === 'object' && mayInspect(permissions, namespace, paneContent.key) && (
             <Replicas
               hasRings={permissions.mayOnCluster('monitor')}
               connection={connection}
               namespace={namespace}
-              name={open.key}
+              name={paneContent.key}
               others={regions.filter(({ name }) => name !== region)}
             />
           )}

@@ -10,15 +10,16 @@ interface PrefixDeletionProps {
   readonly onDeleted: () => void;
 }
 
+/** In order: the button is shown, the keys are counted, the user confirms the count, and the deletion is running. */
 type Step = 'offered' | 'counting' | { readonly found: number } | { readonly deleted: number };
 
 /** Deletes all keys with a prefix, after counting them and asking for confirmation. */
 export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProps): VNode {
   const [step, setStep] = useState<Step>('offered');
   const [failure, setFailure] = useState<unknown>();
-  const attempt = (first: Step, work: () => Promise<Step>): void => {
+  const attempt = (stepWhileWorking: Step, work: () => Promise<Step>): void => {
     setFailure(undefined);
-    setStep(first);
+    setStep(stepWhileWorking);
     work().then(setStep, (error: unknown) => {
       setFailure(error);
       setStep('offered');

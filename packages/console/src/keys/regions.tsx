@@ -18,8 +18,8 @@ export interface Region {
 
 /** Returns `undefined` while the regions load, and an empty list without the `monitor` permission. */
 export function useRegions(connection: Connection, mayMonitor: boolean): readonly Region[] | undefined {
-  const ask = useCallback(async () => (mayMonitor ? regionsOf(connection) : []), [connection, mayMonitor]);
-  const { value, error } = usePolling(ask, EVERY_MS);
+  const loadRegions = useCallback(async () => (mayMonitor ? regionsOf(connection) : []), [connection, mayMonitor]);
+  const { value, error } = usePolling(loadRegions, EVERY_MS);
   return value ?? (error === undefined ? undefined : []);
 }
 
@@ -32,8 +32,8 @@ async function regionsOf(connection: Connection): Promise<readonly Region[]> {
     const reachableFirst = nodes.toSorted((one, other) => Number(other.reachable) - Number(one.reachable));
     const origins = reachableFirst.map(({ http }) => new URL(`${location.protocol}//${http}`).origin);
     const origin = origins.find(isTrusted) ?? origins[0] ?? location.origin;
-    const other = isTrusted(origin) && isTrusted(location.origin) ? connection.to(origin) : undefined;
-    return { name, origin, connection: name === health.region ? connection : other };
+    const remoteConnection = isTrusted(origin) && isTrusted(location.origin) ? connection.to(origin) : undefined;
+    return { name, origin, connection: name === health.region ? connection : remoteConnection };
   });
 }
 
@@ -41,6 +41,7 @@ interface RegionSwitchProps {
   readonly regions: readonly Region[];
   /** The region that is read and written. */
   readonly current: string | undefined;
+  /** The user's location in the console, which the links to other regions preserve. */
   readonly place: Place;
 }
 

@@ -43,31 +43,35 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
   const regions = useRef(others);
   regions.current = others;
   const [everyMs, setEveryMs] = useState(EVERY_MS);
-  const ask = useCallback(
+  const inspectKey = useCallback(
     async () => withUnreachableReplicas(await client.inspectKey(name), regions.current),
     [client, name],
   );
-  const { value: found, error } = usePolling(ask, everyMs);
-  const isLarge = found?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_MAX));
+  const { value: inspection, error } = usePolling(inspectKey, everyMs);
+  const isLarge = inspection?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_MAX));
   useEffect(() => setEveryMs(isLarge ? LARGE_EVERY_MS : EVERY_MS), [isLarge]);
   return (
     <aside class="inspection" aria-label="Replicas">
-      <h2>Replicas {found && <span class="hint">of partition {found.partition}</span>}</h2>
+      <h2>Replicas {inspection && <span class="hint">of partition {inspection.partition}</span>}</h2>
       {error !== undefined && <p class="failure">{failureText(error)}</p>}
-      {error === undefined && <p class="hint">{found ? verdictOf(found.replicas) : 'Asking the replicas…'}</p>}
+      {error === undefined && (
+        <p class="hint">{inspection ? verdictOf(inspection.replicas) : 'Asking the replicas…'}</p>
+      )}
       <ul class={error === undefined ? 'replicas' : 'replicas old'}>
-        {found?.replicas.map(({ store, region, state, problem, copy }) => (
+        {inspection?.replicas.map(({ store, region, state, problem, copy }) => (
           <li key={store} aria-label={store}>
             <h3>
               {region} <span class={`badge ${BADGES[state]}`}>{state}</span>
             </h3>
             <p class="hint">{store}</p>
-            {copy && <Contents copy={copy} all={found.replicas} />}
+            {copy && <Contents copy={copy} all={inspection.replicas} />}
             {problem !== null && <p class="hint">{copy ? `Asked directly, because ${problem}.` : problem}</p>}
           </li>
         ))}
       </ul>
-      {found && hasRings && <Rings connection={connection} namespace={namespace} partition={found.partition} />}
+      {inspection && hasRings && (
+        <Rings connection={connection} namespace={namespace} partition={inspection.partition} />
+      )}
     </aside>
   );
 }
@@ -76,22 +80,24 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
  * Fills in unreachable replicas by querying their regions directly: during a network partition, the
  * browser may still reach the other side.
  */
-async function withUnreachableReplicas(found: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
-  const missing = regions.filter(({ name }) => found.replicas.some(({ region, copy }) => region === name && !copy));
-  const inspections = missing.map(({ connection }) =>
+async function withUnreachableReplicas(inspection: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
+  const regionsWithoutResponse = regions.filter(({ name }) =>
+    inspection.replicas.some(({ region, copy }) => region === name && !copy),
+  );
+  const inspections = regionsWithoutResponse.map(({ connection }) =>
     Promise.race([
       connection
-        ?.client(found.namespace)
-        .inspectKey(found.key)
+        ?.client(inspection.namespace)
+        .inspectKey(inspection.key)
         .catch(() => undefined),
       new Promise<undefined>((resolve) => setTimeout(resolve, OTHER_REGION_MS)),
     ]),
   );
-  const all = [found, ...(await Promise.all(inspections))].flatMap((one) => one?.replicas ?? []);
+  const all = [inspection, ...(await Promise.all(inspections))].flatMap((one) => one?.replicas ?? []);
   const copyAt = (store: string) => all.find((replica) => replica.store === store && replica.copy)?.copy ?? null;
   return {
-    ...found,
-    replicas: withStates(found.replicas.map((replica) => ({ ...replica, copy: copyAt(replica.store) }))),
+    ...inspection,
+    replicas: withStates(inspection.replicas.map((replica) => ({ ...replica, copy: copyAt(replica.store) }))),
   };
 }
 

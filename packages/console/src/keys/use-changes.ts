@@ -34,11 +34,11 @@ export function useChanges(client: MeridianClient, prefix: string, isAllowed: bo
     const recent = new Map<string, number>();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const publish = (): void => {
-      const oldMs = performance.now() - RECENT_MS;
-      const before = new Map(recent);
-      for (const [key, atMs] of recent) if (atMs < oldMs) recent.delete(key);
-      setChanges({ recent: before });
-      timer = before.size > 0 ? setTimeout(publish, BATCH_MS) : undefined;
+      const cutoffMs = performance.now() - RECENT_MS;
+      const keysToHighlight = new Map(recent);
+      for (const [key, atMs] of recent) if (atMs < cutoffMs) recent.delete(key);
+      setChanges({ recent: keysToHighlight });
+      timer = keysToHighlight.size > 0 ? setTimeout(publish, BATCH_MS) : undefined;
     };
     const onChange = (key: string): void => {
       recent.set(key, performance.now());

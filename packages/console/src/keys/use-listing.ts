@@ -35,38 +35,38 @@ export interface ListingQuery extends Search {
 export function useListing(client: MeridianClient, query: ListingQuery, changes: Changes): Listing {
   const { prefix, matches, isOnlyConflicts: conflicts, withSizes: sizes } = query;
   const { pageSize, everyMs, pauseMs } = conflicts || matches ? SEARCH : LIST;
-  const shown = useMemo<{ pages: number; region?: string | undefined }>(
+  const listState = useMemo<{ pages: number; region?: string | undefined }>(
     () => ({ pages: 1 }),
     [client, prefix, matches, conflicts],
   );
   const load = useCallback(() => {
     const list = async ({ start, cursor }: Position) => {
       const page = await client.listPage({ prefix, start, pageSize, values: false, conflicts, sizes }, cursor);
-      shown.region = page.region;
+      listState.region = page.region;
       // Flags every result of a search for conflicts. The search also returns keys without siblings, whose delete
       // lost to a concurrent write.
       return conflicts ? { ...page, items: page.items.map((item) => ({ ...item, conflict: true })) } : page;
     };
     return firstPages(
       (from) => (conflicts || matches ? matchesPage(list, matches, from) : branchesPage(list, prefix, from)),
-      shown.pages,
+      listState.pages,
     );
-  }, [shown, sizes]);
+  }, [listState, sizes]);
   const isLive = changes.liveness === 'live';
-  const listing = usePolling(load, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * shown.pages));
+  const listing = usePolling(load, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * listState.pages));
   const { refresh, refreshSoon } = listing;
   const changedAtMs = useRef(0);
   for (const [key, atMs] of changes.recent)
     if (key.startsWith(prefix)) changedAtMs.current = Math.max(changedAtMs.current, atMs);
   // Also refreshes when the watch starts, since it does not report earlier changes.
   useEffect(() => {
-    if (isLive) refreshSoon(pauseMs * shown.pages);
+    if (isLive) refreshSoon(pauseMs * listState.pages);
   }, [isLive, changedAtMs.current]);
   const more = (): Promise<void> => {
-    shown.pages++;
+    listState.pages++;
     return refresh();
   };
-  return { ...listing, more, region: shown.region };
+  return { ...listing, more, region: listState.region };
 }
 
 async function firstPages(load: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {

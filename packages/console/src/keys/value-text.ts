@@ -19,25 +19,28 @@ export const SHOWN_MAX = 200_000;
 const BYTES_SHOWN = 4_096;
 const BYTES_IN_LINE = 16;
 
-export function shownValue(seen: ValueSeen): ShownValue {
-  const plain = textOf(seen);
+export function shownValue(storedValue: ValueSeen): ShownValue {
+  const plain = textOf(storedValue);
   if (plain !== undefined) return { kind: 'text', text: plain, bytes: new Blob([plain]).size, isWhole: true };
-  if (seen.encoding === 'base64') {
-    const bytes = bytesOf(String(seen.value));
+  if (storedValue.encoding === 'base64') {
+    const bytes = bytesOf(String(storedValue.value));
     const text = hexDump(bytes.subarray(0, BYTES_SHOWN));
     return { kind: 'bytes', text, bytes: bytes.length, isWhole: bytes.length <= BYTES_SHOWN };
   }
-  const json = jsonText(seen.value);
+  const json = jsonText(storedValue.value);
   const text = json.length > SHOWN_MAX ? json : indented(json);
   return { kind: 'json', text, bytes: new Blob([json]).size, isWhole: true };
 }
 
 /** The value as a file. */
-export function fileOf(seen: ValueSeen): Blob {
-  const text = textOf(seen);
-  const type = seen.contentType ?? 'application/json';
+export function fileOf(storedValue: ValueSeen): Blob {
+  const text = textOf(storedValue);
+  const type = storedValue.contentType ?? 'application/json';
   if (text !== undefined) return new Blob([text], { type });
-  return new Blob([seen.encoding === 'base64' ? bytesOf(String(seen.value)) : jsonText(seen.value)], { type });
+  return new Blob(
+    [storedValue.encoding === 'base64' ? bytesOf(String(storedValue.value)) : jsonText(storedValue.value)],
+    { type },
+  );
 }
 
 /** Why a text is not valid JSON, or `undefined` if it is. */
@@ -54,8 +57,8 @@ export function jsonProblem(text: string): string | undefined {
  * Why a text cannot replace a JSON value, or `undefined` if it can. A hash or a set keeps its type, so
  * the text must have the matching form.
  */
-export function draftProblem(text: string, seen: Partial<ValueSeen>): string | undefined {
-  const kind = collectionKindOf(seen);
+export function draftProblem(text: string, storedValue: Partial<ValueSeen>): string | undefined {
+  const kind = collectionKindOf(storedValue);
   const problem = jsonProblem(text);
   if (problem !== undefined || kind === undefined) return problem;
   const rule =
@@ -64,8 +67,9 @@ export function draftProblem(text: string, seen: Partial<ValueSeen>): string | u
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return `${rule}.`;
   const members = Object.entries(value);
   if (members.length === 0) return `A ${kind} cannot be empty. Delete the key instead.`;
-  const [wrong] = members.find(([, member]) => (kind === 'hash' ? typeof member !== 'string' : member !== true)) ?? [];
-  return wrong === undefined ? undefined : `${rule}. Change ${JSON.stringify(wrong)}.`;
+  const [invalidMember] =
+    members.find(([, member]) => (kind === 'hash' ? typeof member !== 'string' : member !== true)) ?? [];
+  return invalidMember === undefined ? undefined : `${rule}. Change ${JSON.stringify(invalidMember)}.`;
 }
 
 function bytesOf(base64: string): Uint8Array<ArrayBuffer> {

@@ -30,6 +30,7 @@ export function Value({ shown: { text, isWhole }, isMarked }: ValueProps): VNode
 
 const KINDS = { json: 'JSON', text: 'text', bytes: 'bytes' } as const;
 
+/** One line with a value's type, size and origin. `seen` is the value as it was read, and `shown` its display form. */
 export function ValueMetadata({ seen, shown }: { readonly seen: ValueSeen; readonly shown: ShownValue }): VNode {
   const collection = collectionKindOf(seen);
   const json = collection ? `Redis ${collection}, as JSON` : KINDS.json;

@@ -14,6 +14,7 @@ export interface Ability {
 
 /** The stores of one region, and how many of them hold each key of a namespace. */
 interface RegionStores {
+  /** Whether this is the region of the node that the console is connected to. */
   readonly isHere: boolean;
   readonly stores: number;
   /** How many of the stores are usable from the node that the console is connected to. */
@@ -30,30 +31,30 @@ export function abilitiesOf(
   namespaces: readonly NamespaceInfo[],
   here: string,
 ): readonly Ability[] {
-  const counted = regions.map(({ name, nodes }) => ({
+  const storeCounts = regions.map(({ name, nodes }) => ({
     name,
     isHere: name === here,
     stores: new Set(nodes.map(({ store }) => store)).size,
     usable: new Set(nodes.filter((node) => node.reachable && !isWithoutStore(node)).map(({ store }) => store)).size,
   }));
-  if (counted.every(({ stores, usable }) => usable === stores)) return [];
+  if (storeCounts.every(({ stores, usable }) => usable === stores)) return [];
   const storesPerRegionOf = ({ placement = 'all' }: NamespaceInfo): readonly RegionStores[] =>
-    counted.map((region) => {
-      const wanted = placement === 'all' ? 1 : (new Map(Object.entries(placement)).get(region.name) ?? 0);
-      return { ...region, replicas: Math.min(wanted, region.stores) };
+    storeCounts.map((region) => {
+      const wantedReplicas = placement === 'all' ? 1 : (new Map(Object.entries(placement)).get(region.name) ?? 0);
+      return { ...region, replicas: Math.min(wantedReplicas, region.stores) };
     });
   const outcomeOf = (
-    among: readonly NamespaceInfo[],
+    affectedNamespaces: readonly NamespaceInfo[],
     stateOf: (perRegion: readonly RegionStores[]) => State,
-  ): Ability => outcomeBy(Map.groupBy(among, (namespace) => stateOf(storesPerRegionOf(namespace))));
+  ): Ability => outcomeBy(Map.groupBy(affectedNamespaces, (namespace) => stateOf(storesPerRegionOf(namespace))));
   const eventual = namespaces.filter(({ mode }) => mode !== 'strong');
   const [reads, writes] = [outcomeOf(eventual, stateOfReads), outcomeOf(eventual, stateOfWrites)];
-  const ofEventual =
+  const eventualAbilities =
     reads.text === writes.text
       ? [withSubject('Eventual reads and writes', reads)]
       : [withSubject('Eventual reads', reads), withSubject('Eventual writes', writes)];
-  const ofQuorums = withSubject('Quorum and strong requests', outcomeOf(namespaces, stateOfQuorums));
-  return [...(eventual.length > 0 ? ofEventual : []), ...(namespaces.length > 0 ? [ofQuorums] : [])];
+  const quorumAbility = withSubject('Quorum and strong requests', outcomeOf(namespaces, stateOfQuorums));
+  return [...(eventual.length > 0 ? eventualAbilities : []), ...(namespaces.length > 0 ? [quorumAbility] : [])];
 }
 
 function withSubject(subject: string, { state, text }: Ability): Ability {
@@ -102,6 +103,6 @@ function stateOfWrites(perRegion: readonly RegionStores[]): State {
   return state === 'fails' && localRegion.stores - localRegion.usable >= localRegion.replicas ? 'partly' : state;
 }
 
-function sumOf(perRegion: readonly RegionStores[], count: (share: RegionStores) => number): number {
-  return perRegion.reduce((sum, share) => sum + count(share), 0);
+function sumOf(perRegion: readonly RegionStores[], count: (region: RegionStores) => number): number {
+  return perRegion.reduce((sum, region) => sum + count(region), 0);
 }

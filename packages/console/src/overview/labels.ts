@@ -31,20 +31,27 @@ const GAP = 9;
  * Places each label below or above its point. A label that is not important is omitted if it would cover another label or
  * point, so the important labels must come first. Returns the top centre of each label, by name.
  */
-export function placeLabels(wanted: readonly WantedLabel[], drawing: DrawingSize): ReadonlyMap<string, Point> {
-  const taken: Box[] = wanted.map(({ point: { x, y } }) => ({ left: x - 5, right: x + 5, top: y - 5, bottom: y + 5 }));
-  const placed = new Map<string, Point>();
-  for (const { name, point, width, isImportant } of wanted) {
+export function placeLabels(labels: readonly WantedLabel[], drawing: DrawingSize): ReadonlyMap<string, Point> {
+  const occupiedBoxes: Box[] = labels.map(({ point: { x, y } }) => ({
+    left: x - 5,
+    right: x + 5,
+    top: y - 5,
+    bottom: y + 5,
+  }));
+  const positionsByName = new Map<string, Point>();
+  for (const { name, point, width, isImportant } of labels) {
     const x = Math.max(width / 2 + 4, Math.min(drawing.width - width / 2 - 4, point.x));
-    const places = [point.y + GAP, point.y - GAP - HEIGHT].map((top) => ({ x, y: top }));
-    const isFree = (place: Point): boolean =>
-      place.y > 0 && place.y + HEIGHT < drawing.height && !taken.some((box) => overlap(box, boxAt(place, width)));
-    const free = places.find(isFree) ?? (isImportant ? places[0] : undefined);
-    if (!free) continue;
-    taken.push(boxAt(free, width));
-    placed.set(name, free);
+    const candidates = [point.y + GAP, point.y - GAP - HEIGHT].map((top) => ({ x, y: top }));
+    const isFree = (position: Point): boolean =>
+      position.y > 0 &&
+      position.y + HEIGHT < drawing.height &&
+      !occupiedBoxes.some((box) => overlap(box, boxAt(position, width)));
+    const chosenPosition = candidates.find(isFree) ?? (isImportant ? candidates[0] : undefined);
+    if (!chosenPosition) continue;
+    occupiedBoxes.push(boxAt(chosenPosition, width));
+    positionsByName.set(name, chosenPosition);
   }
-  return placed;
+  return positionsByName;
 }
 
 function boxAt({ x, y }: Point, width: number): Box {

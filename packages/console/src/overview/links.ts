@@ -27,10 +27,10 @@ export function reachOf(
   regions: readonly RegionStatus[],
 ): 'up' | 'elsewhere' | 'down' {
   if (reachable) return 'up';
-  const others = regions.flatMap(({ nodes }) => nodes).filter((node) => node.reachable);
+  const reachableNodes = regions.flatMap(({ nodes }) => nodes).filter((node) => node.reachable);
   // Nodes report reachability per store. If another node serves the same store, their reports say nothing about this node.
-  if (others.some((node) => node.store === store)) return 'down';
-  const isReached = others.some(({ unreachable }) => unreachable && !unreachable.includes(store));
+  if (reachableNodes.some((node) => node.store === store)) return 'down';
+  const isReached = reachableNodes.some(({ unreachable }) => unreachable && !unreachable.includes(store));
   return isReached ? 'elsewhere' : 'down';
 }
 
@@ -50,14 +50,16 @@ export function linksOf(regions: readonly RegionStatus[], here: string, wan?: Wa
       const isCutByDemo = [...(wan?.split ?? []), ...(wan?.cut ?? [])].some(isPair);
       const reportedState = remoteEnd ? (remoteEnd.reachable ? 'up' : 'cut') : stateBetween(one, other);
       const mayBeDown = !isCutByDemo && (silent.has(one) || silent.has(other));
-      const troubled = [...troubledLinks(one, other), ...troubledLinks(other, one)];
+      const saturatedOrRelayedLinks = [...troubledLinks(one, other), ...troubledLinks(other, one)];
       return {
         ends: [one, other] as const,
         state: reportedState === 'cut' && mayBeDown ? 'silent' : reportedState,
         rttMs: remoteEnd?.rttMs ?? emulatedMs ?? null,
         isCutByDemo,
-        isFull: troubled.some(({ fullForSeconds }) => fullForSeconds > 0),
-        via: regions.find(({ nodes }) => nodes.some(({ name }) => troubled.some(({ via }) => via === name)))?.name,
+        isFull: saturatedOrRelayedLinks.some(({ fullForSeconds }) => fullForSeconds > 0),
+        via: regions.find(({ nodes }) =>
+          nodes.some(({ name }) => saturatedOrRelayedLinks.some(({ via }) => via === name)),
+        )?.name,
       };
     }),
   );

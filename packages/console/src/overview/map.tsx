@@ -17,6 +17,7 @@ interface MapProps {
   readonly here: string;
   /** Cuts or heals a link. Set only in the demo cluster, whose WAN is emulated. */
   readonly onToggle?: ((link: Link) => void) | undefined;
+  /** Lets a click isolate a region from all others, or reconnect it. Also only in the demo. */
   readonly isolation?: Isolation | undefined;
 }
 
@@ -27,12 +28,20 @@ const NARROW_WIDTH = 560;
 /** With more regions, only the links of this region and those that are cut or relaying are drawn. */
 const REGIONS_WITH_ALL_LINKS = 6;
 
-export function WorldMap({ regions: given, links: between, here, onToggle, isolation }: MapProps): VNode {
+export function WorldMap({
+  regions: reportedRegions,
+  links: reportedLinks,
+  here,
+  onToggle,
+  isolation,
+}: MapProps): VNode {
   // The latitude 0 means an unknown location. The regions are then arranged in a circle, without a world map.
-  const areLocationsKnown = given.every(({ latitude }) => latitude !== 0);
-  const regions = areLocationsKnown ? given : inCircle(given);
-  const placed = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
-  const links = between.map((link): Link => ({ ...link, ends: [placed(link.ends[0]), placed(link.ends[1])] }));
+  const areLocationsKnown = reportedRegions.every(({ latitude }) => latitude !== 0);
+  const regions = areLocationsKnown ? reportedRegions : inCircle(reportedRegions);
+  const positionedRegion = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
+  const links = reportedLinks.map(
+    (link): Link => ({ ...link, ends: [positionedRegion(link.ends[0]), positionedRegion(link.ends[1])] }),
+  );
   const box = useRef<HTMLElement>(null);
   const [width, setWidth] = useState(INITIAL_WIDTH);
   useLayoutEffect(() => {
@@ -52,7 +61,7 @@ export function WorldMap({ regions: given, links: between, here, onToggle, isola
   const isShown = (link: Link): boolean =>
     !isCrowded || isBroken(link) || isRelaying(link, links) || link.ends.some(({ name }) => name === here);
   // Cut links are drawn last, above the others.
-  const shown = links
+  const shownLinks = links
     .filter(isShown)
     .toSorted((one, other) => Number(one.state === 'cut') - Number(other.state === 'cut'));
   return (
@@ -66,7 +75,7 @@ export function WorldMap({ regions: given, links: between, here, onToggle, isola
             transform={`translate(${-left * scale} ${top * scale * STRETCH}) scale(${scale / 4} ${(scale * STRETCH) / 4})`}
           />
         )}
-        {shown.map((link) => (
+        {shownLinks.map((link) => (
           <LinkLine
             key={link.ends.map(({ name }) => name).join('|')}
             link={link}

@@ -29,9 +29,9 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
         <tbody>
           {namespaces.map((namespace) => {
             const { name, mode, quotaBytes } = namespace;
-            const used = health.namespaces.find((one) => one.name === name);
-            const near = health.nearQuota.find((one) => one.name === name);
-            const isAway = isElsewhere(namespace, health.region, used?.keys ?? 0);
+            const usage = health.namespaces.find((one) => one.name === name);
+            const nearQuotaUsage = health.nearQuota.find((one) => one.name === name);
+            const isOnlyInOtherRegions = isElsewhere(namespace, health.region, usage?.keys ?? 0);
             return (
               <tr key={name}>
                 <td>
@@ -41,11 +41,15 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
                 </td>
                 <td>{mode ?? 'eventual'}</td>
                 <td>{placementText(namespace)}</td>
-                <td class="figure">{isAway ? 'elsewhere' : countText(used?.keys)}</td>
-                <td class="figure wide">{isAway ? '' : bytesText(used?.bytes)}</td>
+                <td class="figure">{isOnlyInOtherRegions ? 'elsewhere' : countText(usage?.keys)}</td>
+                <td class="figure wide">{isOnlyInOtherRegions ? '' : bytesText(usage?.bytes)}</td>
                 <td class="figure wide">
                   {quotaBytes ? bytesText(quotaBytes) : 'none'}
-                  {near && <span class="badge bad">{Math.floor((100 * near.bytes) / near.quotaBytes)}% used</span>}
+                  {nearQuotaUsage && (
+                    <span class="badge bad">
+                      {Math.floor((100 * nearQuotaUsage.bytes) / nearQuotaUsage.quotaBytes)}% used
+                    </span>
+                  )}
                 </td>
               </tr>
             );

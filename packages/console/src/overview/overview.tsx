@@ -37,16 +37,17 @@ interface OverviewProps {
 }
 
 export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewProps): VNode {
-  const ask = useCallback(() => fetchCluster(connection, mayCut), [connection, mayCut]);
-  const { value: cluster, error, refresh } = usePolling(ask, EVERY_MS);
-  const askHistory = useCallback(() => connection.client().history(), [connection]);
-  const { value: history } = usePolling(askHistory, HISTORY_EVERY_MS);
+  const loadCluster = useCallback(() => fetchCluster(connection, mayCut), [connection, mayCut]);
+  const { value: cluster, error, refresh } = usePolling(loadCluster, EVERY_MS);
+  const loadHistory = useCallback(() => connection.client().history(), [connection]);
+  const { value: history } = usePolling(loadHistory, HISTORY_EVERY_MS);
   const [failure, setFailure] = useState('');
   if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
   const links = linksOf(regions, health.region, wan);
   const unstyled = (_look: string, text: string): string => text;
   const warnings = [...attentionLines({ health, regions }, Date.now(), unstyled), ...accessLines(health, unstyled)];
+  // Which kinds of request still work while some stores are unavailable.
   const abilities = error ? [] : abilitiesOf(regions, namespaces, health.region);
   const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems?.length > 0));
   const summary: Summary = error

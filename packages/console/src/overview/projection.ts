@@ -75,13 +75,13 @@ const BEND = 0.35;
  * The control point of a link's Bézier curve. The curve bends north, like a great-circle route. If another region lies
  * between the two ends and north of the straight line, it bends south instead, so that no two links overlap.
  */
-export function bendOf(one: Point, other: Point, all: readonly Point[]): Point {
+export function bendOf(one: Point, other: Point, regionPoints: readonly Point[]): Point {
   const slope = (other.y - one.y) / (other.x - one.x || 1);
   const isNorthOfLine = ({ x, y }: Point): boolean =>
     (x - one.x) * (x - other.x) < 0 && y < one.y + slope * (x - one.x) && x !== one.x && x !== other.x;
-  const up = all.some(isNorthOfLine) ? -1 : 1;
+  const northwardSign = regionPoints.some(isNorthOfLine) ? -1 : 1;
   const distance = Math.hypot(other.x - one.x, other.y - one.y);
-  return { x: (one.x + other.x) / 2, y: (one.y + other.y) / 2 - up * distance * BEND };
+  return { x: (one.x + other.x) / 2, y: (one.y + other.y) / 2 - northwardSign * distance * BEND };
 }
 
 /** The middle of the curve. */

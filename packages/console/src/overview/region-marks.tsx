@@ -18,6 +18,7 @@ export interface Isolation {
 
 interface RegionMarksProps {
   readonly regions: readonly RegionStatus[];
+  /** The region of the node that the console is connected to. */
   readonly here: string;
   readonly view: Viewport;
   readonly width: number;
@@ -40,8 +41,8 @@ export function RegionMarks({ regions, here, view, width, isolation }: RegionMar
     const isImportant = region.name === here || state !== 'up';
     return { name: region.name, state, note: caption, point: pointOf(region, view), width: textWidth, isImportant };
   });
-  const important = marks.toSorted((one, other) => Number(other.isImportant) - Number(one.isImportant));
-  const labels = placeLabels(important, { width, height: view.height });
+  const importantFirst = marks.toSorted((one, other) => Number(other.isImportant) - Number(one.isImportant));
+  const labels = placeLabels(importantFirst, { width, height: view.height });
   return (
     <>
       {marks.map(({ name, state, note: caption, point }) => {

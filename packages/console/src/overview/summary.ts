@@ -25,16 +25,18 @@ export function summaryOf(
   { node, region: here }: Pick<Health, 'node' | 'region'>,
   hasWarnings = false,
 ): Summary {
-  const [behind] = regions.filter(({ name }) => name !== here).toSorted((one, other) => lagOf(other) - lagOf(one));
-  const isLate = behind !== undefined && lagOf(behind) >= LAG_MS_MIN;
+  const [slowestRegion] = regions
+    .filter(({ name }) => name !== here)
+    .toSorted((one, other) => lagOf(other) - lagOf(one));
+  const isLate = slowestRegion !== undefined && lagOf(slowestRegion) >= LAG_MS_MIN;
   const detail = isLate
-    ? `Changes from ${here} have waited for ${durationText(lagOf(behind))} to reach ${behind.name}.`
+    ? `Changes from ${here} have waited for ${durationText(lagOf(slowestRegion))} to reach ${slowestRegion.name}.`
     : `Seen from ${node} in ${here}.`;
-  const broken = brokenText(regions, links, here);
-  if (broken) return { tone: 'bad', text: broken.text, detail: [broken.doubt, detail].join(' ').trim() };
+  const outage = outageText(regions, links, here);
+  if (outage) return { tone: 'bad', text: outage.text, detail: [outage.doubt, detail].join(' ').trim() };
   const down = regions.flatMap(({ nodes }) => nodes.filter(({ reachable }) => !reachable)).map(({ name }) => name);
   if (down.length > 0) return { tone: 'warn', text: notRespondingText(down), detail };
-  if (isLate) return { tone: 'warn', text: `All regions are connected, but ${behind.name} is behind.`, detail };
+  if (isLate) return { tone: 'warn', text: `All regions are connected, but ${slowestRegion.name} is behind.`, detail };
   const relayed = links.filter(isRelayed);
   if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
   return { tone: 'good', text: healthyText(regions, hasWarnings), detail };
@@ -44,11 +46,12 @@ export function summaryOf(
  * Describes cut links and unresponsive regions. From outside, a region that is down is
  * indistinguishable from one that is partitioned from all others. `doubt` is a sentence that names both possibilities.
  */
-function brokenText(
+function outageText(
   regions: readonly RegionStatus[],
   links: readonly Link[],
   here: string,
 ): { readonly text: string; readonly doubt: string } | undefined {
+  // No traffic passes on either kind of link. `cut`: both regions are running. `silent`: one of them may be down.
   const cut = links.filter(({ state }) => state === 'cut');
   const ends = new Set(links.filter(({ state }) => state === 'silent').flatMap((link) => link.ends));
   const silent = regions.filter((region) => ends.has(region) && isSilent(region, regions)).map(({ name }) => name);
@@ -84,8 +87,8 @@ function lagOf({ lagMs }: RegionStatus): number {
 
 /** Lists the regions that have no working link, then the other disconnected pairs. */
 function cutText(cut: readonly Link[], links: readonly Link[]): string {
-  const linksAt = (name: string, among: readonly Link[]) =>
-    among.filter(({ ends }) => ends.some((end) => end.name === name));
+  const linksAt = (name: string, candidateLinks: readonly Link[]) =>
+    candidateLinks.filter(({ ends }) => ends.some((end) => end.name === name));
   const names = [...new Set(cut.flatMap(({ ends }) => ends.map(({ name }) => name)))];
   const isIsolated = (name: string): boolean =>
     linksAt(name, links).length > 1 && linksAt(name, links).every(({ state }) => state === 'cut');

@@ -27,9 +27,9 @@ export function regionToggled(region: string, faults: Faults): WanChange {
   const others = faults.regions.filter((other) => other !== region);
   if (!isIsolated(region, faults)) return { split: others.map((other) => [region, other]), everywhere: true };
   const connected = others.filter((other) => !isIsolated(other, faults));
-  const joined = connected.length > 0 ? connected : others;
-  const stays = (pair: Pair): boolean => !joined.some((other) => isSame(pair, [region, other]));
-  return healedExcept(faults.split.filter(stays), (faults.cut ?? []).filter(stays));
+  const regionsToReconnect = connected.length > 0 ? connected : others;
+  const isFaultKept = (pair: Pair): boolean => !regionsToReconnect.some((other) => isSame(pair, [region, other]));
+  return healedExcept(faults.split.filter(isFaultKept), (faults.cut ?? []).filter(isFaultKept));
 }
 
 /** Healing undoes all partitions and cuts, so those that should remain are reapplied. */

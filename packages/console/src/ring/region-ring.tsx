@@ -65,11 +65,11 @@ interface CircleProps extends Positions {
 }
 
 function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
-  const shown = chosen ? [chosen] : stores;
-  const moving = new Set(shown.flatMap(({ arriving, leaving }) => [...arriving, ...leaving]));
-  const held = shown.reduce((sum, store) => sum + store.held.length, 0);
+  const shownStores = chosen ? [chosen] : stores;
+  const moving = new Set(shownStores.flatMap(({ arriving, leaving }) => [...arriving, ...leaving]));
+  const heldCount = shownStores.reduce((sum, store) => sum + store.held.length, 0);
   const lines = [
-    { look: 'total', text: chosen ? plural(held, 'partition') : plural(held / count, 'replica') },
+    { look: 'total', text: chosen ? plural(heldCount, 'partition') : plural(heldCount / count, 'replica') },
     ...(partition === undefined ? [] : [{ look: 'marked', text: `partition ${partition}` }]),
     ...(moving.size === 0 ? [] : [{ look: 'moves', text: `${countText(moving.size)} moving` }]),
   ];
@@ -78,7 +78,7 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
   return (
     <svg class="circle" viewBox="-105 -105 210 210" role="img" aria-label={lines.map(({ text }) => text).join(', ')}>
       <circle class="track" r={RADIUS} />
-      {shown.map((store) => (
+      {shownStores.map((store) => (
         <path
           key={store.name}
           class="arcs"
@@ -135,7 +135,7 @@ interface ShareProps extends Positions {
 function StoreShare({ store, heldMax, count, partition }: ShareProps): VNode {
   const { name, color, label, held, arriving, leaving } = store;
   const percent = (partitions: number): string => `${Number(((100 * partitions) / count).toFixed(1))}%`;
-  const before = held.length - arriving.length + leaving.length;
+  const countBeforeChange = held.length - arriving.length + leaving.length;
   const role = partition === undefined ? undefined : roleOf(store, partition);
   return (
     <>
@@ -147,7 +147,7 @@ function StoreShare({ store, heldMax, count, partition }: ShareProps): VNode {
         {role && <span class={role === 'replica' ? 'badge good' : 'badge warn'}>{role}</span>}
       </span>
       <span class="figure">
-        {before !== held.length && `${percent(before)} → `}
+        {countBeforeChange !== held.length && `${percent(countBeforeChange)} → `}
         {percent(held.length)}
       </span>
     </>

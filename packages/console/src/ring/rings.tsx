@@ -19,8 +19,8 @@ interface RingsProps {
 
 /** Loads and draws the ring of each region. Needs the `monitor` permission. */
 export function Rings({ connection, namespace, partition, isChanging }: RingsProps): VNode {
-  const ask = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
-  const { value, error } = usePolling(ask, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
+  const loadRings = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
+  const { value, error } = usePolling(loadRings, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
   // Memoized, because the surrounding page renders more often, and the rings have thousands of arcs.
   const rings = useMemo(
     () =>

@@ -312,12 +312,12 @@ function internText(bytes: Uint8Array, from: number, length: number): string {
   let hash = length;
   for (let at = Math.max(0, length - HASHED_BYTES); at < length; at++)
     hash = (Math.imul(hash, 31) + (bytes[from + at] as number)) | 0;
-  const known = INTERNED[hash & 511] as (typeof INTERNED)[number];
-  const { codes } = known;
+  const slot = INTERNED[hash & 511] as (typeof INTERNED)[number];
+  const { codes } = slot;
   if (codes.length === length) {
     let at = 0;
     while (at < length && codes[at] === bytes[from + at]) at++;
-    if (at === length) return known.text;
+    if (at === length) return slot.text;
   }
   for (let at = 0; at < length; at++) {
     if (!isPrintable(bytes[from + at] as number))
@@ -326,8 +326,8 @@ function internText(bytes: Uint8Array, from: number, length: number): string {
   for (let at = 0; at < length; at++) codes[at] = bytes[from + at] as number;
   if (codes.length > length) codes.length = length;
   // One call is faster than adding characters one by one, which makes a chain of strings that must be joined later.
-  known.text = String.fromCharCode.apply(null, codes);
-  return known.text;
+  slot.text = String.fromCharCode.apply(null, codes);
+  return slot.text;
 }
 
 export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {

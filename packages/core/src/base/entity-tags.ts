@@ -21,8 +21,8 @@ export function rawTag(versionTag: string): string {
  * coding such as `-gzip`.
  */
 export function versionTagOf(tag: string): string {
-  const sent = tag.replace(CODING, '');
-  return sent.endsWith(RAW) ? sent.slice(0, -RAW.length) : sent;
+  const tagWithoutCoding = tag.replace(CODING, '');
+  return tagWithoutCoding.endsWith(RAW) ? tagWithoutCoding.slice(0, -RAW.length) : tagWithoutCoding;
 }
 
 /** The tags in a header such as `If-Match`, without quotes and `W/`. */

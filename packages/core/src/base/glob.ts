@@ -10,13 +10,13 @@ type Part = string | { readonly ranges: readonly Range[]; readonly isNegated: bo
 
 const ANY_ONE: Part = { ranges: [], isNegated: true };
 const PART = /\*+|\?|\[(\^?)((?:\\.|[^\]])*)\]?|\\?(.)/gs;
-const CHOICE = /\\(.)|(.)-(.)|(.)/gs;
+const CLASS_MEMBER = /\\(.)|(.)-(.)|(.)/gs;
 const BYTES = 256;
 
 export function partsOf(pattern: string): readonly Part[] {
-  return Array.from(pattern.matchAll(PART), ([whole, not, choices, plain]): Part => {
-    if (plain !== undefined) return plain;
-    if (choices !== undefined) return { ranges: rangesOf(choices), isNegated: not === '^' };
+  return Array.from(pattern.matchAll(PART), ([whole, caret, classContents, literal]): Part => {
+    if (literal !== undefined) return literal;
+    if (classContents !== undefined) return { ranges: rangesOf(classContents), isNegated: caret === '^' };
     return whole === '?' ? ANY_ONE : ANY_TEXT;
   });
 }
@@ -27,9 +27,9 @@ export function startOf(parts: readonly Part[]): string {
   return ((plainCount < 0 ? parts : parts.slice(0, plainCount)) as string[]).join('');
 }
 
-function rangesOf(choices: string): readonly Range[] {
-  return Array.from(choices.matchAll(CHOICE), ([, escaped, from, to, plain = '']) => {
-    const [one, other] = [(escaped ?? from ?? plain).charCodeAt(0), (escaped ?? to ?? plain).charCodeAt(0)];
+function rangesOf(classContents: string): readonly Range[] {
+  return Array.from(classContents.matchAll(CLASS_MEMBER), ([, escaped, from, to, literal = '']) => {
+    const [one, other] = [(escaped ?? from ?? literal).charCodeAt(0), (escaped ?? to ?? literal).charCodeAt(0)];
     return [Math.min(one, other), Math.max(one, other)];
   });
 }
@@ -105,15 +105,15 @@ export class Matcher {
     for (let at = from; at < to; at++) {
       const row = (name.charCodeAt(at) % BYTES) * words;
       let carry = 0;
-      let any = 0;
+      let allNewBits = 0;
       for (let word = 0; word < words; word++) {
-        const before = state[word]!;
-        const after = (((before << 1) | carry) & byteMasks[row + word]!) | (before & starMask[word]!);
-        state[word] = after;
-        carry = before >>> 31;
-        any |= after;
+        const oldBits = state[word]!;
+        const newBits = (((oldBits << 1) | carry) & byteMasks[row + word]!) | (oldBits & starMask[word]!);
+        state[word] = newBits;
+        carry = oldBits >>> 31;
+        allNewBits |= newBits;
       }
-      if (any === 0 || (isOpenEnded && hasBit(state, this.#length))) return false;
+      if (allNewBits === 0 || (isOpenEnded && hasBit(state, this.#length))) return false;
     }
     return true;
   }

@@ -13,7 +13,10 @@ export function hashedPartOf(key: string, partitionBy: PartitionBy): string {
   return close > open + 1 ? key.slice(open + 1, close) : key;
 }
 
-/** The shortest prefix of a key that gives all keys with that prefix the same partition. `undefined` if there is none. */
+/**
+ * The shortest prefix of a key that gives all keys with that prefix the same partition. `undefined` if there is none.
+ * With `tag`, this is `cart:{7}` for the key `cart:{7}:items`.
+ */
 export function decidingPrefixOf(key: string, partitionBy: PartitionBy | undefined): string | undefined {
   if (partitionBy === 'namespace') return '';
   const hasTag = partitionBy === 'tag' && hashedPartOf(key, partitionBy) !== key;

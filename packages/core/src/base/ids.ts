@@ -9,15 +9,18 @@ export type RegionName = Branded<string, 'RegionName'>;
 /** One server process. */
 export type NodeName = Branded<string, 'NodeName'>;
 /**
- * The name of a store in the cluster file, which fixes the store's place on its region's hash ring. The name outlives the disk: after data
- * loss, a store has the same name and a new id.
+ * The name of a store in the cluster file, which fixes the store's position on its region's hash ring. The name
+ * outlives the disk: after data loss, a store has the same name and a new id.
  */
 export type StoreName = Branded<string, 'StoreName'>;
 /** Identifies one durable copy of the data, as `<store name>.<random>`. A store gets a new id when it is created or loses its disk. */
 export type StoreId = Branded<string, 'StoreId'>;
 /** The sequence number of a write in its store. Persistent, never reused, and starts at 1. */
 export type Sequence = Branded<number, 'Sequence'>;
-/** Identifies a namespace from its creation to its drop, as `<name>.<generation>`. A later namespace of the same name has another id. */
+/**
+ * Identifies a namespace from its creation to its drop, as `<name>.<generation>`. The generation is a number that
+ * increases when a dropped namespace's name is used again.
+ */
 export type NamespaceId = Branded<string, 'NamespaceId'>;
 /** The key under which a store keeps a record: namespace id, NUL, key. */
 export type RecordKey = Branded<string, 'RecordKey'>;

@@ -62,23 +62,23 @@ export class KeyMap<Value> {
   set(key: string, value: Value): Value | undefined {
     const hash = hashOfKey(key, this.#seed);
     const entry = this.#find(key, hash);
-    const before = entry?.value;
+    const previousValue = entry?.value;
     if (entry) entry.value = value;
     else {
       if (++this.size > this.#buckets.length) this.#grow();
       this.#link({ key, hash, value, next: undefined });
     }
-    return before;
+    return previousValue;
   }
 
   delete(key: string): void {
     if (this.size === 0) return;
     const hash = hashOfKey(key, this.#seed);
     const at = hash & (this.#buckets.length - 1);
-    let before: Entry<Value> | undefined;
-    for (let entry = this.#buckets[at]; entry; before = entry, entry = entry.next) {
+    let previousEntry: Entry<Value> | undefined;
+    for (let entry = this.#buckets[at]; entry; previousEntry = entry, entry = entry.next) {
       if (entry.hash !== hash || entry.key !== key) continue;
-      if (before) before.next = entry.next;
+      if (previousEntry) previousEntry.next = entry.next;
       else this.#buckets[at] = entry.next;
       this.size -= 1;
       return;

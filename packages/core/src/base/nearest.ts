@@ -15,8 +15,8 @@ export function nearest(
 
 /** Returns `, did you mean 'x'?`, or an empty string. */
 export function hint(word: string, known: Iterable<string>): string {
-  const meant = nearest(word, known);
-  return meant === undefined ? '' : `, did you mean '${meant}'?`;
+  const suggestion = nearest(word, known);
+  return suggestion === undefined ? '' : `, did you mean '${suggestion}'?`;
 }
 
 /**
@@ -28,8 +28,8 @@ function editDistance(from: string, to: string): number {
   for (let i = 1; i <= from.length; i++) {
     const next = [i];
     for (let j = 1; j <= to.length; j++) {
-      const change = (row[j - 1] as number) + (from[i - 1] === to[j - 1] ? 0 : 1);
-      next.push(Math.min(change, (row[j] as number) + 1, (next[j - 1] as number) + 1));
+      const substitutionCost = (row[j - 1] as number) + (from[i - 1] === to[j - 1] ? 0 : 1);
+      next.push(Math.min(substitutionCost, (row[j] as number) + 1, (next[j - 1] as number) + 1));
     }
     row = next;
   }

@@ -11,7 +11,7 @@ export interface Shape<Value> {
   readonly check: (value: unknown) => value is Value;
 }
 
-export type ValueOf<Of> = Of extends Shape<infer Value> ? Value : never;
+export type ValueOf<AnyShape> = AnyShape extends Shape<infer Value> ? Value : never;
 
 function shape<Value>(name: string, check: (value: unknown) => boolean): Shape<Value> {
   return { name, check: check as (value: unknown) => value is Value };
@@ -79,7 +79,7 @@ export function tuple<const Fields extends readonly Field[]>(
   return { name, check, length: fields.length, field };
 }
 
-/** A tuple with optional trailing fields, which must match the first of `optionalFields` in order. */
+/** A tuple with optional trailing fields. With `optionalFields` A and B, it may be followed by nothing, A, or A, B. */
 export function extended<Value>(of: TupleShape<Value>, ...optionalFields: readonly Shape<unknown>[]): Shape<Value> {
   return shape([of, ...optionalFields].map(({ name }) => name).join(' + '), (value) => {
     if (of.check(value)) return true;
@@ -91,6 +91,7 @@ export function extended<Value>(of: TupleShape<Value>, ...optionalFields: readon
   });
 }
 
+/** Accepts exactly the value `wanted`. */
 export function only<const Value extends number | string>(wanted: Value): Shape<Value> {
   return shape(String(wanted), (value) => value === wanted);
 }

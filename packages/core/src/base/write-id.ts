@@ -27,7 +27,7 @@ export interface WriteId {
 export interface Ticket {
   /** The cluster clock's time. */
   readonly timeMs: number;
-  /** Changes when the namespace's keys may have lost their record of past writes, as in a restore. */
+  /** An opaque tag that changes when the namespace may have forgotten which writes it applied, as in a restore. */
   readonly epoch: string;
 }
 
@@ -49,7 +49,10 @@ export const RESULT_OF = '/result-of';
  */
 const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
 
-/** The `Accept` header of a read that requests a ticket. A proxy that strips write ids strips this too, so its clients never retry. */
+/**
+ * The `Accept` header of a read that requests a ticket, with `0` in place of an id. A proxy that strips write ids
+ * strips this too, so its clients never retry.
+ */
 export const ACCEPT_TICKET = `${ACCEPT_START}0`;
 
 const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\d{1,9})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;

@@ -13,7 +13,7 @@ export interface ClusterIdentity {
    * has run `meridian upgrade finish`. Disk snapshots from those times also have `null`.
    */
   readonly id: string | null;
-  /** The cluster's name. After a rename in the cluster file, it stays the old name until other stores confirm that. */
+  /** The cluster's name. After a rename in the cluster file, the old name stays until other stores confirm the new. */
   readonly name: string;
   readonly formerNames: readonly string[];
 }
@@ -28,8 +28,8 @@ export interface StoreOrigin extends ClusterIdentity {
 /** Symmetric: the order of the two stores does not matter. */
 export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: string): boolean {
   if (one.isBlank || other.isBlank) return true;
-  const missedRename = (late: StoreOrigin, renamed: StoreOrigin): boolean =>
-    late.name !== nameInFile && renamed.formerNames.includes(late.name);
+  const missedRename = (outdatedStore: StoreOrigin, renamed: StoreOrigin): boolean =>
+    outdatedStore.name !== nameInFile && renamed.formerNames.includes(outdatedStore.name);
   const namesFit = one.name === other.name || missedRename(one, other) || missedRename(other, one);
   // A cluster that was cloned from snapshots has the id of its original, so the names must match too.
   if (one.id !== null && other.id !== null) return one.id === other.id && namesFit;
@@ -39,18 +39,18 @@ export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: 
 }
 
 /** The identity that a store adopts after contact with another store of the same cluster. */
-export function adopted(own: StoreOrigin, other: StoreOrigin, nameInFile: string): ClusterIdentity {
-  if (other.isBlank) return own;
-  if (own.isBlank) return other;
-  const formerNames = [...own.formerNames, ...other.formerNames];
-  const merged = { id: own.id ?? other.id, name: own.name, formerNames };
-  return renamed(merged, other.name === nameInFile ? nameInFile : own.name);
+export function adopted(ownOrigin: StoreOrigin, other: StoreOrigin, nameInFile: string): ClusterIdentity {
+  if (other.isBlank) return ownOrigin;
+  if (ownOrigin.isBlank) return other;
+  const formerNames = [...ownOrigin.formerNames, ...other.formerNames];
+  const merged = { id: ownOrigin.id ?? other.id, name: ownOrigin.name, formerNames };
+  return renamed(merged, other.name === nameInFile ? nameInFile : ownOrigin.name);
 }
 
 /** The identity under the name `to`. Its previous name is added to `formerNames`. */
 export function renamed({ id, name, formerNames }: ClusterIdentity, to: string): ClusterIdentity {
-  const others = new Set([...formerNames, name].filter((former) => former !== to));
-  return { id, name: to, formerNames: [...others].sort().slice(0, FORMER_NAMES_MAX) };
+  const otherNames = new Set([...formerNames, name].filter((former) => former !== to));
+  return { id, name: to, formerNames: [...otherNames].sort().slice(0, FORMER_NAMES_MAX) };
 }
 
 export function clusterText({ id, name }: ClusterIdentity): string {

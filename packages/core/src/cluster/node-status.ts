@@ -61,11 +61,11 @@ export interface NodeFacts {
   readonly hasCorruptFiles: boolean;
   /** Corrupt files held keys that have no other replica. */
   readonly hasLostKeys: boolean;
-  /** A peer has live values that this store has no record of, although its claims (replication watermarks) show them as merged. */
+  /** The store has lost rows: a peer has live values that this store lacks, yet its claims say that it merged them. */
   readonly isIncomplete: boolean;
   /**
-   * Another store is serving, has its data, and will keep passing `isReadyWithData`, so this one may fail that check.
-   * If the stores are all incomplete, the first by name keeps passing.
+   * Another store is serving and has its data, so clients still have a node if this one reports itself as not ready
+   * (see `isReadyWithData`). If all stores have lost rows, the first by name counts as having its data.
    */
   readonly hasReadyPeerStore: boolean;
   /** Acknowledged writes may have been lost along with a majority of their replicas, and no operator has accepted the loss. */
@@ -318,7 +318,8 @@ class NodeStatus {
    * - It does not hold the key, or the key is affected by `majority-lost` or `keys-lost`.
    * - Its disk fails to read the key or to store the vote.
    * - The proposer is fenced, has not sent its hello, follows an incompatible layout, or has a different id for one of the replicas.
-   * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store. Catalog keys are exempt.
+   * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store
+   *   among the replicas. To *retire* a store is to declare it lost for good. Cluster metadata keys are exempt.
    * - The value defines a namespace that the running layout change would leave without replicas.
    * - Another node's request arrives after this node has started shutting down its components, which is the last step of `stopping`.
    * A proposal passes these checks on its way from `node/dispatch/peer-messages.ts` through

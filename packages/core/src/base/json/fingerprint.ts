@@ -17,10 +17,11 @@ const BRACE_CLOSE = 0x7d;
 const END = 0x100;
 const SEED = 0x11c9dc5;
 /**
- * The maximum length of the stack `#open`, which holds two numbers per nesting level. It allows twice the maximum
- * depth of a value, because a request body may wrap the value in further levels. Only invalid input nests deeper.
+ * The maximum length of the stack `#enclosingLevels`, which holds two numbers per nesting level. It allows twice the
+ * maximum depth of a value, because a request body may wrap the value in further levels.
+ * Only invalid input nests deeper.
  */
-const OPEN_MAX = 4 * JSON_DEPTH_MAX;
+const STACK_LENGTH_MAX = 4 * JSON_DEPTH_MAX;
 
 /** The bytes that the escapes `\b`, `\f`, `\n`, `\r` and `\t` represent, keyed by the code of their letter. */
 const ESCAPED: Readonly<Record<number, number>> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9 };
@@ -42,9 +43,9 @@ class JsonHasher {
   #at = 0;
   #isInString = false;
   /** The sum of the hashes of the current object's finished members, which is independent of their order. `undefined` in an array. */
-  #members: number | undefined;
-  /** `hash` and `#members` of each enclosing level. */
-  readonly #open: (number | undefined)[] = [];
+  #memberHashSum: number | undefined;
+  /** `hash` and `#memberHashSum` of each enclosing level. */
+  readonly #enclosingLevels: (number | undefined)[] = [];
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
@@ -69,16 +70,16 @@ class JsonHasher {
   /** Also handles the letters of `true`, `false` and `null`. */
   #punctuation(byte: number): void {
     if (byte === QUOTE) this.#isInString = true;
-    else if ((byte === BRACE_OPEN || byte === BRACKET_OPEN) && this.#open.length < OPEN_MAX) {
-      this.#open.push(this.hash, this.#members);
+    else if ((byte === BRACE_OPEN || byte === BRACKET_OPEN) && this.#enclosingLevels.length < STACK_LENGTH_MAX) {
+      this.#enclosingLevels.push(this.hash, this.#memberHashSum);
       this.hash = SEED;
-      this.#members = byte === BRACE_OPEN ? 0 : undefined;
+      this.#memberHashSum = byte === BRACE_OPEN ? 0 : undefined;
     } else if (byte === BRACE_CLOSE || byte === BRACKET_CLOSE) {
-      const inner = (this.#members ?? 0) + scrambled(this.hash);
-      this.#members = this.#open.pop();
-      this.hash = mixed(scrambled(this.#open.pop() ?? SEED), inner);
-    } else if (byte === COMMA && this.#members !== undefined) {
-      this.#members = (this.#members + scrambled(this.hash)) | 0;
+      const inner = (this.#memberHashSum ?? 0) + scrambled(this.hash);
+      this.#memberHashSum = this.#enclosingLevels.pop();
+      this.hash = mixed(scrambled(this.#enclosingLevels.pop() ?? SEED), inner);
+    } else if (byte === COMMA && this.#memberHashSum !== undefined) {
+      this.#memberHashSum = (this.#memberHashSum + scrambled(this.hash)) | 0;
       this.hash = SEED;
       return;
     }

@@ -32,7 +32,7 @@ class ListScan {
   #outline = '';
   #at = 0;
   /** The start offset of the text that has not yet been moved into `#lists` or `#outline`. */
-  #from = 0;
+  #unparsedFrom = 0;
   #depth = 0;
   #cells = 0;
   #isInString = false;
@@ -62,44 +62,44 @@ class ListScan {
     else if (code === LIST_END || code === OBJECT_END) {
       if (this.#depth-- === IN_LIST) this.#parseUpTo(at, at);
     } else if (code === COMMA) {
-      if (this.#depth === IN_LIST && at - this.#from >= STEP_LENGTH) this.#parseUpTo(at, at + 1);
-      else if (this.#depth === IN_ROW && ++this.#cells > ROW_CELLS_MAX) throw otherShape();
+      if (this.#depth === IN_LIST && at - this.#unparsedFrom >= STEP_LENGTH) this.#parseUpTo(at, at + 1);
+      else if (this.#depth === IN_ROW && ++this.#cells > ROW_CELLS_MAX) throw wrongShapeError();
     }
   }
 
   #open(code: number, at: number): void {
     this.#depth += 1;
     this.#cells = 0;
-    if (this.#depth > IN_ROW || (code === OBJECT) !== (this.#depth === 1)) throw otherShape();
+    if (this.#depth > IN_ROW || (code === OBJECT) !== (this.#depth === 1)) throw wrongShapeError();
     if (this.#depth !== IN_LIST) return;
-    this.#addToOutline(`${this.#text.slice(this.#from, at + 1)}${this.#lists.push([]) - 1}`);
-    this.#from = at + 1;
+    this.#addToOutline(`${this.#text.slice(this.#unparsedFrom, at + 1)}${this.#lists.push([]) - 1}`);
+    this.#unparsedFrom = at + 1;
   }
 
   #parseUpTo(end: number, next: number): void {
     const list = this.#lists.at(-1) as unknown[];
-    const rows = JSON.parse(`[${this.#text.slice(this.#from, end)}]`) as unknown[];
+    const rows = JSON.parse(`[${this.#text.slice(this.#unparsedFrom, end)}]`) as unknown[];
     // A piece without rows is valid only if the whole list is empty. Otherwise the list has a stray comma.
-    if (rows.length === 0 && (list.length > 0 || next > end)) throw otherShape();
+    if (rows.length === 0 && (list.length > 0 || next > end)) throw wrongShapeError();
     for (const row of rows) list.push(row);
     this.rows += rows.length;
-    this.#from = next;
+    this.#unparsedFrom = next;
   }
 
   #addToOutline(text: string): void {
     this.#outline += text;
-    if (this.#outline.length > OUTLINE_LENGTH_MAX) throw otherShape();
+    if (this.#outline.length > OUTLINE_LENGTH_MAX) throw wrongShapeError();
   }
 
   result(): unknown {
-    if (this.#depth !== 0) throw otherShape();
-    this.#addToOutline(this.#text.slice(this.#from));
+    if (this.#depth !== 0) throw wrongShapeError();
+    this.#addToOutline(this.#text.slice(this.#unparsedFrom));
     return JSON.parse(this.#outline, (_name, value: unknown) =>
       Array.isArray(value) ? this.#lists[value[0] as number] : value,
     );
   }
 }
 
-function otherShape(): SyntaxError {
+function wrongShapeError(): SyntaxError {
   return new SyntaxError('the text is not an object of lists');
 }

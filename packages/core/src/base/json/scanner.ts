@@ -225,15 +225,15 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
     const start = bytes[from] === 0x2d ? from + 1 : from;
     let at = bytes[start] === 0x30 ? start + 1 : afterDigits(bytes, start);
     if (at === start) this.#fail('a value was expected', from);
-    if (bytes[at] === 0x2e) at = this.#afterFraction(at + 1);
+    if (bytes[at] === 0x2e) at = this.#afterRequiredDigits(at + 1);
     if (bytes[at] === 0x65 || bytes[at] === 0x45) {
       const sign = bytes[at + 1];
-      at = this.#afterFraction(sign === 0x2b || sign === 0x2d ? at + 2 : at + 1);
+      at = this.#afterRequiredDigits(sign === 0x2b || sign === 0x2d ? at + 2 : at + 1);
     }
     return at;
   }
 
-  #afterFraction(from: number): number {
+  #afterRequiredDigits(from: number): number {
     const at = afterDigits(this.bytes, from);
     if (at === from) this.#fail('a digit was expected', at);
     return at;

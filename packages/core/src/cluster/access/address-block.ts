@@ -13,14 +13,14 @@ export function addressBlock(address: string): string {
   if (!address.includes(':')) return address;
   const [, ipv4] = IPV4_IN_IPV6.exec(address) ?? [];
   if (ipv4 !== undefined) return ipv4;
-  const [before = '', after] = address.split('::', 2);
-  const groups = before === '' ? [] : before.split(':');
-  if (after !== undefined) {
-    const last = after === '' ? [] : after.split(':');
+  const [head = '', tail] = address.split('::', 2);
+  const groups = head === '' ? [] : head.split(':');
+  if (tail !== undefined) {
+    const tailGroups = tail === '' ? [] : tail.split(':');
     // A trailing IPv4 address counts as two groups.
-    const length = last.length + (after.includes('.') ? 1 : 0);
+    const length = tailGroups.length + (tail.includes('.') ? 1 : 0);
     while (groups.length + length < GROUPS) groups.push('0');
-    groups.push(...last);
+    groups.push(...tailGroups);
   }
   const block = groups.slice(0, GROUPS_OF_BLOCK).map((group) => Number.parseInt(group, 16).toString(16));
   return `${block.join(':')}::/64`;

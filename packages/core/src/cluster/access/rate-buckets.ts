@@ -41,20 +41,21 @@ export class RateBuckets {
 
   /**
    * Charges `count` requests to the client's rate limit. If some of them were charged a moment ago, before the total was known, pass their
-   * number as `taken`. A client whose whole burst is available may even exceed `burst`, and then waits longer for its next request.
+   * number as `prepaidCount`. A client whose whole burst is available may even exceed `burst`, and then waits longer
+   * for its next request.
    *
    * @returns 0 if the requests are allowed. Otherwise nothing is charged, and the result is the milliseconds to wait
    */
-  take(client: string, { perSecond, burst }: Rate, count: number, nowMs: number, taken = 0): number {
+  take(client: string, { perSecond, burst }: Rate, count: number, nowMs: number, prepaidCount = 0): number {
     const bucket = this.#buckets.get(client) ?? this.#add(client, nowMs);
     const usedMs = Math.max(0, bucket.fullAtMs - nowMs);
-    const takenMs = Math.min(usedMs, (taken * 1_000) / perSecond);
+    const prepaidMs = Math.min(usedMs, (prepaidCount * 1_000) / perSecond);
     const burstMs = (burst * 1_000) / perSecond;
     const neededMs = (count * 1_000) / perSecond;
     const waitMs = usedMs + Math.min(neededMs, burstMs) - burstMs;
-    if (waitMs - takenMs > ROUNDING_MS) return waitMs;
-    bucket.fullAtMs = nowMs + usedMs - takenMs + neededMs;
-    bucket.unreportedMs += neededMs - takenMs;
+    if (waitMs - prepaidMs > ROUNDING_MS) return waitMs;
+    bucket.fullAtMs = nowMs + usedMs - prepaidMs + neededMs;
+    bucket.unreportedMs += neededMs - prepaidMs;
     this.#unreported.add(bucket);
     return 0;
   }

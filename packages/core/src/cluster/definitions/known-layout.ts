@@ -10,12 +10,15 @@ import { type LayoutDefinition, type RetiredStore, type RunningLayout, retiremen
  * - A store that has returned is treated as retired until both versions mark it as returned.
  */
 export class KnownLayout {
-  /** Kept separately because `latest` may lack it: setting the id does not raise the version, which `learn` needs. */
+  /**
+   * Kept outside `latest`. Setting the id does not raise the layout's version, and `learn` replaces `latest` only
+   * with a higher version, so `latest` may never get the id.
+   */
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
   /** The cached result of `isOtherThan`, which every request needs. */
-  #compared: { readonly latest: LayoutDefinition; readonly file: string; readonly isOther: boolean } | undefined;
+  #lastComparison: { readonly latest: LayoutDefinition; readonly file: string; readonly isOther: boolean } | undefined;
 
   get latest(): LayoutDefinition | undefined {
     return this.#latest;
@@ -41,9 +44,9 @@ export class KnownLayout {
   isOtherThan(file: string): boolean {
     const latest = this.#latest;
     if (!latest || latest.running) return false;
-    if (this.#compared?.latest !== latest || this.#compared.file !== file)
-      this.#compared = { latest, file, isOther: layoutFingerprint(latest) !== file };
-    return this.#compared.isOther;
+    if (this.#lastComparison?.latest !== latest || this.#lastComparison.file !== file)
+      this.#lastComparison = { latest, file, isOther: layoutFingerprint(latest) !== file };
+    return this.#lastComparison.isOther;
   }
 
   /** Whether a layout change is in progress. */

@@ -26,7 +26,7 @@ export const LAYOUT_NAME = '_layout';
 export interface LayoutDefinition {
   /** The version of this definition. It increases with each change, and is never below the version in the cluster file. */
   readonly version: number;
-  /** Always `stable`. The phase of a layout change in progress is in `running.phase`. */
+  /** Always `stable`, even during a layout change. The phase of a layout change in progress is in `running.phase`. */
   readonly phase: 'stable';
   readonly regions: readonly PlacedRegion[];
   /** The stores that were ever retired, with one entry per store name. */
@@ -36,8 +36,8 @@ export interface LayoutDefinition {
    */
   readonly running?: RunningLayout | undefined;
   /**
-   * Records which losses of catalog data an operator has accepted. A `Loss` (a majority of replicas lost their data)
-   * has a `mark`, a version number from when it was detected. It counts as accepted if that is below this value.
+   * If a majority of the catalog's replicas lose their data, an operator must accept that loss. Each loss is stamped
+   * with a version number when it is detected (`Loss.mark`). Losses with a stamp below this value have been accepted.
    */
   readonly lossesAcceptedBelow?: number | undefined;
   /** See `ClusterIdentity.id`. Setting it does not change `version`. */
@@ -93,7 +93,7 @@ export function definitionOf({ version, regions }: Layout, before: LayoutDefinit
   return {
     version: Math.max(version, (before?.version ?? 0) + 1),
     phase: 'stable',
-    regions: placedOf(regions),
+    regions: placementFieldsOf(regions),
     retired: before?.retired ?? [],
     lossesAcceptedBelow: before?.lossesAcceptedBelow,
     clusterId: before?.clusterId,
@@ -112,9 +112,9 @@ export function withRetired(
   retiredAtMs: number,
 ): LayoutDefinition {
   const version = definition.version + 1;
-  const before = definition.retired.find((entry) => entry.store === store);
-  const entry = { store, since: version, ids: [...new Set([...idsOf(before), ...ids])], retiredAtMs };
-  return { ...definition, version, retired: [...definition.retired.filter((other) => other !== before), entry] };
+  const earlierEntry = definition.retired.find((entry) => entry.store === store);
+  const entry = { store, since: version, ids: [...new Set([...idsOf(earlierEntry), ...ids])], retiredAtMs };
+  return { ...definition, version, retired: [...definition.retired.filter((other) => other !== earlierEntry), entry] };
 }
 
 /** Records that a retired store has come back under `id`. Returns `undefined` if that is recorded already, or it was not retired. */
@@ -162,9 +162,9 @@ export function withChange(
 ): LayoutDefinition {
   const { running } = definition;
   const epoch = (running?.epoch ?? 0) + 1;
-  const known = Object.entries(running?.placements?.after ?? {}) as [NamespaceId, Placement][];
-  const present: Placements = Object.fromEntries(known.filter(([id]) => !isRemoved(id)));
-  const placements = { before: present, after: { ...present, ...moved } };
+  const placementEntries = Object.entries(running?.placements?.after ?? {}) as [NamespaceId, Placement][];
+  const currentPlacements: Placements = Object.fromEntries(placementEntries.filter(([id]) => !isRemoved(id)));
+  const placements = { before: currentPlacements, after: { ...currentPlacements, ...moved } };
   const hasPlacements = Object.keys(placements.after).length > 0;
   return {
     ...definition,
@@ -197,11 +197,11 @@ export function placedIn({ placements, phase }: RunningLayout, id: NamespaceId, 
  */
 export function withStableLayout(definition: LayoutDefinition, regions: readonly LayoutRegion[]): LayoutDefinition {
   const { epoch = 1, since = 1, placements } = definition.running ?? {};
-  const kept = placements && { before: placements.after, after: placements.after };
+  const finalPlacements = placements && { before: placements.after, after: placements.after };
   return {
     ...definition,
-    regions: placedOf(regions),
-    running: { epoch, phase: 'stable', before: regions, after: regions, placements: kept, since },
+    regions: placementFieldsOf(regions),
+    running: { epoch, phase: 'stable', before: regions, after: regions, placements: finalPlacements, since },
   };
 }
 
@@ -210,7 +210,7 @@ export function withNextPhase(definition: LayoutDefinition, epoch: number): Layo
   const { running } = definition;
   if (running?.epoch !== epoch || running.phase === 'stable') return undefined;
   const phase = phaseAfter(running.phase);
-  const regions = phase === 'stable' ? placedOf(running.after) : definition.regions;
+  const regions = phase === 'stable' ? placementFieldsOf(running.after) : definition.regions;
   return { ...definition, version: definition.version + 1, regions, running: { ...running, epoch: epoch + 1, phase } };
 }
 
@@ -228,10 +228,19 @@ export function withCancel(definition: LayoutDefinition, reason?: string): Layou
   if (!running || !phase) return undefined;
   const { epoch, before, after, since } = running;
   const placements = running.placements && { before: running.placements.after, after: running.placements.before };
-  const back = { epoch: epoch + 1, phase, before: after, after: before, placements, since, isCancelled: true, reason };
-  return { ...definition, version: definition.version + 1, running: back };
+  const rollback = {
+    epoch: epoch + 1,
+    phase,
+    before: after,
+    after: before,
+    placements,
+    since,
+    isCancelled: true,
+    reason,
+  };
+  return { ...definition, version: definition.version + 1, running: rollback };
 }
 
-function placedOf(regions: readonly PlacedRegion[]): readonly PlacedRegion[] {
+function placementFieldsOf(regions: readonly PlacedRegion[]): readonly PlacedRegion[] {
   return regions.map(({ name, stores, formerStores = [] }) => ({ name, stores, formerStores }));
 }

@@ -4,8 +4,10 @@ import { quorumOf, type Replica } from '../placement/by-distance.ts';
 /**
  * Records that acknowledged writes may be gone, because a majority of their replicas lost their data at the same time.
  * The affected strong keys are unavailable until an operator *accepts* the loss, and so agrees to continue without
- * those writes. Accepting raises each namespace's `versionBase`, the lower bound on new versions of its keys, above
- * `mark`. So any node that knows of the acceptance also issues versions above the lost ones.
+ * those writes.
+ * The lost writes had version numbers, which must not be issued again. So accepting raises each namespace's
+ * `versionBase`, the lower bound on new versions of its keys. A base above `mark` also shows that the loss is accepted,
+ * so no node can know of the acceptance and still use the old base.
  */
 export interface Loss {
   /** The stores that lost their data. */
@@ -14,7 +16,7 @@ export interface Loss {
   readonly namespaces: readonly NamespaceId[];
   /** An upper bound on the `versionBase` of these namespaces when the loss was detected. */
   readonly mark: number;
-  /** Identifies the placement at that time. Under a different placement, it is unknown which keys the stores held. */
+  /** Identifies how keys were assigned to stores then. If that has changed, it is unknown which keys they held. */
   readonly placedBy: number;
   /**
    * The ids of the lost disks, which are fenced (barred from the cluster) once the loss is accepted. If such a disk
@@ -35,10 +37,11 @@ export function rollbackMarks(losses: readonly Loss[]): readonly number[] {
 
 /** Adds the losses that are not already covered, and drops the known losses that they cover. Returns `known` itself if nothing is added. */
 export function withLosses(known: readonly Loss[], reported: readonly Loss[]): readonly Loss[] {
-  let all = known;
+  let merged = known;
   for (const loss of reported)
-    if (!all.some((other) => covers(other, loss))) all = [...all.filter((other) => !covers(loss, other)), loss];
-  return all;
+    if (!merged.some((other) => covers(other, loss)))
+      merged = [...merged.filter((other) => !covers(loss, other)), loss];
+  return merged;
 }
 
 /** Whether `one` makes `other` redundant: it is as recent, and includes all of its stores, namespaces and disks. */

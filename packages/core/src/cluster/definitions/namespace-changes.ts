@@ -40,7 +40,7 @@ const VERSIONS_PER_MS = 1_000;
 const BASE_STEP = 1_000_000_000;
 /** All settings, in the order in which a change adds them to a definition. The stored JSON keeps that order. */
 const SETTINGS_IN_ORDER = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
-/** The settings that a change to an existing namespace simply overwrites. */
+/** The settings that can simply be overwritten. `changes` is set for those that are fixed, or need data to move. */
 const REPLACEABLE = SETTINGS_IN_ORDER.filter(({ changes }) => changes === undefined);
 
 /** A backup's metadata about the namespace that it contains. */
@@ -68,8 +68,8 @@ function nextVersionBase(others: readonly Pick<BackedUpNamespace, 'versionBase'>
 }
 
 /**
- * The definition after an operator has accepted a data loss (`Loss`). `mark` bounds the version base at the time of
- * the loss, and the new base is above it. Dropped namespaces get the new base too, because they can be restored.
+ * The definition after an operator has accepted a data loss. When the loss was detected, the version base was at most
+ * `mark`. The new base is higher. Dropped namespaces get the new base too, because they can be restored.
  */
 export function withVersionsAbove(definition: Definition, mark: number, nowMs: number): Definition {
   const { kept = [] } = definition;
@@ -78,13 +78,13 @@ export function withVersionsAbove(definition: Definition, mark: number, nowMs: n
 }
 
 /**
- * The definition after a settings change, or the definition of a new namespace if `former` is missing or
+ * The definition after a settings change, or the definition of a new namespace if `oldDefinition` is missing or
  * dropped. An existing namespace keeps the settings that cannot simply be replaced.
  * @throws INVALID_NAMESPACE for a setting that the namespace's mode does not support
  */
-export function withSettings(former: Definition | undefined, change: NamespaceChange): Definition {
-  const isNew = !former || former.isDropped;
-  const isStrong = (isNew ? change.mode : former.mode) === 'strong';
+export function withSettings(oldDefinition: Definition | undefined, change: NamespaceChange): Definition {
+  const isNew = !oldDefinition || oldDefinition.isDropped;
+  const isStrong = (isNew ? change.mode : oldDefinition.mode) === 'strong';
   if (isStrong && change.conflict === 'lww')
     throw new MeridianError(
       'INVALID_NAMESPACE',
@@ -96,8 +96,8 @@ export function withSettings(former: Definition | undefined, change: NamespaceCh
       '"localReads" is for namespaces of mode strong. Eventual namespaces are always read locally.',
       { field: 'localReads' },
     );
-  const before = former?.isDropped ? recreated(former) : (former ?? DEFAULT_DEFINITION);
-  return { ...before, ...storedValues(change, isNew ? SETTINGS_IN_ORDER : REPLACEABLE) };
+  const baseDefinition = oldDefinition?.isDropped ? recreated(oldDefinition) : (oldDefinition ?? DEFAULT_DEFINITION);
+  return { ...baseDefinition, ...storedValues(change, isNew ? SETTINGS_IN_ORDER : REPLACEABLE) };
 }
 
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed immediately. */
@@ -121,21 +121,22 @@ export function withRestoreTarget(
   nowMs: number,
   keepMs: number,
 ): Definition {
-  const former = definition ?? { ...DEFAULT_DEFINITION, generation: 0, isDropped: true };
-  const { localReads, ...settings } = { ...settingsOf(former), ...storedValues(change) };
+  const oldDefinition = definition ?? { ...DEFAULT_DEFINITION, generation: 0, isDropped: true };
+  const { localReads, ...settings } = { ...settingsOf(oldDefinition), ...storedValues(change) };
   const isStrong = settings.mode === 'strong';
-  const generation = Math.max(lastGenerationOf(former), inBackup.generation) + 1;
+  const generation = Math.max(lastGenerationOf(oldDefinition), inBackup.generation) + 1;
   const restoreTarget: KeptDrop = {
     generation,
     ...settings,
     droppedAtMs: nowMs,
     keptUntilMs: nowMs + keepMs,
+    // Distinguishes the target of a running restore from a dropped namespace.
     isFilling: true,
     localReads: isStrong ? localReads : undefined,
-    versionBase: nextVersionBase([inBackup, former, ...(former.kept ?? [])], nowMs),
+    versionBase: nextVersionBase([inBackup, oldDefinition, ...(oldDefinition.kept ?? [])], nowMs),
     formerIds: isStrong ? inBackup.ids : undefined,
   };
-  return { ...former, kept: [...(former.kept ?? []), restoreTarget], lastGeneration: generation };
+  return { ...oldDefinition, kept: [...(oldDefinition.kept ?? []), restoreTarget], lastGeneration: generation };
 }
 
 /** The definition after a dropped namespace becomes live again. `drop` must be an element of `definition.kept`. */
@@ -151,8 +152,8 @@ export function restored(definition: Definition, drop: KeptDrop, nowMs: number):
 }
 
 /** The definition of a new namespace with the name of a dropped one. */
-export function recreated(former: Definition): Definition {
-  return { ...DEFAULT_DEFINITION, generation: lastGenerationOf(former) + 1, kept: former.kept ?? [] };
+export function recreated(oldDefinition: Definition): Definition {
+  return { ...DEFAULT_DEFINITION, generation: lastGenerationOf(oldDefinition) + 1, kept: oldDefinition.kept ?? [] };
 }
 
 /** Removes the dropped namespaces whose retention has ended from a definition. Returns `undefined` if there are none. */

@@ -10,15 +10,18 @@ import { DEFAULT_SETTINGS, settingsOf } from '../placement/namespace-settings.ts
  */
 export const CATALOG_NAMESPACE = '_catalog.1' as NamespaceId;
 
-/** The settings of a namespace, and what it has inherited from earlier namespaces of the same name. */
-type Defined = Omit<Namespace, 'id' | 'name'>;
+/**
+ * The settings of a namespace, the lower bound on new versions of its strong keys (`versionBase`), and the ids of the
+ * namespaces that it was restored from (`formerIds`).
+ */
+type NamespaceFields = Omit<Namespace, 'id' | 'name'>;
 
 /**
  * The catalog's entry for one namespace name. Each namespace that is created under the name gets a higher `generation`
  * number, and the entry remains after a drop so that no number is reused. Nodes of earlier releases do not know the
  * fields `kept` and `lastGeneration`, and remove a dropped namespace immediately.
  */
-export interface Definition extends Defined {
+export interface Definition extends NamespaceFields {
   readonly generation: number;
   readonly isDropped: boolean;
   /**
@@ -34,7 +37,7 @@ export interface Definition extends Defined {
 }
 
 /** An element of `Definition.kept`: a hidden namespace, whose data the stores keep until `keptUntilMs`. */
-export interface KeptDrop extends Defined {
+export interface KeptDrop extends NamespaceFields {
   readonly generation: number;
   /** When the namespace was dropped. Like `keptUntilMs`, it is by the cluster's clock. */
   readonly droppedAtMs: number;
@@ -73,7 +76,7 @@ export function namespaceOf(name: string, definition: Definition | KeptDrop): Na
 }
 
 /** Extracts the namespace's own fields, omitting the bookkeeping fields of the catalog entry. */
-export function definedIn(entry: Defined): Defined {
+export function definedIn(entry: NamespaceFields): NamespaceFields {
   return { ...settingsOf(entry), versionBase: entry.versionBase, formerIds: entry.formerIds };
 }
 

@@ -25,17 +25,17 @@ export function* drawAffinities(stores: readonly LayoutStore[], hash: Hash64): C
   const waits = new Float64Array(PARTITIONS);
   for (let at = 0, wait = 0; at < PARTITIONS; at++) waits[at] = wait += 1 / (PARTITIONS - at);
   const shares = capacityShares(stores);
-  const drawn: Float64Array[] = [];
+  const affinitiesByStore: Float64Array[] = [];
   for (const [at, { name }] of stores.entries()) {
     const order = drawOrder(hash(`ring\0${name}`));
     const affinities = new Float64Array(PARTITIONS);
     for (let partition = 0; partition < PARTITIONS; partition++) {
       affinities[partition] = Math.round(AFFINITY_UNIT * Math.sqrt(shares[at]! / waits[order[partition]!]!));
     }
-    drawn.push(affinities);
+    affinitiesByStore.push(affinities);
     yield;
   }
-  return drawn;
+  return affinitiesByStore;
 }
 
 const IN_ORDER = Uint16Array.from({ length: PARTITIONS }, (_none, at) => at);
@@ -49,12 +49,12 @@ function drawOrder(seed: bigint): Uint16Array {
   let b = Number(seed >> 32n) | 0;
   let c = 0;
   for (let counter = 1, last = PARTITIONS - 1 + WARM_UP; last > 0; counter++, last--) {
-    const drawn = (a + b + counter) | 0;
+    const random = (a + b + counter) | 0;
     a = b ^ (b >>> 9);
     b = (c + (c << 3)) | 0;
-    c = (((c << 21) | (c >>> 11)) + drawn) | 0;
+    c = (((c << 21) | (c >>> 11)) + random) | 0;
     if (last >= PARTITIONS) continue;
-    const other = Math.floor(((drawn >>> 0) * (last + 1)) / 2 ** 32);
+    const other = Math.floor(((random >>> 0) * (last + 1)) / 2 ** 32);
     const swapped = order[last]!;
     order[last] = order[other]!;
     order[other] = swapped;

@@ -1,6 +1,7 @@
 import type { Namespace } from './namespace.ts';
 import { ALL_PARTITIONS, type Partition } from './partition.ts';
 
+/** `movingFrom` is the previous placement, while a namespace's keys are being moved to a new one. */
 type Kind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
 
 /**

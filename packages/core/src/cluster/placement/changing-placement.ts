@@ -10,12 +10,13 @@ import { haveSameStores, majorityOf, majorityOfBoth, type Quorum } from './quoru
 /**
  * Finds the replicas of partitions while the cluster moves from one layout to another, or a namespace to another placement. The
  * phase of the change decides whether the old replicas, the new ones or both get writes and form quorums (`PHASE_RULES`). An
- * instance describes one phase.
+ * instance describes one phase. A *side* selects the old layout (`before`), the new one (`after`) or `both`.
+ * The parameter `placed` is a namespace's placement, with its previous placement (`movingFrom`) if that is changing.
  */
 export class ChangingPlacement {
   readonly phase: LayoutPhase;
-  readonly #before: PlacementTable;
-  readonly #after: PlacementTable;
+  readonly #oldTable: PlacementTable;
+  readonly #newTable: PlacementTable;
   /** Caches the union of an old and a new list of replicas, so that the same two lists always give the same array object. */
   readonly #unions = new WeakMap<readonly Replica[], WeakMap<readonly Replica[], readonly Replica[]>>();
   readonly #quorums = new WeakMap<readonly Replica[], Quorum>();
@@ -32,19 +33,19 @@ export class ChangingPlacement {
     this.phase = phase;
     this.#originalSide = isCancelled ? 'after' : 'before';
     this.#requestedSide = isCancelled ? 'before' : 'after';
-    this.#before = before;
-    this.#after = after;
+    this.#oldTable = before;
+    this.#newTable = after;
     this.#everyStore = { before: storesOf(before), after: storesOf(after) };
   }
 
   /** The replicas that serve the partition in this phase, and form its quorums. Pass `side` to get those of one particular layout. */
   replicas(placed: Placed, partition: Partition, side = PHASE_RULES[this.phase].deciding): readonly Replica[] {
-    return this.#find(side, placed, partition);
+    return this.#replicasOn(side, placed, partition);
   }
 
   /** The replicas that get every write of the partition in this phase, whether or not they serve it. */
   holders(placed: Placed, partition: Partition): readonly Replica[] {
-    return this.#find(PHASE_RULES[this.phase].stored, placed, partition);
+    return this.#replicasOn(PHASE_RULES[this.phase].stored, placed, partition);
   }
 
   hosts(store: StoreName, placed: Placed, partition: Partition): boolean {
@@ -67,12 +68,12 @@ export class ChangingPlacement {
     const { deciding } = PHASE_RULES[this.phase];
     const side =
       deciding === 'both' ? (this.#hosts('before', store, placed, partition) ? 'before' : 'after') : deciding;
-    return this.#find(side, placed, partition);
+    return this.#replicasOn(side, placed, partition);
   }
 
   /** The old layout and the new one, in that order. */
   get layouts(): readonly Layout[] {
-    return [this.#before.layout, this.#after.layout];
+    return [this.#oldTable.layout, this.#newTable.layout];
   }
 
   /** The stores of the original layout. Together they held all data when the layout change started. */
@@ -95,7 +96,7 @@ export class ChangingPlacement {
 
   /** Whether the two layouts have different replicas for this partition. */
   isMoved(placed: Placed, partition: Partition): boolean {
-    return !haveSameStores(this.#find('before', placed, partition), this.#find('after', placed, partition));
+    return !haveSameStores(this.#replicasOn('before', placed, partition), this.#replicasOn('after', placed, partition));
   }
 
   /** Whether the two layouts have different stores, so that the catalog, which every store holds, changes its replicas. */
@@ -112,13 +113,13 @@ export class ChangingPlacement {
   }
 
   #hosts(side: Side, store: StoreName, placed: Placed, partition: Partition): boolean {
-    return has(this.#find(side, placed, partition), store);
+    return has(this.#replicasOn(side, placed, partition), store);
   }
 
-  #find(side: Side, { placement, movingFrom = placement }: Placed, partition: Partition): readonly Replica[] {
-    if (side === 'after') return this.#after.replicas(placement, partition);
-    const before = this.#before.replicas(movingFrom, partition);
-    return side === 'before' ? before : this.#unionOf(before, this.#after.replicas(placement, partition));
+  #replicasOn(side: Side, { placement, movingFrom = placement }: Placed, partition: Partition): readonly Replica[] {
+    if (side === 'after') return this.#newTable.replicas(placement, partition);
+    const before = this.#oldTable.replicas(movingFrom, partition);
+    return side === 'before' ? before : this.#unionOf(before, this.#newTable.replicas(placement, partition));
   }
 
   #select(side: Side, before: readonly Replica[], after: readonly Replica[]): readonly Replica[] {

@@ -12,8 +12,9 @@ const NO_TOKEN = -1;
 /**
  * The shortest-path search that balances a hash ring (token-allocation.ts). It finds the cheapest path from a *source*, a
  * store with too many tokens, to a store with too few. The path may lead through other stores, each of which receives one
- * token and gives up another. The cost of a move is the old owner's affinity (rendezvous hash score) to the token, minus the
- * new owner's. The caller applies the moves of a path, and then requests the next path.
+ * token and gives up another: if A has too many and C too few, A may give one to B, and B a different one to C.
+ * The cost of a move is the old owner's affinity (rendezvous hash score) to the token, minus the new owner's.
+ * The caller applies the moves of a path, and then requests the next path.
  * A single move can have a negative cost, but no cycle of moves does. So applying the moves never shortens any store's path, and
  * only stores whose path was broken need a new search. Searching all paths again each time would take seconds for 1,000 stores.
  */
@@ -24,9 +25,9 @@ export class CheapestMoves {
   /** For each store, the cost of the cheapest path that brings it a token from a source. */
   readonly #distance: Float64Array;
   /** For each store, the token that it receives on its cheapest path. `NO_TOKEN` for a source. */
-  readonly #arriving: Int32Array;
-  /** For each store, the previous store on its cheapest path: the owner of the token in `#arriving`. */
-  readonly #from: Uint16Array;
+  readonly #arrivingToken: Int32Array;
+  /** For each store, the previous store on its cheapest path: the owner of the token in `#arrivingToken`. */
+  readonly #previousStore: Uint16Array;
   /**
    * For each token, the cost of taking it from its owner. That is the affinity (hash score) that the owner loses, plus the cost of the
    * cheapest path that brings the owner a replacement.
@@ -39,8 +40,8 @@ export class CheapestMoves {
     this.#owner = owner;
     this.#isSource = isSource;
     this.#distance = new Float64Array(affinity.length).fill(Infinity);
-    this.#arriving = new Int32Array(affinity.length).fill(NO_TOKEN);
-    this.#from = new Uint16Array(affinity.length);
+    this.#arrivingToken = new Int32Array(affinity.length).fill(NO_TOKEN);
+    this.#previousStore = new Uint16Array(affinity.length);
   }
 
   /**
@@ -57,12 +58,12 @@ export class CheapestMoves {
   }
 
   #updateDistances(): void {
-    const stale = this.#resetStale();
-    this.#updateReleaseCosts(stale);
-    let improved = stale.filter((store) => this.#relax(store, ALL_TOKENS));
-    while (improved.length > 0) {
-      const tokens = this.#updateReleaseCosts(improved);
-      improved = stale.filter((store) => this.#relax(store, tokens));
+    const staleStores = this.#resetStale();
+    this.#updateReleaseCosts(staleStores);
+    let improvedStores = staleStores.filter((store) => this.#relax(store, ALL_TOKENS));
+    while (improvedStores.length > 0) {
+      const tokens = this.#updateReleaseCosts(improvedStores);
+      improvedStores = staleStores.filter((store) => this.#relax(store, tokens));
     }
   }
 
@@ -95,35 +96,36 @@ export class CheapestMoves {
     }
     if (arriving === NO_TOKEN) return false;
     this.#distance[store] = distance;
-    this.#arriving[store] = arriving;
-    this.#from[store] = this.#owner[arriving]!;
+    this.#arrivingToken[store] = arriving;
+    this.#previousStore[store] = this.#owner[arriving]!;
     return true;
   }
 
   /** Resets the distance of every store whose cheapest path was broken by the last moves, and returns those stores. */
   #resetStale(): readonly number[] {
-    const isKnown = new Int8Array(this.#distance.length);
-    const stale: number[] = [];
-    for (let store = 0; store < isKnown.length; store++) if (!this.#isPathIntact(store, isKnown)) stale.push(store);
-    for (const store of stale) {
+    const intactCache = new Int8Array(this.#distance.length);
+    const staleStores: number[] = [];
+    for (let store = 0; store < intactCache.length; store++)
+      if (!this.#isPathIntact(store, intactCache)) staleStores.push(store);
+    for (const store of staleStores) {
       this.#distance[store] = this.#isSource(store) ? 0 : Infinity;
-      this.#arriving[store] = NO_TOKEN;
+      this.#arrivingToken[store] = NO_TOKEN;
     }
-    return stale;
+    return staleStores;
   }
 
-  /** Whether the recorded path to a store is intact, and so still costs the same. `isKnown` caches the results: 1 for yes, -1 for no. */
-  #isPathIntact(store: number, isKnown: Int8Array): boolean {
-    if (isKnown[store] === 0) {
-      const token = this.#arriving[store]!;
-      const from = this.#from[store]!;
+  /** Whether the recorded path to a store is intact, and so costs the same. The cache has 1 for yes, -1 for no. */
+  #isPathIntact(store: number, intactCache: Int8Array): boolean {
+    if (intactCache[store] === 0) {
+      const token = this.#arrivingToken[store]!;
+      const from = this.#previousStore[store]!;
       const isIntact =
         token === NO_TOKEN
           ? this.#isPathStart(store)
-          : this.#owner[token] === from && this.#isPathIntact(from, isKnown);
-      isKnown[store] = isIntact ? 1 : -1;
+          : this.#owner[token] === from && this.#isPathIntact(from, intactCache);
+      intactCache[store] = isIntact ? 1 : -1;
     }
-    return isKnown[store] === 1;
+    return intactCache[store] === 1;
   }
 
   #isPathStart(store: number): boolean {

@@ -15,8 +15,10 @@ type Region = HostedStores & { readonly name: string };
  */
 export function defaultPlacement(regions: readonly Region[], oneCopyPer: 'machine' | 'store'): Placement {
   const stores = regions.reduce((sum, region) => sum + region.stores.length, 0);
-  const roomIn = (region: Region): number => (oneCopyPer === 'machine' ? countMachines(region) : region.stores.length);
-  if (regions.length >= COPIES || stores < COPIES || regions.every((region) => roomIn(region) === 1)) return 'all';
-  const each = Math.ceil(COPIES / regions.length);
-  return Object.fromEntries(regions.map((region) => [region.name, Math.min(each, roomIn(region))]));
+  const replicasMaxIn = (region: Region): number =>
+    oneCopyPer === 'machine' ? countMachines(region) : region.stores.length;
+  if (regions.length >= COPIES || stores < COPIES || regions.every((region) => replicasMaxIn(region) === 1))
+    return 'all';
+  const replicasPerRegion = Math.ceil(COPIES / regions.length);
+  return Object.fromEntries(regions.map((region) => [region.name, Math.min(replicasPerRegion, replicasMaxIn(region))]));
 }

@@ -1,6 +1,12 @@
 /**
  * The phases of an online layout change. A phase starts only when every store has saved the previous phase to disk and has
  * finished its work for it. So nodes are at most one phase apart, and only adjacent phases must be compatible.
+ * - `announced`: the new replicas start to get writes too.
+ * - `copying`: they copy the existing data.
+ * - `both`: a quorum needs a majority of the old replicas and a majority of the new ones (a joint quorum).
+ * - `rewriting`: strong keys that move are written again, so that a majority of their new replicas has them.
+ * - `switched`: the new replicas form quorums alone.
+ * - `cleaning`: the old replicas delete the data that has moved.
  */
 export type LayoutPhase = 'stable' | 'announced' | 'copying' | 'both' | 'rewriting' | 'switched' | 'cleaning';
 

@@ -53,8 +53,8 @@ export interface PlacedRegion {
  * recorded as leaving and joining in the same version, and does not count as an interruption.
  */
 export function memberSince({ name, joined = 1 }: LayoutStore, formerStores: readonly FormerStore[] = []): number {
-  const before = formerStores.find((former) => former.name === name && former.left === joined);
-  return before ? memberSince(before, formerStores) : joined;
+  const previousEntry = formerStores.find((former) => former.name === name && former.left === joined);
+  return previousEntry ? memberSince(previousEntry, formerStores) : joined;
 }
 
 export interface LayoutRegion extends PlacedRegion {
@@ -110,12 +110,12 @@ export function checkPlacement(placement: unknown, layout: Layout): PlacementChe
       problem: 'The placement must be "all", or an object with the number of replicas in each region: {"us-east":1}.',
     };
   }
-  const known = new Set<string>(layout.regions.map((region) => region.name));
+  const regionNames = new Set<string>(layout.regions.map((region) => region.name));
   const counts: [string, number][] = [];
   for (const [region, count] of Object.entries(placement) as [string, unknown][]) {
-    if (!known.has(region)) {
+    if (!regionNames.has(region)) {
       return {
-        problem: `The placement names ${JSON.stringify(region.slice(0, 64))}, which is not a region of this cluster. The regions are ${[...known].join(', ')}.`,
+        problem: `The placement names ${JSON.stringify(region.slice(0, 64))}, which is not a region of this cluster. The regions are ${[...regionNames].join(', ')}.`,
       };
     }
     if (typeof count !== 'number' || !Number.isInteger(count) || count < 0 || count > REPLICAS_PER_REGION_MAX) {

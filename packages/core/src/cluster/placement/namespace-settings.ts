@@ -43,22 +43,23 @@ export function settingsStartingWith(...names: readonly NamespaceSettingName[]):
 
 const STORED_ORDER = settingsStartingWith('mode', 'conflict', 'partitionBy');
 
-function eachOf(settings: readonly NamedSetting[], value: (setting: NamedSetting) => unknown): object {
+function valuesByName(settings: readonly NamedSetting[], value: (setting: NamedSetting) => unknown): object {
   return Object.fromEntries(settings.map((setting) => [setting.name, value(setting)]));
 }
 
 /** The settings of a definition in which none was set explicitly. */
-export const DEFAULT_SETTINGS = eachOf(
+export const DEFAULT_SETTINGS = valuesByName(
+  // Only settings with this presence are stored even if they were never set.
   ALL_SETTINGS.filter(({ presence }) => presence === 'always'),
   ({ byDefault }) => byDefault,
 ) as StoredSettings;
 
 /** The value of each setting if an API response omits it. */
-export const API_DEFAULTS = toApi(eachOf(ALL_SETTINGS, ({ byDefault }) => byDefault)) as Required<ApiSettings>;
+export const API_DEFAULTS = toApi(valuesByName(ALL_SETTINGS, ({ byDefault }) => byDefault)) as Required<ApiSettings>;
 
 /** Extracts the settings from an object that has other fields too. */
 export function settingsOf(from: StoredSettings): StoredSettings {
-  return eachOf(STORED_ORDER, ({ name }) => from[name]) as StoredSettings;
+  return valuesByName(STORED_ORDER, ({ name }) => from[name]) as StoredSettings;
 }
 
 /** The change that creates a namespace with the same settings as `model`. */
@@ -70,7 +71,7 @@ export function changeLike(model: StoredSettings): NamespaceChange {
 /** The stored form of each of `settings` that the change specifies. A setting that the change unsets is present as `undefined`. */
 export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
   const specified = settings.filter(({ name }) => change[name] !== undefined);
-  return eachOf(specified, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
+  return valuesByName(specified, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
 }
 
 /**
@@ -99,9 +100,9 @@ export function toApi(change: NamespaceChange): ApiSettings {
   );
 }
 
-export function fromApi(sent: { readonly [Name in ApiName]?: Partial<ApiSettings[Name]> }): NamespaceChange {
-  return eachOf(ALL_SETTINGS, ({ apiName, apiField }) => {
-    const value: unknown = sent[apiName as ApiName];
+export function fromApi(apiSettings: { readonly [Name in ApiName]?: Partial<ApiSettings[Name]> }): NamespaceChange {
+  return valuesByName(ALL_SETTINGS, ({ apiName, apiField }) => {
+    const value: unknown = apiSettings[apiName as ApiName];
     return apiField ? (value as Record<string, unknown> | undefined)?.[apiField] : value;
   });
 }
@@ -113,7 +114,8 @@ type ShownSettings = ApiSettings & Required<Pick<ApiSettings, AlwaysShown>>;
 
 /** The settings of a namespace as the API shows them. */
 export function shownSettings(settings: StoredSettings): ShownSettings {
+  // The presence `in-answers` means that API responses show the setting's default if it was never set.
   const shown = ({ name, presence, byDefault }: NamedSetting): unknown =>
     presence === 'in-answers' ? (settings[name] ?? byDefault) : settings[name];
-  return toApi(eachOf(ALL_SETTINGS, shown)) as ShownSettings;
+  return toApi(valuesByName(ALL_SETTINGS, shown)) as ShownSettings;
 }

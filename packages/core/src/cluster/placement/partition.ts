@@ -29,6 +29,7 @@ export function partitionOf(hash: Hash64, key: RecordKey, partitionBy: Partition
 
 /** Whether all keys of a namespace from `from` up to, but not including, `to` have the same partition as `from`. */
 export function isInOnePartition(from: RecordKey, to: RecordKey, partitionBy: PartitionBy | undefined): boolean {
+  // The prefix that alone determines the partition, such as `cart:{7}` if keys are partitioned by hash tag.
   const prefix = decidingPrefixOf(plainKeyOf(from), partitionBy);
   if (prefix === undefined) return false;
   const end = endOfPrefix(prefix);

@@ -41,14 +41,14 @@ export interface PlacementCost {
 
 /** Whether the replicas span so many regions that fewer could be faster. */
 export function isWide(placement: Placement, regions: readonly Region[]): boolean {
-  return copiesOf(placement, regions).size > QUICK_REGIONS;
+  return replicaCountsOf(placement, regions).size > QUICK_REGIONS;
 }
 
 /** The latency of a strong namespace without local reads, from each region of the cluster. */
 export function costOf(placement: Placement, regions: readonly Region[], rttMs: RoundTrips): PlacementCost {
-  const copies = copiesOf(placement, regions);
-  const costs = regions.map(({ name }) => costFrom(name, copies, rttMs));
-  return { placement, lossesSurvived: lossesSurvivedBy([...copies.values()]), costs };
+  const replicaCounts = replicaCountsOf(placement, regions);
+  const costs = regions.map(({ name }) => costFrom(name, replicaCounts, rttMs));
+  return { placement, lossesSurvived: lossesSurvivedBy([...replicaCounts.values()]), costs };
 }
 
 /**
@@ -63,8 +63,8 @@ export function quickestOfThree(
   regions: readonly Region[],
   rttMs: RoundTrips,
 ): PlacementCost | undefined {
-  const present = rankOf(costOf(placement, regions, rttMs));
-  const ranked = choices([...copiesOf(placement, regions).keys()], QUICK_REGIONS)
+  const currentRank = rankOf(costOf(placement, regions, rttMs));
+  const ranked = choices([...replicaCountsOf(placement, regions).keys()], QUICK_REGIONS)
     .filter((names) => choices(names, 2).every(([one = '', other = '']) => rttMs(one, other) !== undefined))
     .map((names) => costOf(Object.fromEntries(names.map((name) => [name, 1])), regions, rttMs))
     .map((cost) => ({ cost, ...rankOf(cost) }))
@@ -75,43 +75,54 @@ export function quickestOfThree(
   const [best = first] = ranked
     .filter(({ unknown, totalMs }) => unknown === first.unknown && totalMs - first.totalMs < gainMsMin)
     .sort((one, other) => one.worstMs - other.worstMs);
-  return present.unknown > 0 || present.totalMs - best.totalMs >= gainMsMin ? best.cost : undefined;
+  return currentRank.unknown > 0 || currentRank.totalMs - best.totalMs >= gainMsMin ? best.cost : undefined;
 }
 
 /** The number of regions whose first-write latency is unknown, and the sum and maximum of the known latencies. */
 function rankOf({ costs }: PlacementCost): Readonly<Record<'unknown' | 'totalMs' | 'worstMs', number>> {
-  const known = costs.flatMap(({ wait }) => wait?.firstWriteMs ?? []);
-  return { unknown: costs.length - known.length, totalMs: sum(known), worstMs: Math.max(0, ...known) };
+  const knownLatenciesMs = costs.flatMap(({ wait }) => wait?.firstWriteMs ?? []);
+  return {
+    unknown: costs.length - knownLatenciesMs.length,
+    totalMs: sum(knownLatenciesMs),
+    worstMs: Math.max(0, ...knownLatenciesMs),
+  };
 }
 
 /** The number of replicas per region. A region without a replica is omitted. */
-type Copies = ReadonlyMap<string, number>;
+type ReplicaCounts = ReadonlyMap<string, number>;
 
-function copiesOf(placement: Placement, regions: readonly Region[]): Copies {
-  const wanted = new Map(placement === 'all' ? regions.map(({ name }) => [name, 1]) : Object.entries(placement));
-  const copies = regions.map(({ name, stores }) => [name, Math.min(wanted.get(name) ?? 0, stores.length)] as const);
-  return new Map(copies.filter(([, count]) => count > 0));
+function replicaCountsOf(placement: Placement, regions: readonly Region[]): ReplicaCounts {
+  const wantedCounts = new Map(placement === 'all' ? regions.map(({ name }) => [name, 1]) : Object.entries(placement));
+  const replicaCounts = regions.map(
+    ({ name, stores }) => [name, Math.min(wantedCounts.get(name) ?? 0, stores.length)] as const,
+  );
+  return new Map(replicaCounts.filter(([, count]) => count > 0));
 }
 
 /** A region without a replica forwards its requests to the nearest region that has one. */
-function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost {
+function costFrom(region: string, replicaCounts: ReplicaCounts, rttMs: RoundTrips): RegionCost {
   const hopMs = (to: string): number | undefined => (to === region ? 0 : rttMs(region, to));
-  const through = (proposer: string, unknownMs: number): Wait => {
-    const { readMs, firstWriteMs } = latencyAt(proposer, copies, (other) => rttMs(proposer, other) ?? unknownMs);
+  const latencyThrough = (proposer: string, unknownMs: number): Wait => {
+    const { readMs, firstWriteMs } = latencyAt(proposer, replicaCounts, (other) => rttMs(proposer, other) ?? unknownMs);
     const ms = hopMs(proposer) ?? unknownMs;
     return { readMs: Math.round(ms + readMs), firstWriteMs: Math.round(ms + firstWriteMs) };
   };
   // Unmeasured round trips leave open which region is nearest, and how long it takes. So the latency is computed for
   // each candidate, with the unknown times as 0 and as infinite. It is known if all these results agree.
-  const holders = copies.has(region) ? [region] : [...copies.keys()];
+  const holders = replicaCounts.has(region) ? [region] : [...replicaCounts.keys()];
   const nearestMs = Math.min(...holders.map((holder) => hopMs(holder) ?? Infinity));
-  const possible = holders.filter((holder) => (hopMs(holder) ?? nearestMs) === nearestMs);
-  const [least, most] = [possible.map((one) => through(one, 0)), possible.map((one) => through(one, Infinity))];
+  const possibleProposers = holders.filter((holder) => (hopMs(holder) ?? nearestMs) === nearestMs);
+  const [lowerBounds, upperBounds] = [
+    possibleProposers.map((one) => latencyThrough(one, 0)),
+    possibleProposers.map((one) => latencyThrough(one, Infinity)),
+  ];
   const waitMin = {
-    readMs: Math.min(...least.map(({ readMs }) => readMs)),
-    firstWriteMs: Math.min(...least.map(({ firstWriteMs }) => firstWriteMs)),
+    readMs: Math.min(...lowerBounds.map(({ readMs }) => readMs)),
+    firstWriteMs: Math.min(...lowerBounds.map(({ firstWriteMs }) => firstWriteMs)),
   };
-  const isKnown = most.every((wait) => wait.readMs === waitMin.readMs && wait.firstWriteMs === waitMin.firstWriteMs);
+  const isKnown = upperBounds.every(
+    (wait) => wait.readMs === waitMin.readMs && wait.firstWriteMs === waitMin.firstWriteMs,
+  );
   return { region, wait: isKnown ? waitMin : null, waitMin };
 }
 
@@ -119,13 +130,13 @@ function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost
  * The latency of requests that the region `proposer` coordinates. A read takes one round trip to a majority. A first
  * write takes one if that region's own replicas are at most one vote short of a majority, and otherwise two.
  */
-function latencyAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
-  const replyTimesMs = [...copies]
+function latencyAt(proposer: string, replicaCounts: ReplicaCounts, rttMs: (to: string) => number): Wait {
+  const replyTimesMs = [...replicaCounts]
     .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))
     .sort((one, other) => one - other);
   const required = quorumOf(replyTimesMs.length);
   const readMs = replyTimesMs[required - 1] as number;
-  return { readMs, firstWriteMs: (copies.get(proposer) ?? 0) >= required - 1 ? readMs : 2 * readMs };
+  return { readMs, firstWriteMs: (replicaCounts.get(proposer) ?? 0) >= required - 1 ? readMs : 2 * readMs };
 }
 
 function lossesSurvivedBy(counts: readonly number[]): number {

@@ -65,8 +65,8 @@ export class PlacementTable {
   *continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
     const rings = new Map<RegionName, Ring>();
     for (const region of layout.regions) {
-      const [before, ring] = [this.#regions.get(region.name), this.#rings.get(region.name)];
-      const next = before && ring ? continueRing(ring, before, region, hash) : replayRing(region, hash);
+      const [oldRegion, ring] = [this.#regions.get(region.name), this.#rings.get(region.name)];
+      const next = oldRegion && ring ? continueRing(ring, oldRegion, region, hash) : replayRing(region, hash);
       rings.set(region.name, yield* next);
     }
     return new PlacementTable(layout, hash, ({ name }) => rings.get(name)!);
@@ -77,9 +77,9 @@ export class PlacementTable {
    * are the same array object, so that callers can cache results by list.
    */
   replicas(placement: Placement, partition: Partition): readonly Replica[] {
-    const known = this.#replicasFor(placement);
-    const replicas = known[partition] ?? this.#findReplicas(placement, partition);
-    known[partition] = replicas;
+    const cached = this.#replicasFor(placement);
+    const replicas = cached[partition] ?? this.#findReplicas(placement, partition);
+    cached[partition] = replicas;
     return replicas;
   }
 
@@ -124,26 +124,26 @@ export class PlacementTable {
 
   #replicasFor(placement: Placement): ReplicasByPartition {
     if (placement === 'all') return this.#replicasEverywhere;
-    let known = this.#replicasByPlacement.get(placement);
-    if (!known) {
+    let cached = this.#replicasByPlacement.get(placement);
+    if (!cached) {
       const counts = [...this.#rings.keys()].map((region) => replicasIn(placement, region)).join();
-      known = this.#replicasByCounts.get(counts) ?? emptyPartitions();
-      this.#replicasByCounts.set(counts, known);
-      this.#replicasByPlacement.set(placement, known);
+      cached = this.#replicasByCounts.get(counts) ?? emptyPartitions();
+      this.#replicasByCounts.set(counts, cached);
+      this.#replicasByPlacement.set(placement, cached);
     }
-    return known;
+    return cached;
   }
 
   #findReplicas(placement: Placement, partition: Partition): readonly Replica[] {
-    const on = this.#zones.size === 0 ? replicasOn : replicasInZones;
+    const chooseStores = this.#zones.size === 0 ? replicasOn : replicasInZones;
     const zoneOf = (store: StoreName) => this.zoneOf(store);
-    const found = [...this.#rings].flatMap(([region, ring]) =>
-      on(ring, partition, replicasIn(placement, region), zoneOf).map((store) => ({ store, region })),
+    const replicas = [...this.#rings].flatMap(([region, ring]) =>
+      chooseStores(ring, partition, replicasIn(placement, region), zoneOf).map((store) => ({ store, region })),
     );
-    const name = found.map(({ store }) => store).join(' ');
-    const known = this.#lists.get(name) ?? found;
-    this.#lists.set(name, known);
-    return known;
+    const name = replicas.map(({ store }) => store).join(' ');
+    const cached = this.#lists.get(name) ?? replicas;
+    this.#lists.set(name, cached);
+    return cached;
   }
 }
 

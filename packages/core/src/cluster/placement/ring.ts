@@ -49,19 +49,19 @@ function* ringOf(
 
 /** The first `count` distinct stores clockwise from the partition, or all stores if there are fewer. */
 export function replicasOn(ring: Ring, partition: Partition, count: number): readonly StoreName[] {
-  const wanted = Math.min(count, ring.stores.length);
-  const found = new Set<StoreName>();
-  for (let step = 0; step < PARTITIONS && found.size < wanted; step++) {
-    found.add(ring.tokens[(partition + step) % PARTITIONS]!);
+  const wantedCount = Math.min(count, ring.stores.length);
+  const chosenStores = new Set<StoreName>();
+  for (let step = 0; step < PARTITIONS && chosenStores.size < wantedCount; step++) {
+    chosenStores.add(ring.tokens[(partition + step) % PARTITIONS]!);
   }
   // A store with a tiny capacity may have no token. Such stores come last, if more replicas are needed.
-  for (const store of ring.stores) if (found.size < wanted) found.add(store);
-  return [...found];
+  for (const store of ring.stores) if (chosenStores.size < wantedCount) chosenStores.add(store);
+  return [...chosenStores];
 }
 
 /**
- * Like `replicasOn`, but skips a store while its zone holds more of the chosen replicas than another zone
- * that still has an unused store. A store without a zone counts as a zone of its own.
+ * Like `replicasOn`, but takes the first store of each zone before the second store of any. If the clockwise order is
+ * a1, a2, b1 in the zones a and b, two replicas go to a1 and b1. A store without a zone counts as a zone of its own.
  */
 export function replicasInZones(
   ring: Ring,

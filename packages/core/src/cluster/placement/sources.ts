@@ -33,7 +33,10 @@ export function chooseSources(
   return usable.filter(({ region, store }) => region === best.region && rankOf(store) === rankOf(best.store));
 }
 
-/** The stores of every replica list that contains all of `stores`. The result includes `stores` themselves. */
+/**
+ * The stores of every replica list that contains all of `stores`, including `stores` themselves.
+ * For the lists [A, B], [A, C] and [C, D], and the store A, the result is A, B, C.
+ */
 export function storesSharingReplicasWith(
   lists: readonly (readonly Replica[])[],
   ...stores: StoreName[]

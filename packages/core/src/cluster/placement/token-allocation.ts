@@ -32,22 +32,22 @@ export function* allocateTokens(stores: readonly LayoutStore[], hash: Hash64): C
 const KEEP_BONUS = 2 ** 42;
 
 /**
- * Reassigns the tokens of a hash ring after its stores have changed. `before` has the tokens of each earlier store. The result is as
+ * Reassigns the tokens of a hash ring after its stores have changed. The result is as
  * balanced as a new ring, and as few tokens as possible move. Pseudo-random scores decide which tokens move, so that neighbouring tokens
  * keep belonging to different stores.
  */
 export function* reallocateTokens(
   stores: readonly LayoutStore[],
-  before: ReadonlyMap<StoreName, readonly number[]>,
+  oldTokensByStore: ReadonlyMap<StoreName, readonly number[]>,
   hash: Hash64,
 ): Coroutine<Uint16Array> {
   const affinities = yield* drawAffinities(stores, hash);
-  const kept = stores.map(({ name }) => before.get(name));
-  kept.forEach((tokens, store) => {
+  const oldTokens = stores.map(({ name }) => oldTokensByStore.get(name));
+  oldTokens.forEach((tokens, store) => {
     for (const token of tokens ?? []) affinities[store]![token]! += KEEP_BONUS;
   });
   const allocation = new Allocation(affinities);
-  const currentCounts = kept.map((tokens) => tokens?.length);
+  const currentCounts = oldTokens.map((tokens) => tokens?.length);
   yield* allocation.shiftTowards(nextTokenCounts(stores, currentCounts));
   return allocation.owner;
 }

@@ -33,26 +33,29 @@ export function tokenBounds(stores: readonly LayoutStore[]): TokenBounds[] {
 
 /**
  * Computes how many ring tokens each store gets after stores were added or removed, so that few tokens move and every count is within
- * `tokenBounds`. `held` has the current counts, and `undefined` for new stores.
+ * `tokenBounds`. `currentCounts` has `undefined` for new stores.
  *
  * A new store gets its share, and the others keep what they have, as far as their bounds allow. If the counts then add up to more than
  * `PARTITIONS`, the store that is furthest above its share loses a token, one at a time. If they add up to less, the store that is furthest
  * below gains one. No bound is broken by this, because while the sum is too large, some store must be above its share.
  */
-export function nextTokenCounts(stores: readonly LayoutStore[], held: readonly (number | undefined)[]): number[] {
+export function nextTokenCounts(
+  stores: readonly LayoutStore[],
+  currentCounts: readonly (number | undefined)[],
+): number[] {
   const bounds = tokenBounds(stores);
   const counts = bounds.map(({ share, least, most }, store) =>
-    Math.min(most, Math.max(least, held[store] ?? Math.round(share))),
+    Math.min(most, Math.max(least, currentCounts[store] ?? Math.round(share))),
   );
   const fullness = (store: number): number => (counts[store]! - bounds[store]!.share) / bounds[store]!.slack;
   let surplus = counts.reduce((sum, count) => sum + count) - PARTITIONS;
-  for (; surplus > 0; surplus--) counts[highest(stores.length, fullness)]! -= 1;
-  for (; surplus < 0; surplus++) counts[highest(stores.length, (store) => -fullness(store))]! += 1;
+  for (; surplus > 0; surplus--) counts[indexOfHighest(stores.length, fullness)]! -= 1;
+  for (; surplus < 0; surplus++) counts[indexOfHighest(stores.length, (store) => -fullness(store))]! += 1;
   return counts;
 }
 
 /** The index of the first store with the highest `rank`. */
-function highest(stores: number, rank: (store: number) => number): number {
+function indexOfHighest(stores: number, rank: (store: number) => number): number {
   let found = 0;
   for (let store = 1; store < stores; store++) if (rank(store) > rank(found)) found = store;
   return found;

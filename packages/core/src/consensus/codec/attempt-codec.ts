@@ -61,8 +61,8 @@ export function readAttempt(reader: ByteReader): TransactionAttempt {
   const from = reader.at;
   const idHash = reader.hashText();
   reader.rewind(from);
-  const known = decodedCache.get(idHash);
-  if (known && reader.skipIfNext(encodedCache.get(known) as Uint8Array)) return known;
+  const cachedAttempt = decodedCache.get(idHash);
+  if (cachedAttempt && reader.skipIfNext(encodedCache.get(cachedAttempt) as Uint8Array)) return cachedAttempt;
   const attempt = readFields(reader);
   if (attempt.keys.length >= memoLimits.attemptsFromKeys) {
     decodedCache.set(idHash, attempt);

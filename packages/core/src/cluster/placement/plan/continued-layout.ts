@@ -1,28 +1,28 @@
 import type { FormerStore, LayoutStore, PlacedRegion } from '../layout.ts';
 
 /**
- * Builds the next layout from the regions and stores that an operator requests. It carries over from `before` the history of
- * when each store was added or removed (`joined`, `formerStores`), and adds the new changes. Any history in `wanted` is
+ * Builds the next layout from the regions and stores that an operator requests. It carries over the history of
+ * when each store was added or removed (`joined`, `formerStores`), and adds the new changes. A requested history is
  * ignored. Hash rings are computed by replaying the history, so continuing it moves the least data.
  */
 export function continuedLayout<Region extends PlacedRegion>(
-  before: readonly PlacedRegion[],
-  wanted: readonly Region[],
+  currentRegions: readonly PlacedRegion[],
+  requestedRegions: readonly Region[],
 ): readonly Region[] {
-  const next = nextVersion(before);
-  return wanted.map((region) => {
-    const former = before.find(({ name }) => name === region.name);
-    const present = new Map(former?.stores.map((store) => [store.name, store]));
+  const newVersion = nextVersion(currentRegions);
+  return requestedRegions.map((region) => {
+    const currentRegion = currentRegions.find(({ name }) => name === region.name);
+    const currentStores = new Map(currentRegion?.stores.map((store) => [store.name, store]));
     const stores = region.stores.map((store): LayoutStore => {
-      const known = present.get(store.name);
-      if (!known || !hasSameWeight(known, store)) return { ...store, joined: next };
-      return known.zone === store.zone ? known : { ...known, zone: store.zone };
+      const currentStore = currentStores.get(store.name);
+      if (!currentStore || !hasSameWeight(currentStore, store)) return { ...store, joined: newVersion };
+      return currentStore.zone === store.zone ? currentStore : { ...currentStore, zone: store.zone };
     });
-    const staying = new Set(stores.filter(({ joined }) => joined !== next).map(({ name }) => name));
-    const left = former?.stores.filter(({ name }) => !staying.has(name)) ?? [];
+    const unchangedNames = new Set(stores.filter(({ joined }) => joined !== newVersion).map(({ name }) => name));
+    const removedOrResized = currentRegion?.stores.filter(({ name }) => !unchangedNames.has(name)) ?? [];
     const formerStores: FormerStore[] = [
-      ...(former?.formerStores ?? []),
-      ...left.map((store) => ({ ...store, left: next })),
+      ...(currentRegion?.formerStores ?? []),
+      ...removedOrResized.map((store) => ({ ...store, left: newVersion })),
     ];
     return { ...region, stores, formerStores };
   });
@@ -41,9 +41,12 @@ export function nextVersion(regions: readonly PlacedRegion[]): number {
 }
 
 /**
- * Whether a request leaves the weight of the existing store `known` unchanged: both its capacity and its tuning factor, `correction`. A
- * request that omits the factor keeps the existing one.
+ * Whether a request leaves the weight of an existing store unchanged: both its capacity and its tuning factor,
+ * `correction`. A request that omits the factor keeps the existing one.
  */
-function hasSameWeight(known: LayoutStore, { capacity, correction = known.correction }: LayoutStore): boolean {
-  return known.capacity === capacity && (known.correction ?? 1) === (correction ?? 1);
+function hasSameWeight(
+  currentStore: LayoutStore,
+  { capacity, correction = currentStore.correction }: LayoutStore,
+): boolean {
+  return currentStore.capacity === capacity && (currentStore.correction ?? 1) === (correction ?? 1);
 }

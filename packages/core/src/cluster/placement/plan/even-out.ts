@@ -33,28 +33,34 @@ interface Attempt {
  */
 export function* evenedRegions(
   table: PlacementTable,
+  // The namespaces, grouped by placement, with their estimated sizes.
   groups: readonly PlacementGroup[],
   hash: Hash64,
 ): Coroutine<readonly LayoutRegion[]> {
-  const present = table.layout.regions;
-  let last = attemptsOf(present, yield* balanceOf(table, groups));
-  const best = new Map<RegionName, Attempt>(last.map((one) => [one.region.name, one]));
+  const currentRegions = table.layout.regions;
+  let lastAttempts = attemptsOf(currentRegions, yield* balanceOf(table, groups));
+  const bestAttempts = new Map<RegionName, Attempt>(lastAttempts.map((attempt) => [attempt.region.name, attempt]));
   for (
     let round = 0;
-    round < ROUNDS_MAX && [...best.values()].some(({ off: maxDeviation }) => maxDeviation > EVEN_WITHIN);
+    round < ROUNDS_MAX && [...bestAttempts.values()].some(({ off: maxDeviation }) => maxDeviation > EVEN_WITHIN);
     round++
   ) {
-    const regions = last.map((one) => {
-      const found = best.get(one.region.name);
-      return found && found.off <= EVEN_WITHIN ? found.region : corrected(one);
+    const regions = lastAttempts.map((attempt) => {
+      const bestAttempt = bestAttempts.get(attempt.region.name);
+      return bestAttempt && bestAttempt.off <= EVEN_WITHIN ? bestAttempt.region : corrected(attempt);
     });
-    const tried = yield* table.continuedBy({ ...table.layout, regions: continuedLayout(present, regions) }, hash);
-    last = attemptsOf(regions, yield* balanceOf(tried, groups));
-    for (const one of last) if (one.off < (best.get(one.region.name)?.off ?? 0)) best.set(one.region.name, one);
+    const trialTable = yield* table.continuedBy(
+      { ...table.layout, regions: continuedLayout(currentRegions, regions) },
+      hash,
+    );
+    lastAttempts = attemptsOf(regions, yield* balanceOf(trialTable, groups));
+    for (const attempt of lastAttempts)
+      if (attempt.off < (bestAttempts.get(attempt.region.name)?.off ?? 0))
+        bestAttempts.set(attempt.region.name, attempt);
   }
   return continuedLayout(
-    present,
-    present.map((region) => best.get(region.name)?.region ?? region),
+    currentRegions,
+    currentRegions.map((region) => bestAttempts.get(region.name)?.region ?? region),
   );
 }
 
@@ -64,16 +70,16 @@ function attemptsOf(
 ): readonly Attempt[] {
   return regions.map((region) => {
     const fullness = fullnessOf(region, balances.get(region.name));
-    return { region, fullness, off: Math.max(0, ...fullness.map((full) => Math.abs(full - 1))) };
+    return { region, fullness, off: Math.max(0, ...fullness.map((ratio) => Math.abs(ratio - 1))) };
   });
 }
 
 function fullnessOf({ stores }: LayoutRegion, balance?: RegionBalance): readonly number[] {
   const capacities = stores.reduce((sum, store) => sum + store.capacity, 0);
-  const held = new Map(balance?.stores.map(({ name, bytes }) => [name, bytes]));
-  const total = [...held.values()].reduce((sum, bytes) => sum + bytes, 0);
+  const bytesByStore = new Map(balance?.stores.map(({ name, bytes }) => [name, bytes]));
+  const total = [...bytesByStore.values()].reduce((sum, bytes) => sum + bytes, 0);
   return stores.map(({ name, capacity }) =>
-    total === 0 ? 1 : ((held.get(name) ?? 0) * capacities) / (total * capacity),
+    total === 0 ? 1 : ((bytesByStore.get(name) ?? 0) * capacities) / (total * capacity),
   );
 }
 

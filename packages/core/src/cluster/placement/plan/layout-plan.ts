@@ -107,7 +107,9 @@ export function* planLayout(
     thinner: reducedRedundancyOf(changes),
     regions: [...names].map((name) => ({ name, before: balanceBefore.get(name), after: balanceAfter.get(name) })),
     zones: zoneLosses(after, groups),
-    spread: namespaces.filter((namespace) => isSpread(before, after, namespace)).map(({ name }) => name),
+    spread: namespaces
+      .filter((namespace) => breaksMultiKeyOperations(before, after, namespace))
+      .map(({ name }) => name),
     uncounted,
   };
   return { plan };
@@ -117,7 +119,7 @@ export function* planLayout(
  * Whether the change would break the namespace's atomic multi-key operations. With `hasLooseKeys` (an eventual
  * namespace in several partitions), these work only while each store of a region holds all keys.
  */
-function isSpread(
+function breaksMultiKeyOperations(
   before: PlacementTable,
   after: PlacementTable,
   { placement, hasLooseKeys }: MeasuredNamespace,
@@ -149,11 +151,12 @@ function partitionChanges(
 ): readonly PartitionChange[] {
   const changes: PartitionChange[] = [];
   for (const partition of group.partitions) {
-    const present = before.replicas(group.placement, partition).filter(({ store }) => !isLost(store));
-    const next = after.replicas(group.placement, partition);
+    const oldReplicas = before.replicas(group.placement, partition).filter(({ store }) => !isLost(store));
+    const newReplicas = after.replicas(group.placement, partition);
     const isSame =
-      present.length === next.length && next.every((to) => present.some(({ store }) => store === to.store));
-    if (!isSame) changes.push({ group, partition, before: present, after: next });
+      oldReplicas.length === newReplicas.length &&
+      newReplicas.every((to) => oldReplicas.some(({ store }) => store === to.store));
+    if (!isSame) changes.push({ group, partition, before: oldReplicas, after: newReplicas });
   }
   return changes;
 }
@@ -169,20 +172,22 @@ function problemOfReplicas(
 ): string | undefined {
   for (const { placement, names } of groups) {
     if (placement === 'all') continue;
-    for (const [region, wanted] of Object.entries(placement)) {
+    for (const [region, wantedReplicas] of Object.entries(placement)) {
       const stores = after.storesOf(region as RegionName).length;
-      if (stores === 0 || stores >= wanted || stores >= before.storesOf(region as RegionName).length) continue;
-      return `${listOf(names)} must have ${wanted} replicas in ${region}, and only ${stores} of its stores would be left.`;
+      if (stores === 0 || stores >= wantedReplicas || stores >= before.storesOf(region as RegionName).length) continue;
+      return `${listOf(names)} must have ${wantedReplicas} replicas in ${region}, and only ${stores} of its stores would be left.`;
     }
   }
   return undefined;
 }
 
 function problemOfOnlyCopies(changes: readonly PartitionChange[]): string | undefined {
-  const lost = changes.filter(({ before, after }) => before.length > 0 && after.length === 0);
-  if (lost.length === 0) return undefined;
-  const names = [...new Set(lost.flatMap(({ group }) => group.names))];
-  const holders = new Map(lost.flatMap(({ before }) => before.map(({ store, region }) => [store, region] as const)));
+  const partitionsLeftWithoutReplica = changes.filter(({ before, after }) => before.length > 0 && after.length === 0);
+  if (partitionsLeftWithoutReplica.length === 0) return undefined;
+  const names = [...new Set(partitionsLeftWithoutReplica.flatMap(({ group }) => group.names))];
+  const holders = new Map(
+    partitionsLeftWithoutReplica.flatMap(({ before }) => before.map(({ store, region }) => [store, region] as const)),
+  );
   const regions = [...new Set(holders.values())];
   return `The only copy of keys in ${listOf(names)} is on stores that the new layout leaves out: ${listOf([...holders.keys()])} in ${listOf(regions)}.`;
 }
@@ -192,11 +197,12 @@ function movesOf(changes: readonly PartitionChange[]): readonly Move[] {
   for (const { group, partition, before, after } of changes)
     for (const to of after) {
       if (before.length === 0 || before.some(({ store }) => store === to.store)) continue;
-      const near = before.filter(({ region }) => region === to.region);
-      const from = pick(near.length > 0 ? near : before, partition);
+      const sameRegionReplicas = before.filter(({ region }) => region === to.region);
+      const from = pick(sameRegionReplicas.length > 0 ? sameRegionReplicas : before, partition);
       const link = `${from.store} ${to.store}`;
       const move = moves.get(link) ?? { from, to, partitions: new Set(), size: ZERO_SIZE };
       move.partitions.add(partition);
+      // `group.partition` is the estimated size of one partition.
       move.size = plus(move.size, group.partition);
       moves.set(link, move);
     }
@@ -231,10 +237,10 @@ function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
 
 function reducedRedundancyOf(changes: readonly PartitionChange[]): readonly ReducedRedundancy[] {
   const thinner = changes.filter(({ before, after }) => after.length < before.length);
-  const alike = Map.groupBy(thinner, ({ group, before, after }) =>
+  const similarChanges = Map.groupBy(thinner, ({ group, before, after }) =>
     JSON.stringify([group.placement, before.length, after.length]),
   );
-  return [...alike.values()]
+  return [...similarChanges.values()]
     .map((members) => {
       const { group, before, after } = members[0]!;
       return {

@@ -6,7 +6,7 @@ import { nextVersion } from './continued-layout.ts';
  * Validates the stores that a layout change adds, and returns one message per problem.
  * - At least one existing store must remain. New nodes must learn the cluster's layout from an
  * existing node, and their cluster files list only the nodes of the new layout.
- * - A new store must have a "joined" version above 1. This makes the store wait for the existing
+ * - A new store's "joined", the layout version that adds it, must be above 1. The store then waits for the existing
  * cluster, instead of forming a separate cluster with the other new stores.
  * - A new store must not reuse the name of a `retired` (lost) store that has not returned. A layout change does
  * not wait for retired stores, so the new store would serve requests before it has the data.
@@ -16,18 +16,18 @@ export function problemsOfNewStores(
   after: readonly PlacedRegion[],
   retired: readonly StoreName[],
 ): readonly string[] {
-  const known = new Set(before.flatMap(({ stores }) => stores.map(({ name }) => name)));
+  const existingNames = new Set(before.flatMap(({ stores }) => stores.map(({ name }) => name)));
   const stores = after.flatMap((region) => region.stores);
-  if (!stores.some(({ name }) => known.has(name)))
+  if (!stores.some(({ name }) => existingNames.has(name)))
     return ['The new layout keeps none of the current stores. Replace them in two steps.'];
-  const next = nextVersion([...before, ...after]);
+  const newVersion = nextVersion([...before, ...after]);
   return stores
-    .filter(({ name }) => !known.has(name))
+    .filter(({ name }) => !existingNames.has(name))
     .flatMap(({ name, joined = 1 }) => {
       if (retired.includes(name)) return [`A store called ${name} was retired. Give the new one another name.`];
       if (joined > 1) return [];
       return [
-        `The store ${name} is new: give it "joined: ${next}" in the cluster file, so that it waits for the cluster.`,
+        `The store ${name} is new: give it "joined: ${newVersion}" in the cluster file, so that it waits for the cluster.`,
       ];
     });
 }

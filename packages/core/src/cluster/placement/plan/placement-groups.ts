@@ -52,11 +52,16 @@ export function* placementGroups(
   for (const members of Map.groupBy(namespaces, ({ placement, only }) => JSON.stringify([placement, only])).values()) {
     const { placement, only } = members[0]!;
     const partitions = only === undefined ? ALL_PARTITIONS : [only];
-    const held = partitions.filter((partition) => table.hosts(measuredAt, placement, partition)).length;
-    const isKnown = ({ usage }: MeasuredNamespace) => held > 0 && usage !== undefined;
+    const measuredPartitionCount = partitions.filter((partition) =>
+      table.hosts(measuredAt, placement, partition),
+    ).length;
+    const isKnown = ({ usage }: MeasuredNamespace) => measuredPartitionCount > 0 && usage !== undefined;
     uncounted.push(...members.filter((member) => !isKnown(member)).map(({ name }) => name));
     const total = members.filter(isKnown).reduce((sum, { usage = ZERO_SIZE }) => plus(sum, usage), ZERO_SIZE);
-    const partition = held === 0 ? ZERO_SIZE : { keys: total.keys / held, bytes: total.bytes / held };
+    const partition =
+      measuredPartitionCount === 0
+        ? ZERO_SIZE
+        : { keys: total.keys / measuredPartitionCount, bytes: total.bytes / measuredPartitionCount };
     groups.push({ placement, names: members.map(({ name }) => name), partitions, partition });
     yield;
   }

@@ -5,6 +5,7 @@ import { nextVersion } from './continued-layout.ts';
 
 /**
  * A period during which a store belongs to a region with a fixed capacity: from layout version `joined` up to, but not including, `left`.
+ * `left` is `Infinity` for a current member. `correction` is a tuning factor on the capacity.
  */
 interface MembershipPeriod {
   readonly name: string;
@@ -23,8 +24,8 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
   if (region !== undefined) return `Two regions have the name ${region}.`;
   const store = firstDuplicate(regions.flatMap(({ stores }) => stores.map(({ name }) => name)));
   if (store !== undefined) return `Two stores have the name ${store}.`;
-  for (const at of regions) {
-    const periods = periodsOf(at);
+  for (const checkedRegion of regions) {
+    const periods = periodsOf(checkedRegion);
     const byName = Map.groupBy(periods, ({ name }) => name);
     for (const period of periods) {
       if (period.left <= period.joined)
@@ -33,7 +34,7 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
         .get(period.name)
         ?.filter(({ joined, left }) => period.joined < left && joined < period.left);
       if (overlapping && overlapping.length > 1)
-        return `The region ${at.name} has the store ${period.name} twice in the same layout version. Set its "joined" to the version in which it rejoined.`;
+        return `The region ${checkedRegion.name} has the store ${period.name} twice in the same layout version. Set its "joined" to the version in which it rejoined.`;
     }
   }
   return undefined;
@@ -46,10 +47,12 @@ export function problemOfRegions(regions: readonly PlacedRegion[]): string | und
  * new changes must be in a single version, the next one, because replaying each version costs CPU time.
  */
 export function problemsOfHistory(before: readonly PlacedRegion[], after: readonly PlacedRegion[]): readonly string[] {
-  const next = nextVersion(before);
+  const newVersion = nextVersion(before);
   return after.flatMap((region) => {
-    const former = before.find(({ name }) => name === region.name);
-    return former ? problemsOfRegion(periodsOf(former), periodsOf(region), next) : problemsOfNewRegion(region);
+    const currentRegion = before.find(({ name }) => name === region.name);
+    return currentRegion
+      ? problemsOfRegion(periodsOf(currentRegion), periodsOf(region), newVersion)
+      : problemsOfNewRegion(region);
   });
 }
 
@@ -62,37 +65,40 @@ function problemsOfNewRegion(region: PlacedRegion): readonly string[] {
 function problemsOfRegion(
   before: readonly MembershipPeriod[],
   after: readonly MembershipPeriod[],
-  next: number,
+  newVersion: number,
 ): readonly string[] {
-  const isKept = (old: MembershipPeriod) => after.some((period) => isSamePeriod(old, period, next));
-  const lost = before.filter((old) => !isKept(old));
-  const missing = lost.map((old) => {
-    const left = old.left === Infinity ? next : old.left;
+  const isKept = (old: MembershipPeriod) => after.some((period) => isSamePeriod(old, period, newVersion));
+  const missingPeriods = before.filter((old) => !isKept(old));
+  const missingProblems = missingPeriods.map((old) => {
+    const left = old.left === Infinity ? newVersion : old.left;
     const entry = `{ name: ${old.name}, capacity: ${old.capacity}, joined: ${old.joined}, left: ${left} }`;
     const isPresent =
       old.left === Infinity && after.some(({ name, left: end }) => name === old.name && end === Infinity);
     return isPresent
-      ? `The store ${old.name} has another "capacity" or "joined": add ${entry} to "formerStores", and give it "joined: ${next}".`
+      ? `The store ${old.name} has another "capacity" or "joined": add ${entry} to "formerStores", and give it "joined: ${newVersion}".`
       : `The store ${old.name} is missing: add ${entry} to "formerStores".`;
   });
   const isNew = (period: MembershipPeriod) =>
-    period.joined !== next &&
-    !before.some((old) => isSamePeriod(old, period, next)) &&
-    !lost.some(({ name }) => name === period.name);
-  return [...missing, ...after.filter(isNew).map(({ name }) => `The store ${name} is new: give it "joined: ${next}".`)];
+    period.joined !== newVersion &&
+    !before.some((old) => isSamePeriod(old, period, newVersion)) &&
+    !missingPeriods.some(({ name }) => name === period.name);
+  return [
+    ...missingProblems,
+    ...after.filter(isNew).map(({ name }) => `The store ${name} is new: give it "joined: ${newVersion}".`),
+  ];
 }
 
 /**
  * Whether two entries describe the same membership period of a store: `old` in the current layout, and `period` in the new
- * layout. They must be equal, except that the new layout may remove a current member in its own version, `next`.
+ * layout. They must be equal, except that the new layout may remove a current member in its own version, `newVersion`.
  */
-function isSamePeriod(old: MembershipPeriod, period: MembershipPeriod, next: number): boolean {
+function isSamePeriod(old: MembershipPeriod, period: MembershipPeriod, newVersion: number): boolean {
   const isSameStart =
     old.name === period.name &&
     old.capacity === period.capacity &&
     old.correction === period.correction &&
     old.joined === period.joined;
-  return isSameStart && (old.left === period.left || (old.left === Infinity && period.left === next));
+  return isSameStart && (old.left === period.left || (old.left === Infinity && period.left === newVersion));
 }
 
 function periodsOf({ stores, formerStores = [] }: PlacedRegion): readonly MembershipPeriod[] {

@@ -34,13 +34,13 @@ export function* balanceOf(
     table.layout.regions.map(({ name: region, stores }) => {
       const capacity = stores.reduce((sum, store) => sum + store.capacity, 0);
       const total = stores.reduce((sum, { name }) => sum + loadOf(name).bytes, 0);
-      const above = stores.map((store) => {
+      const excessFractions = stores.map((store) => {
         const share = (total * store.capacity) / capacity;
         return share === 0 ? 0 : loadOf(store.name).bytes / share - 1;
       });
       const balance = {
         stores: stores.map(({ name }) => ({ name, ...rounded(loadOf(name)) })),
-        aboveShare: Math.max(0, ...above),
+        aboveShare: Math.max(0, ...excessFractions),
       };
       return [region, balance];
     }),
