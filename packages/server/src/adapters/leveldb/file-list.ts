@@ -33,8 +33,8 @@ export async function readFileList(path: string): Promise<FileList> {
   const name = /^(MANIFEST-\d+)\n$/.exec(String(await readIfReadable(join(path, 'CURRENT'))))?.[1];
   if (name === undefined) throw corrupt('CURRENT');
   const bytes = (await readIfReadable(join(path, name))) ?? Buffer.alloc(0);
-  const { changes, end } = intactChanges(bytes);
-  const list = listOf(changes);
+  const { changes: manifestEdits, end } = intactChanges(bytes);
+  const list = listOf(manifestEdits);
   if (!list || !isSafeToTruncate(path, bytes, end, list)) throw corrupt(name);
   // Detect a manifest that has lost a record, because LevelDB would open without an error and delete the SSTables that are not listed. The
   // sign is that the log file named in the manifest is gone, while a later one exists. That cannot happen otherwise: LevelDB deletes a log
@@ -58,13 +58,13 @@ function isSafeToTruncate(path: string, bytes: Buffer, end: number, list: FileLi
 }
 
 /** Applies the manifest's records in order. Returns `undefined` if none of them names a log file. */
-function listOf(changes: readonly Buffer[]): FileList | undefined {
+function listOf(manifestEdits: readonly Buffer[]): FileList | undefined {
   const tables = new Map<number, number>();
   const spans = new Map<number, TableSpan>();
   const levels = new Map<number, number>();
   let logNumber: number | undefined;
-  for (const change of changes) {
-    for (const reader = new LevelByteReader(change); !reader.isAtEnd; ) {
+  for (const edit of manifestEdits) {
+    for (const reader = new LevelByteReader(edit); !reader.isAtEnd; ) {
       const field = reader.varint();
       if (field === FIELD.comparator) {
         reader.bytes();
@@ -96,8 +96,8 @@ export async function cutTornFileList(path: string): Promise<boolean> {
   const current = await readFile(join(path, 'CURRENT'), 'utf8');
   const file = join(path, current.trimEnd());
   const bytes = await readFile(file);
-  const { changes, end } = intactChanges(bytes);
-  if (end === bytes.length || !isSafeToTruncate(path, bytes, end, listOf(changes))) return false;
+  const { changes: manifestEdits, end } = intactChanges(bytes);
+  if (end === bytes.length || !isSafeToTruncate(path, bytes, end, listOf(manifestEdits))) return false;
   await truncate(file, end);
   return true;
 }
@@ -110,12 +110,12 @@ export async function cutTornFileList(path: string): Promise<boolean> {
  * This loses nothing, because Meridian's write-ahead log has whatever is not in SSTables yet.
  */
 export async function cutCorruptLogs(path: string, { logNumber }: FileList): Promise<void> {
-  const [oldest, ...later] = (await logsIn(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
-  if (oldest === undefined) return;
-  for (const name of later) await truncate(join(path, name));
-  const bytes = await readIfReadable(join(path, oldest));
+  const [oldestLog, ...laterLogs] = (await logsIn(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
+  if (oldestLog === undefined) return;
+  for (const name of laterLogs) await truncate(join(path, name));
+  const bytes = await readIfReadable(join(path, oldestLog));
   const { end } = intactChanges(bytes ?? Buffer.alloc(0));
-  if (end !== bytes?.length) await truncate(join(path, oldest), end);
+  if (end !== bytes?.length) await truncate(join(path, oldestLog), end);
 }
 
 /** Lists LevelDB's own log files, the oldest first. */

@@ -34,7 +34,7 @@ export class Garbage {
     return false;
   }
 
-  /** Counts a commit's garbage, and returns whether the commit produced any. */
+  /** Counts a commit's garbage, and returns whether the commit produced any. `replaced` is a key's previous row. */
   add({ rows, removed }: CommitChanges): boolean {
     let hasGarbage = removed.length > 0;
     for (const { key, replaced } of removed) this.#addRow(key, key.length + (replaced?.record.length ?? 0));
@@ -47,9 +47,9 @@ export class Garbage {
       });
     }
     for (const { key, record, replaced } of rows) {
-      const shrunk = (replaced?.record.length ?? 0) - record.length;
-      if (shrunk < SHRUNK_BYTES_MIN) continue;
-      this.#addRow(key, shrunk);
+      const bytesFreed = (replaced?.record.length ?? 0) - record.length;
+      if (bytesFreed < SHRUNK_BYTES_MIN) continue;
+      this.#addRow(key, bytesFreed);
       hasGarbage = true;
     }
     return hasGarbage;
@@ -59,15 +59,15 @@ export class Garbage {
     this.#addRange(KIND.record + namespaceIdOf(key), { first: KIND.record + key, last: KIND.record + key, bytes });
   }
 
-  #addRange(name: string, added: GarbageRange): void {
-    const tracked = this.#ranges.get(name);
-    if (!tracked) {
-      this.#ranges.set(name, added);
+  #addRange(name: string, addedRange: GarbageRange): void {
+    const trackedRange = this.#ranges.get(name);
+    if (!trackedRange) {
+      this.#ranges.set(name, addedRange);
       return;
     }
-    tracked.bytes += added.bytes;
-    if (compareKeys(added.first, tracked.first) < 0) tracked.first = added.first;
-    if (compareKeys(added.last, tracked.last) > 0) tracked.last = added.last;
+    trackedRange.bytes += addedRange.bytes;
+    if (compareKeys(addedRange.first, trackedRange.first) < 0) trackedRange.first = addedRange.first;
+    if (compareKeys(addedRange.last, trackedRange.last) > 0) trackedRange.last = addedRange.last;
   }
 
   /** Returns the ranges that are worth compacting, and stops tracking them. `bytesIn` returns a range's size on disk. */

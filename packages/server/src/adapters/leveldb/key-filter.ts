@@ -54,13 +54,13 @@ export class KeyFilter {
   async #renew(records: number, scanIndex: IndexScan): Promise<void> {
     const filter = new StoredKeys(2 * records);
     this.#nextKeys = filter;
-    let missing = records;
+    let keysLeft = records;
     for await (const entries of scanIndex(KEY_PAGE.keys)) {
       for (const entry of entries) filter.add(entry, keyStartIn(entry));
-      missing -= entries.length;
-      if (missing > 0 && !this.#isFilterAwaited) await sleep(KEY_PAGE.restMs);
+      keysLeft -= entries.length;
+      if (keysLeft > 0 && !this.#isFilterAwaited) await sleep(KEY_PAGE.restMs);
     }
     // A filter that lacks a key would hide its row.
-    if (missing <= 0) [this.#keys, this.#nextKeys] = [filter, undefined];
+    if (keysLeft <= 0) [this.#keys, this.#nextKeys] = [filter, undefined];
   }
 }

@@ -42,7 +42,7 @@ export class LevelHandle {
   readonly #level: Level;
   /** LevelDB 1.20 reads uninitialized memory if it fills a cache of size 0. */
   readonly #fillCache: boolean;
-  readonly #changes = new SerialQueue();
+  readonly #writesAndCompactions = new SerialQueue();
   /** The `getMany` calls in flight. Each holds a snapshot. */
   readonly #lookups = new Set<Promise<unknown>>();
 
@@ -121,7 +121,7 @@ export class LevelHandle {
   }
 
   #change(change: () => Promise<void>): Promise<void> {
-    return this.#changes.run(async () => {
+    return this.#writesAndCompactions.run(async () => {
       // A lookup that starts during this wait sees all earlier writes, so it need not be awaited.
       if (this.#lookups.size > 0) await Promise.allSettled(this.#lookups);
       await change();

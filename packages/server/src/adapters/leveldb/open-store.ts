@@ -85,7 +85,7 @@ function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
 export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<Store> {
   ensureTestedVersions();
   const { path } = options;
-  const made = await makeDirectory(path);
+  const topmostCreated = await makeDirectory(path);
   const space = new DiskSpace(path, options.reserveBytes ?? RESERVE_BYTES);
   const freeBytes = space.bytesFree();
   if (freeBytes < OPEN_BYTES_MIN) {
@@ -98,7 +98,8 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
   let lock: FileLock | undefined;
   try {
     lock = lockStore(path);
-    const syncParents = async () => (made ? syncDirectories(dirname(resolve(path)), made) : undefined);
+    const syncParents = async () =>
+      topmostCreated ? syncDirectories(dirname(resolve(path)), topmostCreated) : undefined;
     return await openPinned({ ...withPinnedPaths(directory, options), syncParents }, space, lock);
   } catch (error) {
     await directory.check();
@@ -166,8 +167,8 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
     throw new StoreOpenError('UNREADABLE', `${corruption.message}. ${advice}`, corruption);
   }
   options.onSalvaging?.(corruption.message);
-  const idAfter = (former: StoreId | undefined): StoreId => {
-    ensureConfiguredStore(former, options);
+  const idAfter = (formerId: StoreId | undefined): StoreId => {
+    ensureConfiguredStore(formerId, options);
     return storeIdFor(storeName, random.id(ID_LENGTH));
   };
   try {
@@ -193,10 +194,11 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
  */
 async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { folder: directory } = options;
-  const reported = await readReport(directory);
+  const reportedFiles = await readReport(directory);
   // A report that names no file may be a false alarm, caused by the LevelDB bug that the repair corrects.
-  if (reported?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting))) await removeReport(directory);
-  else if (reported) throw corruptionIn(directory, reported);
+  if (reportedFiles?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting)))
+    await removeReport(directory);
+  else if (reportedFiles) throw corruptionIn(directory, reportedFiles);
   const monitor = new TableMonitor(join(directory, ROWS_DIRECTORY), space, options.monitorLimits);
   try {
     return await openLocked(options, space, lock, monitor);
@@ -230,26 +232,28 @@ async function openLocked(
   let { database, isNew } = await openDatabase(directory, limits, monitor);
   let lmdbStore: LegacyLmdbStore | undefined;
   try {
-    let found = await readState(database, path);
-    lmdbStore = await openLmdbStoreAt(path, found);
-    ensureConfiguredStore(lmdbStore?.state.id ?? found?.state.id, options);
-    if (found && !found.head.isSound) {
+    let storedMetadata = await readState(database, path);
+    lmdbStore = await openLmdbStoreAt(path, storedMetadata);
+    ensureConfiguredStore(lmdbStore?.state.id ?? storedMetadata?.state.id, options);
+    // `isSound` is set once the store is known to be free of the LevelDB bug's effects.
+    if (storedMetadata && !storedMetadata.head.isSound) {
       // Opening has flushed LevelDB's own log to a table. Close LevelDB, because its files must not change during the inspection.
       await database.close();
       database = await openRepaired(options, limits, space, monitor);
-      found = await readState(database, path);
+      storedMetadata = await readState(database, path);
     }
     // LevelDB's data is out of date if the operator has rolled back to an earlier release after the migration, and that release has written
     // to its old LMDB store. `origin.mark` identifies the last commit that the LMDB store had at the migration.
-    const current = !lmdbStore || lmdbStore.lastCommit === found?.origin?.mark ? found : undefined;
-    if (!current && !isNew) {
+    const currentMetadata =
+      !lmdbStore || lmdbStore.lastCommit === storedMetadata?.origin?.mark ? storedMetadata : undefined;
+    if (!currentMetadata && !isNew) {
       await database.close();
       await monitor.forget();
-      await clear(found, options);
+      await clear(storedMetadata, options);
       ({ database, isNew } = await openDatabase(directory, limits, monitor));
     }
-    const opened = current
-      ? await recover(database, current, space, options)
+    const opened = currentMetadata
+      ? await recover(database, currentMetadata, space, options)
       : await createOrMigrate(database, lmdbStore, space, options);
     const birth = reportedCreationTime(await creationTimeOf(join(directory, SEGMENT_FILES[0])), opened.origin);
     if (lmdbStore) {
@@ -258,8 +262,8 @@ async function openLocked(
       await LegacyLmdbStore.flagAsCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
-    const fixed = [ROWS_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DIRECTORY, name));
-    await options.directory.watch(fixed, [join(DIRECTORY, ROWS_DIRECTORY, 'CURRENT')]);
+    const neverReplaced = [ROWS_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DIRECTORY, name));
+    await options.directory.watch(neverReplaced, [join(DIRECTORY, ROWS_DIRECTORY, 'CURRENT')]);
     const reopen = () => reopenDatabase(join(directory, ROWS_DIRECTORY), limits, monitor);
     const removeDiagnosticLog = () => removeLogOf(join(directory, ROWS_DIRECTORY));
     return new EmbeddedStore({
@@ -328,22 +332,25 @@ function ensureConfiguredStore(id: StoreId | undefined, { path, storeName }: Ope
 /**
  * Keeps a store that was migrated from LMDB from being mistaken for a restored copy. The node detects a copy by
  * a change in a file's creation time (`Store.birth`), and a migration creates new files.
- * So a migrated store continues to report the creation time of its LMDB file. It reports the real
- * time, `birth`, only if the new files have been copied since the migration.
+ * So a migrated store continues to report the creation time of its LMDB file (`origin.formerBirth`). It reports the
+ * real time, `birth`, only if that differs from the time saved at the migration: the new files have then been copied.
  */
 function reportedCreationTime(birth: string | undefined, origin: Origin | undefined): string | undefined {
   return origin && birth === origin.birth ? origin.formerBirth : birth;
 }
 
 /** Opens the LMDB store that an earlier release has left in the directory, if any. Once the migration is final, that store is ignored. */
-async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined): Promise<LegacyLmdbStore | undefined> {
-  if (found?.isFinal) return undefined;
+async function openLmdbStoreAt(
+  path: string,
+  storedMetadata: StoredMetadata | undefined,
+): Promise<LegacyLmdbStore | undefined> {
+  if (storedMetadata?.isFinal) return undefined;
   try {
     return await LegacyLmdbStore.open(path);
   } catch (error) {
     // The old LMDB store cannot be opened. That is harmless if it was migrated and shows no write since, because LevelDB has all its data.
     const lastWrite = await lastWriteOf(path);
-    if (found && (lastWrite === undefined || lastWrite === found.origin?.lastWrite)) return undefined;
+    if (storedMetadata && (lastWrite === undefined || lastWrite === storedMetadata.origin?.lastWrite)) return undefined;
     // Do not propagate `CorruptStoreError`: corruption in the old LMDB store must not trigger a salvage of the LevelDB store.
     throw error instanceof CorruptStoreError ? new StoreOpenError('UNREADABLE', error.message, error) : error;
   }
@@ -355,23 +362,23 @@ async function openLmdbStoreAt(path: string, found: StoredMetadata | undefined):
  * store is moved aside, not deleted, because in a single-region cluster it may be the only copy of some writes.
  */
 async function clear(
-  found: StoredMetadata | undefined,
+  storedMetadata: StoredMetadata | undefined,
   { path, folder: directory, onMovedAside }: OpenOptions,
 ): Promise<void> {
-  if (!found) return removeRows(directory);
+  if (!storedMetadata) return removeRows(directory);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
-  const aside = unusedName(join(path, OUTDATED_PREFIX + found.state.sequence));
-  await rename(directory, aside);
+  const asideDirectory = unusedName(join(path, OUTDATED_PREFIX + storedMetadata.state.sequence));
+  await rename(directory, asideDirectory);
   await mkdir(directory, 0o700);
-  onMovedAside?.(aside);
+  onMovedAside?.(asideDirectory);
 }
 
 /** Deletes LevelDB's directory. It is renamed first, because an interrupted deletion would leave a directory that LevelDB cannot open. */
 async function removeRows(directory: string): Promise<void> {
-  const removed = join(directory, 'removed');
-  await rm(removed, { recursive: true, force: true });
-  await rename(join(directory, ROWS_DIRECTORY), removed);
-  await rm(removed, { recursive: true });
+  const trash = join(directory, 'removed');
+  await rm(trash, { recursive: true, force: true });
+  await rename(join(directory, ROWS_DIRECTORY), trash);
+  await rm(trash, { recursive: true });
 }
 
 /** Durably deletes `LOG.old`, the diagnostic log that LevelDB wrote before it was last opened. */
@@ -480,8 +487,8 @@ async function createOrMigrate(
     // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the
     // LMDB store lacks. In that case, report the creation time of the new files. The node interprets the
     // changed time as a restored backup, and asks all peers for lost writes.
-    const isOlder = (await readdir(path)).some((name) => name.startsWith(OUTDATED_PREFIX));
-    const formerBirth = isOlder ? birth : lmdbStore.birth;
+    const wasRolledBack = (await readdir(path)).some((name) => name.startsWith(OUTDATED_PREFIX));
+    const formerBirth = wasRolledBack ? birth : lmdbStore.birth;
     const origin = { mark: lmdbStore.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };
     const state = await migrateFromLmdb(database, {
       released: lmdbStore,

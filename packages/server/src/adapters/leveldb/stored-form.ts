@@ -42,6 +42,7 @@ export function holdsState(table = ALL_KEYS): boolean {
   return STATE_SPANS.some((span) => overlap(span, table));
 }
 
+/** Sentinel keys that sort before and after all other keys. */
 export const FIRST_KEY = '\0';
 export const LAST_KEY = '\u{10ffff}';
 export const NOTHING = Buffer.alloc(0);
@@ -168,17 +169,17 @@ export interface IndexEntry {
   readonly bytes: number;
 }
 
-/** Where the key begins in the value of an index entry. The length of the record and a space come before it. */
+/** Where the key begins in the value of an index entry, which has the form `<record length> <key>`. */
 export function keyStartIn(text: string): number {
   return text.indexOf(' ') + 1;
 }
 
-export function indexEntryOf([place, value]: readonly [string, Buffer]): IndexEntry {
+export function indexEntryOf([levelKey, value]: readonly [string, Buffer]): IndexEntry {
   const text = value.toString('utf8');
   const start = keyStartIn(text);
   return {
     key: text.slice(start) as RecordKey,
-    sequence: numberOf(place, 1) as Sequence,
+    sequence: numberOf(levelKey, 1) as Sequence,
     bytes: Number(text.slice(0, start - 1)),
   };
 }

@@ -12,10 +12,10 @@ const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };
 /** A flush yields to the event loop after encoding this many rows, which takes about 1 ms. */
 const ROWS_AT_ONCE = 128;
 /**
- * A flush encodes `times` rows per newly committed row, so that it ends before the next flush is due.
- * It still yields after `rowsMax` rows.
+ * A flush must end before the next one is due, so it encodes `times` rows per newly committed row: if 100 rows were
+ * committed since its last pause, it encodes 300 before the next. It still yields after `rowsMax` rows.
  */
-const AHEAD = { times: 3, rowsMax: 4_096 };
+const FLUSH_PACE = { times: 3, rowsMax: 4_096 };
 
 /**
  * Checks whether the disk has room for this many bytes. LevelDB must never hit a full disk, because it then rejects
@@ -73,9 +73,9 @@ export class RowWriter {
   async #pause(isFull: boolean): Promise<boolean> {
     await (isFull ? this.write() : new Promise(setImmediate));
     const waiting = this.#rowsWaiting();
-    const ahead = Math.min(AHEAD.rowsMax, AHEAD.times * (waiting - this.#waitingBefore));
+    const rowsToKeepPace = Math.min(FLUSH_PACE.rowsMax, FLUSH_PACE.times * (waiting - this.#waitingBefore));
     this.#waitingBefore = waiting;
-    this.#rowsUntilPause = Math.max(ROWS_AT_ONCE, waiting >>> 6, ahead);
+    this.#rowsUntilPause = Math.max(ROWS_AT_ONCE, waiting >>> 6, rowsToKeepPace);
     return isFull;
   }
 
@@ -104,14 +104,14 @@ export async function writeRows(
   log: LogCheckpoint,
   hasRoomFor: RoomCheck,
   mayBePartlyFlushed: boolean,
-  running?: RunningStore,
+  runningStore?: RunningStore,
 ): Promise<void> {
   // `settle` moves written batches from LevelDB's own memtable to its SSTables, where `database.read` can see them.
   if (mayBePartlyFlushed && !database.isSettled) await database.settle();
-  const writer = new RowWriter(database, hasRoomFor, running?.rowsWaiting);
+  const writer = new RowWriter(database, hasRoomFor, runningStore?.rowsWaiting);
   try {
     for (const row of rows.all()) {
-      running?.onRow(row.key);
+      runningStore?.onRow(row.key);
       const waiting = writer.add(
         mayBePartlyFlushed ? await database.withoutBlocking(() => replacingStoredRow(database, row)) : row,
       );

@@ -110,15 +110,16 @@ export class LegacyLmdbStore {
   }
 
   /**
-   * Makes an earlier release that resumes from this store treat it as an outdated copy, which it is. Otherwise that release
-   * could reissue sequences that only an unreachable region has seen. Call it once the store is closed.
+   * Marks the LMDB store as an outdated copy, in case the operator rolls back to an earlier release. Say LMDB ends at
+   * sequence 100, and LevelDB has since sent 101 to a region that is now unreachable. Without the mark, the earlier
+   * release could use 101 again for another write. Call it once the store is closed.
    */
   static async flagAsCopy(path: string): Promise<void> {
     const { open: openLmdb } = await import('lmdb');
     const root = openLmdb<Buffer, Buffer>({ path, noSubdir: false, maxDbs: 3, ...BINARY });
     try {
-      const known = root.get(BIRTH_METADATA_KEY);
-      if (known && !known.equals(BIRTH_MIGRATED)) await root.put(BIRTH_METADATA_KEY, BIRTH_MIGRATED);
+      const recordedBirth = root.get(BIRTH_METADATA_KEY);
+      if (recordedBirth && !recordedBirth.equals(BIRTH_MIGRATED)) await root.put(BIRTH_METADATA_KEY, BIRTH_MIGRATED);
     } finally {
       await root.close();
     }
@@ -148,6 +149,7 @@ export async function legacyLmdbFilesIn(path: string): Promise<readonly string[]
  * then on. This is durable when it resolves.
  */
 export async function removeLegacyLmdbStore(path: string): Promise<void> {
+  // Build a placeholder data file in a temporary directory, and rename it over the real one.
   const directory = join(path, 'elsewhere');
   await rm(directory, { recursive: true, force: true });
   await mkdir(directory);

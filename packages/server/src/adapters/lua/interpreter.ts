@@ -41,11 +41,11 @@ const STARTING: RunEnvironment = {
 export class Interpreter {
   #environment = STARTING;
   #protocol: 2 | 3 = 2;
-  #logged: string[] = [];
+  #logMessages: string[] = [];
   readonly #host: LuaHost = {
     call: (words) => libraryReplyOf(this.#environment.call(words, this.#protocol)),
     sha1: (text) => createHash('sha1').update(text, 'latin1').digest('hex'),
-    log: (text) => this.#logged.length < LOGGED_MAX && this.#logged.push(text.slice(0, LOGGED_BYTES_MAX)),
+    log: (text) => this.#logMessages.length < LOGGED_MAX && this.#logMessages.push(text.slice(0, LOGGED_BYTES_MAX)),
     setProtocol: (protocol) => {
       this.#protocol = protocol;
     },
@@ -53,18 +53,18 @@ export class Interpreter {
     onError: () => this.#environment.onError(),
   };
   #lua = new LuaModule(this.#host);
-  readonly #initialImage = prepared(this.#lua);
+  readonly #initialImage = prepareInitialImage(this.#lua);
   /** The cache of compiled scripts. It maps the hash of a script to a snapshot of the memory after compiling that script. */
   readonly #images = new BoundedMap<string, Image>(IMAGES_MAX);
 
   run(script: Script, environment: RunEnvironment): ScriptEnd {
-    [this.#environment, this.#protocol, this.#logged] = [environment, 2, []];
+    [this.#environment, this.#protocol, this.#logMessages] = [environment, 2, []];
     try {
       const message = this.#load(script);
       if (message !== undefined) return { kind: 'invalid', message };
       const reply = script.isOnlyCompiled ? '' : this.#reply(script);
       if (reply.length > script.replyBytesMax) return { kind: 'stopped', limit: 'reply' };
-      return { kind: 'replied', reply, logged: this.#logged };
+      return { kind: 'replied', reply, logged: this.#logMessages };
     } catch (thrown) {
       if (thrown !== OUT_OF_MEMORY && !isOverflow(thrown)) throw thrown;
       return { kind: 'stopped', limit: thrown === OUT_OF_MEMORY ? 'memory' : 'stack' };
@@ -93,11 +93,13 @@ export class Interpreter {
       args,
       this.#environment.instructionsMax,
     );
+    // `__run` returns a finished RESP reply, `[text]` for a string result, or `[message, line]` for an error.
+    // Line '0' means that the error occurred in a tail call.
     if (typeof result === 'string') return result;
     const [text = '', line] = result;
     if (line === undefined) return `$${text.length}\r\n${text}\r\n`;
-    const place = `script: on @user_script:${line === '0' ? tailCallLine(source) : line}.`;
-    return `-${text.replace(/[\r\n]/g, ' ')} ${place}\r\n`;
+    const errorLocation = `script: on @user_script:${line === '0' ? tailCallLine(source) : line}.`;
+    return `-${text.replace(/[\r\n]/g, ' ')} ${errorLocation}\r\n`;
   }
 }
 
@@ -111,8 +113,8 @@ function isOverflow(thrown: unknown): boolean {
  * redis.` or `return server.` in the source, so it is correct if the script has only one such call.
  */
 function tailCallLine(source: string): number {
-  const before = source.slice(0, Math.max(0, source.search(/return (?:redis|server)\./)));
-  return before.split('\n').length;
+  const sourceBeforeCall = source.slice(0, Math.max(0, source.search(/return (?:redis|server)\./)));
+  return sourceBeforeCall.split('\n').length;
 }
 
 /**
@@ -120,7 +122,7 @@ function tailCallLine(source: string): number {
  * Returns the memory snapshot that all scripts start from. The prelude changes global tables that the library has
  * made read-only. The library has no call to unlock them, so their flags are cleared directly in memory, and set again afterwards.
  */
-function prepared(lua: LuaModule): Image {
+function prepareInitialImage(lua: LuaModule): Image {
   const evaluate = (code: string, ...args: string[]) => lua.evaluate(code, [], args, ALL_INSTRUCTIONS);
   lua.start();
   const tables = evaluate(

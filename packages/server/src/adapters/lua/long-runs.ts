@@ -7,14 +7,14 @@ import { Thread } from './thread.ts';
 
 /** The usual limit of threads in use. Each thread takes about 15 MB, and up to 64 MiB more for its script. */
 export const LONG_THREADS_MAX = 4;
-/** Extra threads, for namespaces that have no thread while all others are in use. */
+/** Threads beyond the usual limit. Only a script whose namespace has no thread yet may use one. */
 export const SPARE_THREADS = 2;
 /** A thread is terminated once it has been idle for this long. */
 const IDLE_MS = 30_000;
 
 const BUSY: ScriptEnd = { kind: 'stopped', limit: 'busy' };
 
-interface Waiting extends Pick<ScriptHost, 'owner' | 'namespace'> {
+interface WaitingScript extends Pick<ScriptHost, 'owner' | 'namespace'> {
   /** Ends the wait. `hasSlot` is false if it has timed out. */
   readonly enter: (hasSlot: boolean) => void;
 }
@@ -25,7 +25,7 @@ export class LongRuns {
   readonly #idle = new Map<Thread, NodeJS.Timeout>();
   /** The owners that have a thread, with their namespaces. */
   readonly #owners = new Map<object, string | undefined>();
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<WaitingScript>();
   #isClosed = false;
 
   async run(run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
@@ -63,8 +63,8 @@ export class LongRuns {
 
   #admit(): void {
     for (const { owner, namespace, enter } of this.#waiting) {
-      const spare = [...this.#owners.values()].includes(namespace) ? 0 : SPARE_THREADS;
-      if (this.#owners.has(owner) || this.#owners.size >= LONG_THREADS_MAX + spare) continue;
+      const spareThreads = [...this.#owners.values()].includes(namespace) ? 0 : SPARE_THREADS;
+      if (this.#owners.has(owner) || this.#owners.size >= LONG_THREADS_MAX + spareThreads) continue;
       this.#owners.set(owner, namespace);
       enter(true);
     }

@@ -65,7 +65,7 @@ const SMALL_HEAP_BYTES = 4 * 1024 * 1024;
 /** A snapshot of the memory: the ranges that hold state, each with its address. */
 export type Image = readonly (readonly [address: number, bytes: Uint8Array])[];
 
-let compiled: object | undefined;
+let cachedModule: object | undefined;
 
 function compiledModule(): object {
   // `bin/bundle-server.mjs` copies the file into the bundle.
@@ -86,9 +86,9 @@ export class LuaModule {
   readonly #breakAddress: number;
 
   constructor(host: LuaHost) {
-    compiled ??= compiledModule();
+    cachedModule ??= compiledModule();
     const imports = this.#importsOf(host);
-    this.#exports = new WebAssembly.Instance(compiled, { env: imports, wasi_snapshot_preview1: imports })
+    this.#exports = new WebAssembly.Instance(cachedModule, { env: imports, wasi_snapshot_preview1: imports })
       .exports as Exports;
     this.memory = Buffer.from(this.#exports.memory.buffer);
     this.#exports.__wasm_call_ctors();
@@ -162,7 +162,7 @@ export class LuaModule {
   /** Reads a count, and then that many length-prefixed strings. `gap` bytes are skipped in front of each length. */
   #readTexts(start: number, gap: number): string[] {
     const texts: string[] = [];
-    for (let left = this.memory.readUInt32LE(start), at = start + 4; left > 0; left--) {
+    for (let textsLeft = this.memory.readUInt32LE(start), at = start + 4; textsLeft > 0; textsLeft--) {
       const text = this.#readText(at + gap);
       texts.push(text);
       at += gap + 4 + text.length;
@@ -206,10 +206,10 @@ export class LuaModule {
     const fail = (): never => {
       throw new Error('The Lua interpreter aborted with an internal error, so the script did not finish.');
     };
-    const files = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'].map((name) => [name, () => BAD_FILE]);
-    const system = ['openat', 'fcntl64', 'ioctl', 'dup3'].map((name) => [`__syscall_${name}`, () => -BAD_FILE]);
+    const fileCalls = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'].map((name) => [name, () => BAD_FILE]);
+    const systemCalls = ['openat', 'fcntl64', 'ioctl', 'dup3'].map((name) => [`__syscall_${name}`, () => -BAD_FILE]);
     return {
-      ...Object.fromEntries([...files, ...system]),
+      ...Object.fromEntries([...fileCalls, ...systemCalls]),
       exit: fail,
       __assert_fail: fail,
       _abort_js: fail,
@@ -258,7 +258,7 @@ function head(tag: number, count: number): string {
   return String.fromCharCode(tag, count & 255, (count >>> 8) & 255, (count >>> 16) & 255, count >>> 24);
 }
 
-const integer = Buffer.alloc(8);
+const integerScratch = Buffer.alloc(8);
 
 /** Translates a reply from RESP to the library's format. In both, a list is a count followed by the items, so no recursion is needed. */
 export function libraryReplyOf(resp: string): string {
@@ -270,8 +270,8 @@ export function libraryReplyOf(resp: string): string {
     at = end + 2;
     if (lineTag) reply += head(lineTag, line.length) + line;
     else if (type === ':') {
-      integer.writeBigInt64LE(BigInt(line));
-      reply += head(TAGS.integer, 8) + integer.toString('latin1');
+      integerScratch.writeBigInt64LE(BigInt(line));
+      reply += head(TAGS.integer, 8) + integerScratch.toString('latin1');
     } else if (type === '_' || line === '-1') reply += head(TAGS.nothing, 0);
     else if (listTag) reply += head(listTag, Number(line));
     else {

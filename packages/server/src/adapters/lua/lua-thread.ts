@@ -69,6 +69,7 @@ class Runner {
   readonly runLong = (run: ScriptRun): ScriptOutcome => {
     const { port, replied } = this.#data;
     const call = (words: readonly string[], protocol: 2 | 3): string => {
+      // Post a list of one outcome, which has one command without a predicted reply ('').
       port.postMessage([[[[words, protocol, '']]]] satisfies ScriptOutcome[]);
       // Wait in a loop, because a late notification for the previous reply can wake the thread before this reply is there.
       while (Atomics.load(replied, 0) === 0) Atomics.wait(replied, 0, 0);
@@ -82,8 +83,9 @@ class Runner {
   /** Runs the script from its start, and replays the replies that are already known. Only later commands go to the `call` callback. */
   #run(run: ScriptRun, environment: RunEnvironment): ScriptOutcome[1] {
     const [replies] = run;
-    let sent = 0;
-    const call: RunEnvironment['call'] = (words, protocol) => replies[sent++] ?? environment.call(words, protocol);
+    let commandsIssued = 0;
+    const call: RunEnvironment['call'] = (words, protocol) =>
+      replies[commandsIssued++] ?? environment.call(words, protocol);
     try {
       return this.#interpreter.run(scriptOf(run), { ...environment, call });
     } catch (thrown) {

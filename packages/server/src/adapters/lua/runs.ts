@@ -48,5 +48,5 @@ export type ScriptCall = readonly [words: readonly string[], protocol: 2 | 3, pr
  */
 export type ScriptOutcome = readonly [calls: readonly ScriptCall[], end?: ScriptEnd | undefined];
 
-/** The outcome of a script that needs a dedicated thread. */
+/** An outcome with no calls and no `end` means that the script needs a dedicated thread. */
 export const TOO_LONG: ScriptOutcome = [[]];

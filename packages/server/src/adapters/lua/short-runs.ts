@@ -18,7 +18,7 @@ const BAN_MS = 10_000;
 /** Limits the runs in a batch, because the outcome of the first run is sent back only after the last run has ended. */
 const BATCH_MAX = 128;
 
-interface Waiting {
+interface WaitingRun {
   readonly run: ScriptRun;
   readonly owner: object;
   readonly resolve: (outcome: ScriptOutcome) => void;
@@ -28,7 +28,7 @@ interface Waiting {
 /** Executes the short runs of all clients in one shared thread. That thread gets the runs in batches, and never waits for a reply. */
 export class ShortRuns {
   #thread: Thread | undefined;
-  #waiting: Waiting[] = [];
+  #waiting: WaitingRun[] = [];
   #isWorking = false;
   #isClosed = false;
   /** For each owner whose run got stuck, the time at which the ban ends. */
@@ -48,7 +48,7 @@ export class ShortRuns {
     this.#isWorking = true;
     // A message to the thread costs more than a run, so all runs from one event loop iteration are batched into one message.
     for (await endOfTurn(); this.#waiting.length > 0; await endOfTurn()) {
-      const batch: Waiting[] = [];
+      const batch: WaitingRun[] = [];
       const nowMs = performance.now();
       for (const waiting of this.#waiting.splice(0, BATCH_MAX))
         if (this.#isClosed || (this.#bannedUntilMs.get(waiting.owner) ?? 0) > nowMs) waiting.resolve(TOO_LONG);
@@ -62,19 +62,20 @@ export class ShortRuns {
     this.#isWorking = false;
   }
 
-  async #runBatch(batch: readonly Waiting[]): Promise<void> {
+  async #runBatch(batch: readonly WaitingRun[]): Promise<void> {
     if (!this.#thread || this.#thread.isEnded) {
       this.#thread = new Thread();
       await this.#thread.ready;
     }
     const thread = this.#thread;
-    let seen = 0;
-    const watching = setInterval(() => {
+    let positionAtLastCheck = 0;
+    const watchdog = setInterval(() => {
+      // `running` is the current run's position in the batch, counted from 1, or 0 between runs.
       const { running } = thread;
-      const stuck = running === seen && batch[running - 1];
-      seen = running;
-      if (!stuck) return;
-      this.#bannedUntilMs.set(stuck.owner, performance.now() + BAN_MS);
+      const stuckRun = running === positionAtLastCheck && batch[running - 1];
+      positionAtLastCheck = running;
+      if (!stuckRun) return;
+      this.#bannedUntilMs.set(stuckRun.owner, performance.now() + BAN_MS);
       void thread.end();
     }, WATCH_MS);
     try {
@@ -84,13 +85,16 @@ export class ShortRuns {
       if (outcomes.length < batch.length)
         this.#requeue(batch.slice(outcomes.length), batch[outcomes.length - 1]?.owner);
     } finally {
-      clearInterval(watching);
+      clearInterval(watchdog);
     }
   }
 
-  /** Queues unfinished runs again. The runs of `slow`, the owner whose run used up the time of the batch, move to the back. */
-  #requeue(left: readonly Waiting[], slow: object | undefined): void {
-    const all = [...left, ...this.#waiting];
-    this.#waiting = [...all.filter(({ owner }) => owner !== slow), ...all.filter(({ owner }) => owner === slow)];
+  /** Queues unfinished runs again. The runs of `slowOwner`, whose run used up the batch's time, move to the back. */
+  #requeue(unfinishedRuns: readonly WaitingRun[], slowOwner: object | undefined): void {
+    const all = [...unfinishedRuns, ...this.#waiting];
+    this.#waiting = [
+      ...all.filter(({ owner }) => owner !== slowOwner),
+      ...all.filter(({ owner }) => owner === slowOwner),
+    ];
   }
 }

@@ -20,6 +20,8 @@ export class ThreadedLua implements ScriptEngine {
     const bytesMax = SHORT_BYTES_MAX - script.source.length - bytesOf(script.keys) - bytesOf(script.args);
     for (let runs = 0; runs < SHORT_RUNS_MAX && bytesOf(replies) <= bytesMax; runs++) {
       const [calls, end] = await this.#short.run(runOf(script, replies), host.owner);
+      // `end` is the script's result, and is missing if the run was abandoned. Without a new command either, another
+      // speculative run would get no further.
       if (calls.length === 0 && !end) break;
       let wasPredicted = true;
       for (const [words, protocol, predictedReply] of calls) {

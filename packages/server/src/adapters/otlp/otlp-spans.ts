@@ -31,8 +31,8 @@ export class OtlpSpans implements SpanSink {
   readonly #options: OtlpOptions;
   readonly #provider: TracerProvider;
   readonly #tracer: Tracer;
-  #unsent = 0;
-  #lost = 0;
+  #unsentSpans = 0;
+  #spansLost = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: OtlpOptions) {
@@ -59,11 +59,11 @@ export class OtlpSpans implements SpanSink {
   add(request: TracedRequest): void {
     const count = 1 + request.waits.length;
     // The library's own queue limit would drop only some of a request's spans, and only after the work of creating them.
-    if (this.#unsent + count > UNSENT_SPANS_MAX) {
+    if (this.#unsentSpans + count > UNSENT_SPANS_MAX) {
       this.#reportLostSpans(count, 'the queue of unsent spans is full');
       return;
     }
-    this.#unsent += count;
+    this.#unsentSpans += count;
     this.#record(request);
   }
 
@@ -76,22 +76,30 @@ export class OtlpSpans implements SpanSink {
   #record({ parent, state, name, startMs, endMs, attributes = {}, hasFailed, waits }: TracedRequest): void {
     const { clock } = this.#options;
     const offsetMs = clock.wallMs() - clock.monotonicMs();
-    const at = (ms: number) => millisToHrTime(ms + offsetMs);
-    const caller = trace.setSpanContext(ROOT_CONTEXT, {
+    const toWallTime = (ms: number) => millisToHrTime(ms + offsetMs);
+    const callerContext = trace.setSpanContext(ROOT_CONTEXT, {
       traceId: parent.traceId,
       spanId: parent.spanId,
       traceFlags: TraceFlags.SAMPLED,
       isRemote: true,
       ...(state ? { traceState: new TraceState(state) } : {}),
     });
-    const span = this.#tracer.startSpan(name, { kind: SpanKind.SERVER, startTime: at(startMs), attributes }, caller);
+    const span = this.#tracer.startSpan(
+      name,
+      { kind: SpanKind.SERVER, startTime: toWallTime(startMs), attributes },
+      callerContext,
+    );
     if (hasFailed) span.setStatus({ code: SpanStatusCode.ERROR });
-    const within = trace.setSpan(ROOT_CONTEXT, span);
+    const requestContext = trace.setSpan(ROOT_CONTEXT, span);
     for (const wait of waits)
       this.#tracer
-        .startSpan(wait.name, { startTime: at(wait.startMs), attributes: wait.attributes ?? {} }, within)
-        .end(at(wait.endMs));
-    span.end(at(endMs));
+        .startSpan(
+          wait.name,
+          { startTime: toWallTime(wait.startMs), attributes: wait.attributes ?? {} },
+          requestContext,
+        )
+        .end(toWallTime(wait.endMs));
+    span.end(toWallTime(endMs));
   }
 
   /** Wraps the exporter to count the spans that are still unsent, and those that were lost. */
@@ -99,7 +107,7 @@ export class OtlpSpans implements SpanSink {
     return {
       export: (spans, done) =>
         exporter.export(spans, (result) => {
-          this.#unsent -= spans.length;
+          this.#unsentSpans -= spans.length;
           const error: NodeJS.ErrnoException | undefined = result.error;
           if (result.code !== ExportResultCode.SUCCESS)
             this.#reportLostSpans(spans.length, String(error?.code ?? error?.message));
@@ -111,9 +119,12 @@ export class OtlpSpans implements SpanSink {
 
   #reportLostSpans(count: number, reason: string): void {
     const { clock, log } = this.#options;
-    this.#lost += count;
+    this.#spansLost += count;
     if (clock.monotonicMs() - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
     this.#warnedAtMs = clock.monotonicMs();
-    log.warn({ event: 'tracing.spans_dropped', spansLost: this.#lost, reason }, 'spans did not reach the collector');
+    log.warn(
+      { event: 'tracing.spans_dropped', spansLost: this.#spansLost, reason },
+      'spans did not reach the collector',
+    );
   }
 }

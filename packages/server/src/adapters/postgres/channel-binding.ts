@@ -4,15 +4,15 @@ import { Client, type ClientConfig, type Connection } from 'pg';
 import { PostgresFailure } from './failures.ts';
 import type { PostgresSettings } from './settings.ts';
 
-const BOUND_MECHANISM = 'SCRAM-SHA-256-PLUS';
+const CHANNEL_BINDING_MECHANISM = 'SCRAM-SHA-256-PLUS';
 const INVALID_AUTHORIZATION = '28000';
 
 /** The client class that every connection must use. The driver can prefer channel binding, but it cannot require it. */
 export function clientClass({ channelBinding }: PostgresSettings): new (config?: ClientConfig) => Client {
-  return channelBinding === 'require' ? BoundClient : Client;
+  return channelBinding === 'require' ? ChannelBindingClient : Client;
 }
 
-class BoundClient extends Client {
+class ChannelBindingClient extends Client {
   constructor(config?: ClientConfig) {
     super(config);
     requireBinding(this.connection);
@@ -25,11 +25,11 @@ class BoundClient extends Client {
  */
 function requireBinding(connection: Connection): void {
   const emit = connection.emit.bind(connection);
-  let isProven = false;
+  let isServerVerified = false;
   let hasFailed = false;
   connection.emit = (event: string | symbol, ...values: unknown[]): boolean => {
     if (hasFailed) return event === 'end' && emit(event);
-    const problem = problemWith(event, values[0], isProven);
+    const problem = problemWith(event, values[0], isServerVerified);
     if (problem !== undefined) {
       const message = `channel_binding is require, but the server ${problem}`;
       return connection.emit('error', new PostgresFailure('refused', message, INVALID_AUTHORIZATION));
@@ -39,23 +39,23 @@ function requireBinding(connection: Connection): void {
       connection.stream.destroy();
     }
     // The driver verifies the server's proof within this call, and emits an error if it is wrong.
-    if (event === 'authenticationSASLFinal') isProven = true;
+    if (event === 'authenticationSASLFinal') isServerVerified = true;
     return emit(event, ...values);
   };
 }
 
-function problemWith(event: string | symbol, message: unknown, isProven: boolean): string | undefined {
+function problemWith(event: string | symbol, message: unknown, isServerVerified: boolean): string | undefined {
   switch (event) {
     case 'authenticationCleartextPassword':
     case 'authenticationMD5Password':
       return 'asks for the password without SCRAM';
     case 'authenticationSASL':
-      return (message as { mechanisms: string[] }).mechanisms.includes(BOUND_MECHANISM)
+      return (message as { mechanisms: string[] }).mechanisms.includes(CHANNEL_BINDING_MECHANISM)
         ? undefined
-        : `does not offer ${BOUND_MECHANISM}`;
+        : `does not offer ${CHANNEL_BINDING_MECHANISM}`;
     case 'authenticationOk':
     case 'readyForQuery':
-      return isProven ? undefined : 'accepts the login without proving that it knows the password';
+      return isServerVerified ? undefined : 'accepts the login without proving that it knows the password';
     default:
       return undefined;
   }

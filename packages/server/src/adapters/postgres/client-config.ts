@@ -43,7 +43,9 @@ async function passwordOf({ password, passwordFile }: PostgresSettings): Promise
   try {
     return (await readFile(passwordFile, 'utf8')).replace(/\r?\n$/, '');
   } catch (error) {
-    throw rejected(new UnreadableFile('the password file', passwordFile, error as NodeJS.ErrnoException));
+    throw failureForUnreadableFile(
+      new UnreadableFile('the password file', passwordFile, error as NodeJS.ErrnoException),
+    );
   }
 }
 
@@ -62,10 +64,10 @@ function filesOf(tls: PostgresTls): ConnectionOptions {
   try {
     return readTlsFiles(tls);
   } catch (error) {
-    throw error instanceof UnreadableFile ? rejected(error) : error;
+    throw error instanceof UnreadableFile ? failureForUnreadableFile(error) : error;
   }
 }
 
-function rejected({ message, code }: UnreadableFile): PostgresFailure {
+function failureForUnreadableFile({ message, code }: UnreadableFile): PostgresFailure {
   return new PostgresFailure('refused', message, code);
 }

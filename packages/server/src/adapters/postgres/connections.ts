@@ -35,8 +35,11 @@ import {
 import { CONTENT, contentOf, findTransaction, hasTransaction } from './store-content.ts';
 import { Timelines } from './timelines.ts';
 
-/** How many missing transactions are remembered. One loss of commits makes at most one transaction per node of the store go missing. */
-const MISSING_KEPT = 256;
+/**
+ * How many missing transactions are remembered. When the database loses commits, as in a failover, at most one
+ * transaction per node of the store is reported missing.
+ */
+const MISSING_TRANSACTIONS_MAX = 256;
 /** The interval between checks for a promoted host. Each check opens a connection to every other host. */
 const PROMOTION_CHECK_EVERY_MS = 5_000;
 /** How long the reason for rejecting a server is reported to operators. Longer than a search of the hosts takes. */
@@ -67,7 +70,7 @@ export class Connections {
   readonly #counters: PostgresCounters;
   readonly #log: ConnectionsOptions['log'];
   readonly #addresses: readonly Address[];
-  readonly #open = new Set<Client>();
+  readonly #openClients = new Set<Client>();
   readonly #probes = new Set<Client>();
   readonly #pooled = new WeakMap<Client, Connection>();
   /** The transactions that a server was found to lack. See `confirmsLossOf`. */
@@ -149,27 +152,32 @@ export class Connections {
   }
 
   /**
-   * Handles another host that is a primary too. If it was promoted and has the latest known transaction, this switches
-   * to it. If it lacks that transaction, this only records a warning. The host is then considered by the host search
-   * that runs if the current primary fails.
+   * Handles a second host that is a primary too. `latest` says whether that host has the latest transaction that this
+   * node knows. If the host was promoted and has the transaction, the connections switch to it. If the transaction is
+   * missing there, only a warning is recorded. The host remains a candidate in case the current primary fails.
    */
   #onOtherPrimary({ address, identity, content, latest = 'present' }: Primary): void {
     this.#otherPrimaries.delete(address);
     if (!identity || content === CONTENT.none || address === this.#address) return;
-    const [host, inUse] = [this.#addresses.indexOf(address) + 1, this.#addresses.indexOf(this.#address) + 1];
+    const [hostNumber, hostNumberInUse] = [
+      this.#addresses.indexOf(address) + 1,
+      this.#addresses.indexOf(this.#address) + 1,
+    ];
     if (latest === 'present') this.followTimeline(identity);
-    else if (isNewer(identity, this.#server)) this.#otherPrimaries.set(address, promotedWithoutWrites(host, inUse));
-    else this.#otherPrimaries.set(address, otherInstallation(host, inUse));
+    else if (isNewer(identity, this.#server))
+      this.#otherPrimaries.set(address, promotedWithoutWrites(hostNumber, hostNumberInUse));
+    else this.#otherPrimaries.set(address, otherInstallation(hostNumber, hostNumberInUse));
   }
 
   /**
-   * Call this if the server lacks a transaction. Returns true if all connections were opened after that was first noticed.
-   * Otherwise the connections are dropped, because they may lead to a former primary, and the caller must check again.
+   * Call this if the server lacks a committed transaction. The server may just be a former primary, so the first call
+   * drops all connections and returns false, and the caller must check again. A second call for the same transaction
+   * returns true: it is missing on new connections too, so the database has lost it.
    */
   confirmsLossOf(ref: TransactionRef): boolean {
     const { transaction } = ref;
     if (this.#missingTransactions.has(transaction)) return true;
-    if (this.#missingTransactions.size >= MISSING_KEPT) this.#missingTransactions.clear();
+    if (this.#missingTransactions.size >= MISSING_TRANSACTIONS_MAX) this.#missingTransactions.clear();
     this.#missingTransactions.add(transaction);
     this.timelines.missed = ref;
     this.#reconnect();
@@ -183,7 +191,7 @@ export class Connections {
   async open(statementTimeoutMs = this.settings.statementTimeoutMs): Promise<Connection> {
     await this.#findAddress();
     const settings = { ...this.settings, ...this.#address, statementTimeoutMs };
-    const client = trackIn(this.#open, new (clientClass(settings))(clientConfig(settings)));
+    const client = trackIn(this.#openClients, new (clientClass(settings))(clientConfig(settings)));
     try {
       await client.connect();
       return await this.#admit(client, settings);
@@ -214,7 +222,8 @@ export class Connections {
   /** Call this if a statement fails. */
   onFailure(client: Client, error: unknown): PostgresFailure {
     const failure = failureOf(error);
-    if (!this.#open.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
+    // A rejected statement or a full disk does not suggest that the primary has changed.
+    if (!this.#openClients.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
     this.#doubtAddress();
     // The other connections lead to the same server, and each would need its own timeout to detect the failure.
     if (!failure.isFromServer) this.#dropAll();
@@ -223,7 +232,7 @@ export class Connections {
 
   /** Closes one connection immediately. Its pending statements fail, which does not count as a server failure. */
   drop(client: Client): void {
-    this.#open.delete(client);
+    this.#openClients.delete(client);
     drop(client);
   }
 
@@ -238,7 +247,9 @@ export class Connections {
     this.#isClosed = true;
     for (const probe of this.#probes) drop(probe);
     const cancel = this.#clock.timer(CLOSE_TIMEOUT_MS, () => this.#dropAll());
-    const streams = [...this.#open].map(({ connection }) => connection.stream).filter((stream) => !stream.closed);
+    const streams = [...this.#openClients]
+      .map(({ connection }) => connection.stream)
+      .filter((stream) => !stream.closed);
     const closed = streams.map((stream) => new Promise((resolve) => stream.once('close', resolve)));
     await this.#pool?.end();
     // The pool does not wait for idle connections. If the server hangs, they would keep the process alive.
@@ -248,7 +259,7 @@ export class Connections {
 
   async #fromPool(): Promise<PoolClient> {
     // A `doubted` address does not delay reads while pooled connections still work.
-    if (this.#isClosed || (this.#needsSearch && ![...this.#open].some((client) => this.#pooled.has(client))))
+    if (this.#isClosed || (this.#needsSearch && ![...this.#openClients].some((client) => this.#pooled.has(client))))
       await this.#findAddress();
     this.#pool ??= this.#newPool();
     if (this.#pool.idleCount === 0 && this.#pool.totalCount >= this.settings.poolSize) this.#counters.poolWaits++;
@@ -264,7 +275,7 @@ export class Connections {
     // Built in advance, because the pool could not report an unreadable certificate.
     const configs = new Map(this.#addresses.map((address) => [address, clientConfig({ ...settings, ...address })]));
     const currentConfig = () => configs.get(this.#address) as ClientConfig;
-    const open = this.#open;
+    const open = this.#openClients;
     const pool = new Pool({
       Client: class extends clientClass(settings) {
         constructor() {
@@ -297,7 +308,7 @@ export class Connections {
     const local = await setUpSession(client, settings);
     const server = await this.#identify(client, true);
     // The pool opens connections for queued reads by itself, without a search.
-    if (!this.#open.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
+    if (!this.#openClients.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
       throw new PostgresFailure('lost', 'the primary has changed');
     if (server) {
       if (this.#server && !isSameTimeline(server, this.#server)) {
@@ -314,7 +325,10 @@ export class Connections {
     return { client, local };
   }
 
-  /** @throws PostgresFailure if this primary must not be used */
+  /**
+   * Reads a server's identity. `needsConnection` is false if this is only the routine check of another host.
+   * @throws PostgresFailure if this primary must not be used. Its kind, `lost`, means that the session is unusable.
+   */
   async #identify(client: Client, needsConnection: boolean): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await rejectReadOnly(client);
     const server = await identityOf(client);
@@ -355,13 +369,13 @@ export class Connections {
   }
 
   /**
-   * Whether `server` is a former primary. Behind a single address, a server that was started after the
-   * promotion does not count, because an operator has pointed the address to it, for example after a
-   * restore. In a list of hosts, such a server may just have rebooted.
+   * Whether `server` is a former primary, because its timeline is older than `newerTimeline`. There is one exception if
+   * only one address is configured. A server that started after the promotion is then accepted, because an operator has
+   * pointed the address to it, for example after a restore. In a list of hosts, it may just have rebooted.
    */
-  #isReplaced(server: ServerIdentity | undefined, by: Timeline | undefined): boolean {
-    if (!server || !by || !isNewer(by, server)) return false;
-    return this.#addresses.length > 1 || server.startedAtMs < by.seenAtMs;
+  #isReplaced(server: ServerIdentity | undefined, newerTimeline: Timeline | undefined): boolean {
+    if (!server || !newerTimeline || !isNewer(newerTimeline, server)) return false;
+    return this.#addresses.length > 1 || server.startedAtMs < newerTimeline.seenAtMs;
   }
 
   async #findAddress(): Promise<void> {
@@ -425,7 +439,7 @@ export class Connections {
   }
 
   #dropAll(except?: Client): void {
-    for (const client of this.#open) if (client !== except) this.drop(client);
+    for (const client of this.#openClients) if (client !== except) this.drop(client);
   }
 }
 

@@ -1,7 +1,7 @@
 // Finds dead (deleted or expired) rows in PostgreSQL, using the index table `dead_rows`.
 // An *entry* of that table has a key, the sequence of its row, and the time from which the row is dead (`deadFromMs`).
-// To save work, a write need not update the entry, which is then *stale*. Stale entries are corrected once they are
-// *due*, which means that their time has passed. A *place* is a cursor from which a page or a scan continues.
+// To save work, a write need not update the entry. If a key that expires at 10:00 is renewed until 11:00, its entry is
+// *stale*: it still says 10:00. The entry is corrected once it is *due*, after 10:00. A `DeadPlace` is a page cursor.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
@@ -37,24 +37,26 @@ type PageCells = readonly [
  */
 export function recordDeadRows(
   statements: DeadStatements,
-  how: 'put' | 'addFound',
+  statementName: 'put' | 'addFound',
   rows: readonly StoredRow[],
 ): readonly BoundStatement[] {
   const keys: Buffer[] = [];
   const times: number[] = [];
   const sequences: number[] = [];
   for (const { key, sequence, record } of rows) {
+    // The time from which the row is dead. 0 means at once, and `undefined` means never.
     const from = deadFromMs(record);
     if (from === undefined) continue;
     keys.push(keyBytes(key));
     // The entry of a value with a TTL is stored as negative numbers, which hides it from release 0.2.0.
-    const hidden = from === 0 ? 0 : HIDDEN;
-    times.push(from - hidden);
-    sequences.push(sequence - hidden);
+    const hidingOffset = from === 0 ? 0 : HIDDEN;
+    times.push(from - hidingOffset);
+    sequences.push(sequence - hidingOffset);
   }
   if (keys.length === 0) return [];
-  const indexed = bind(statements[how], byteaArray(keys), bigintArray(times), bigintArray(sequences));
-  return [indexed, bind(statements.requestLegacyScan)];
+  const writeEntries = bind(statements[statementName], byteaArray(keys), bigintArray(times), bigintArray(sequences));
+  // `requestLegacyScan` makes release 0.2.0 scan for the hidden entries' rows, should the cluster be rolled back.
+  return [writeEntries, bind(statements.requestLegacyScan)];
 }
 
 /**
@@ -75,9 +77,9 @@ export class DeadRows {
     this.#statements = statements;
   }
 
-  async page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    if (place === undefined) this.#backfill.start();
-    // The entry of a value whose TTL was renewed still has the old expiry time, which may be before `place`.
+  async page(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+    if (cursor === undefined) this.#backfill.start();
+    // The entry of a value whose TTL was renewed still has the old expiry time, which may be before `cursor`.
     while (this.#correctedToMs < atMs) {
       this.#correcting ??= this.#correctUpTo(atMs).finally(() => {
         this.#correcting = undefined;
@@ -86,25 +88,28 @@ export class DeadRows {
     }
     // If the clock has jumped back, entries before the previously corrected time can become stale again.
     if (atMs > 0 && atMs < this.#correctedToMs - CLOCK_JUMP_MS) this.#correctedToMs = 0;
-    return this.#page(atMs, place, limits);
+    return this.#page(atMs, cursor, limits);
   }
 
   async #correctUpTo(atMs: number): Promise<void> {
-    let place: DeadPlace | undefined = deadPlaceOf({ ...START, deadFromMs: Math.floor(this.#correctedToMs) + 1 });
-    while (place !== undefined) place = (await this.#page(atMs, place, STEP)).next;
+    let cursor: DeadPlace | undefined = deadPlaceOf({ ...START, deadFromMs: Math.floor(this.#correctedToMs) + 1 });
+    while (cursor !== undefined) cursor = (await this.#page(atMs, cursor, STEP)).next;
     this.#correctedToMs = atMs;
   }
 
-  async #page(atMs: number, place: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    const after = place === undefined ? START : parseDeadPlace(place);
+  async #page(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+    const after = cursor === undefined ? START : parseDeadPlace(cursor);
     const [rows, bytes] = pageValues(limits);
     const values = [Math.floor(atMs), after.deadFromMs, after.sequence, rows, bytes];
-    const found = (await this.#reads.run(this.#statements.page, ...values)) as readonly Cells[] as readonly PageCells[];
-    await this.#correct(found.filter(([, indexed, sequence]) => indexed !== sequence));
-    const last = found.at(-1);
-    const isLast = !last || (found.length === last[5] && found.length < rows);
+    const pageRows = (await this.#reads.run(
+      this.#statements.page,
+      ...values,
+    )) as readonly Cells[] as readonly PageCells[];
+    await this.#correct(pageRows.filter(([, indexedSequence, sequence]) => indexedSequence !== sequence));
+    const last = pageRows.at(-1);
+    const isLast = !last || (pageRows.length === last[5] && pageRows.length < rows);
     return {
-      rows: found.flatMap((cells) => (cells[1] === cells[2] ? rowsIn(cells) : [])),
+      rows: pageRows.flatMap((cells) => (cells[1] === cells[2] ? rowsIn(cells) : [])),
       next: isLast ? undefined : deadPlaceOf({ deadFromMs: last[4], sequence: last[1] }),
     };
   }
@@ -117,7 +122,11 @@ export class DeadRows {
     if (stale.length === 0) return;
     await this.#addFound(stale.flatMap(rowsIn));
     const keys = byteaArray(stale.map(([key]) => key));
-    await this.#reads.run(this.#statements.removeStale, keys, bigintArray(stale.map(([, indexed]) => indexed)));
+    await this.#reads.run(
+      this.#statements.removeStale,
+      keys,
+      bigintArray(stale.map(([, indexedSequence]) => indexedSequence)),
+    );
   }
 
   async #addFound(rows: readonly StoredRow[]): Promise<void> {
@@ -129,16 +138,17 @@ export class DeadRows {
    * One step of the backfill scan. Several nodes may run it concurrently: they continue from the same position, and add the same entries.
    */
   async #step(): Promise<boolean> {
+    // These statements read, advance and delete the scan's stored position. No position means that no scan is needed.
     const { walkPlace, moveWalk, endWalk } = this.#statements;
     const [row] = await this.#reads.run(walkPlace);
     if (!row) return false;
-    const [place] = row as readonly [Buffer];
-    const from = `${place.toString('utf8')}\0` as RecordKey;
+    const [cursor] = row as readonly [Buffer];
+    const from = `${cursor.toString('utf8')}\0` as RecordKey;
     const { rows, isComplete } = await this.#reads.scan(from, LAST_KEY, STEP);
     await this.#addFound(rows);
     const last = rows.at(-1);
     if (last) await this.#reads.run(moveWalk, keyBytes(last.key));
-    if (isComplete) await this.#reads.run(endWalk, last ? keyBytes(last.key) : place);
+    if (isComplete) await this.#reads.run(endWalk, last ? keyBytes(last.key) : cursor);
     return !isComplete;
   }
 

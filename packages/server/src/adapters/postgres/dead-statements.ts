@@ -9,12 +9,11 @@ import { named } from './statement.ts';
  * A scan position below all keys. If a cluster is rolled back to release 0.2.0, its nodes find this position, scan all
  * records, and add entries for the rows whose entries they cannot see. Nodes of this release ignore it.
  */
-const ONLY_FOR_OLDER = '\\x00';
+const LEGACY_SCAN_POSITION = '\\x00';
 
 /**
  * An offset larger than all times and sequences. Subtracting it makes them negative, which hides an entry from release
- * 0.2.0. Negating them
- * instead would reverse their order, and make inserts into the index slow.
+ * 0.2.0. Negating them instead would reverse their order, and make inserts into the index slow.
  */
 export const HIDDEN = 2 ** 53;
 
@@ -26,8 +25,8 @@ export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
  * - For a deleted row, the entry has the row's time and sequence. Release 0.2.0 writes all entries like this. It
  * updates them with each write, and deletes a due entry if its key has another row by then.
  * - For a value with a TTL, `HIDDEN` is subtracted from both numbers, because 0.2.0 ignores negative numbers. The
- * entry stays unchanged while rewrites only extend the value's lifetime, and is corrected once it is due.
- * Updating it each time would cost the database half as much as the write itself.
+ * entry stays unchanged while rewrites only extend the value's lifetime: after a renewal from 10:00 to 11:00, it says
+ * 10:00 until it is due and corrected. Updating it each time would cost the database half as much as the write itself.
  */
 export function deadStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
@@ -45,9 +44,10 @@ export function deadStatementsFor(schema: string) {
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
+    // Sets the walk's position to `LEGACY_SCAN_POSITION`, unless a walk is in progress. The table has at most one row.
     requestLegacyScan: named(
       'dead_ask_older',
-      `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${ONLY_FOR_OLDER}') ON CONFLICT (one) DO NOTHING`,
+      `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${LEGACY_SCAN_POSITION}') ON CONFLICT (one) DO NOTHING`,
     ),
     remove: named('dead_remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
     page: named('dead_page', pageText(schema), [bytesOf, Number, Number, bytesOf, Number, Number]),
@@ -61,9 +61,10 @@ export function deadStatementsFor(schema: string) {
       'dead_add_found',
       `${insert} ${given} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`,
     ),
+    // The next three read, advance and delete the walk's position, which is the column `place`.
     walkPlace: named(
       'dead_walk_place',
-      `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${ONLY_FOR_OLDER}'`,
+      `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${LEGACY_SCAN_POSITION}'`,
       [bytesOf],
     ),
     moveWalk: named('dead_move_walk', `UPDATE "${schema}".dead_walk SET place = $1 WHERE one = 1 AND place < $1`),

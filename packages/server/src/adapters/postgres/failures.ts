@@ -53,13 +53,13 @@ function serverFailure({ code = '', message }: DatabaseError): PostgresFailure {
 
 function kindOf(code: string): FailureKind {
   if (code === '53100') return 'full';
-  if (UNDONE.has(code)) return 'undone';
-  if (LOST.has(code) || LOST_CLASSES.has(code.slice(0, 2))) return 'lost';
+  if (ROLLED_BACK_CODES.has(code)) return 'undone';
+  if (SESSION_LOST_CODES.has(code) || SESSION_LOST_CLASSES.has(code.slice(0, 2))) return 'lost';
   return 'refused';
 }
 
 /** Serialization failure, deadlock, lock timeout, cancelled statement. */
-const UNDONE: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '57014']);
+const ROLLED_BACK_CODES: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '57014']);
 
 export function isTimeout({ code }: PostgresFailure): boolean {
   return code === '55P03' || code === '57014';
@@ -69,10 +69,19 @@ export function isTimeout({ code }: PostgresFailure): boolean {
  * Read-only server (a former primary, or an operator's choice), transaction that has ended or does not exist, prepared
  * statement that is gone or whose tables changed, unknown outcome.
  */
-const LOST: ReadonlySet<string> = new Set(['25006', '25P01', '25P02', '25P03', '25P04', '26000', '0A000', '40003']);
+const SESSION_LOST_CODES: ReadonlySet<string> = new Set([
+  '25006',
+  '25P01',
+  '25P02',
+  '25P03',
+  '25P04',
+  '26000',
+  '0A000',
+  '40003',
+]);
 
 /** Connection errors, lack of resources, operator intervention, system errors, internal errors. */
-const LOST_CLASSES: ReadonlySet<string> = new Set(['08', '53', '57', '58', 'XX']);
+const SESSION_LOST_CLASSES: ReadonlySet<string> = new Set(['08', '53', '57', '58', 'XX']);
 
 /** Error classes whose messages are withheld: messages about invalid data and violated constraints quote values. */
 const REDACTED_CLASSES: ReadonlySet<string> = new Set(['21', '22', '23']);

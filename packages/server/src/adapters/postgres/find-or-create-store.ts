@@ -48,20 +48,22 @@ export async function findOrCreateStore(
       } catch (error) {
         if (error instanceof StoreOpenError) throw error;
         const failure = failureOf(error);
+        // `refused` failures are not retried. While opening, retry them too, unless waiting cannot help.
         throw failure.kind === 'refused' && !isPermanent(failure) ? retriable(failure) : failure;
       }
     });
   } catch (error) {
     if (error instanceof StoreOpenError) throw error;
-    throw unusable(connections.settings, failureOf(error));
+    throw unusableDatabaseError(connections.settings, failureOf(error));
   }
 }
 
+/** Reclassifies a failure as a lost session, which is retried. */
 function retriable({ message, code }: PostgresFailure): PostgresFailure {
   return new PostgresFailure('lost', message, code);
 }
 
-function unusable(settings: PostgresSettings, failure: PostgresFailure): StoreOpenError {
+function unusableDatabaseError(settings: PostgresSettings, failure: PostgresFailure): StoreOpenError {
   return new StoreOpenError(
     failure.kind === 'full' ? 'NO_SPACE' : 'UNREADABLE',
     `the database ${placeOf(settings)} cannot be used: ${failure.message}`,
@@ -82,8 +84,9 @@ async function findOrCreate(
     // the store's later transactions.
     await session.run(bind(statements.createStore, storeName));
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
-    if (owner !== storeName) throw otherStore(connections.settings, owner ?? ('' as StoreName), storeName);
+    if (owner !== storeName) throw otherStoreError(connections.settings, owner ?? ('' as StoreName), storeName);
     // The store's state is in the row of its latest transaction. A new store has none, so create the first one.
+    // `row.known` holds the metadata entries that were last read, none so far. Its `tag` identifies their version.
     const row = new StateRow();
     const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementResult;
     let result = await read();
@@ -98,7 +101,7 @@ async function findOrCreate(
   }
 }
 
-function otherStore(settings: PostgresSettings, owner: StoreName, wanted: StoreName): StoreOpenError {
+function otherStoreError(settings: PostgresSettings, owner: StoreName, wanted: StoreName): StoreOpenError {
   return new StoreOpenError(
     'OTHER_STORE',
     `the schema ${settings.schema} of ${placeOf(settings)} belongs to the store ${owner}, not to ${wanted}`,

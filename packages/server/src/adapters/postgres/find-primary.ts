@@ -5,7 +5,7 @@ import { type Address, addressText } from './settings.ts';
 import { CONTENT, type Content, type TransactionPresence } from './store-content.ts';
 
 /** How long the other hosts have to respond once a primary with data is found. A dead machine would otherwise cost the whole timeout. */
-const OTHERS_MS = 1_000;
+const OTHER_HOSTS_WAIT_MS = 1_000;
 
 export interface Primary {
   readonly address: Address;
@@ -19,10 +19,10 @@ export interface Primary {
 }
 
 /**
- * Probes all hosts concurrently. Among the primaries that hold the store, returns the first on the newest timeline
- * (each promotion of a standby starts a new PostgreSQL timeline). libpq
- * takes the first host that reports being a primary, but a former primary or a reinstalled server may report that too. An
- * older timeline wins only if it can still commit, and has a write that the newer timeline lacks.
+ * Finds the primary in a list of hosts. libpq takes the first host that reports being a primary, but a former primary
+ * or a reinstalled server may report that too. So this probes all hosts concurrently. Among the primaries that hold the
+ * store, it returns the first on the newest timeline (each promotion of a standby starts a new PostgreSQL timeline).
+ * A primary on an older timeline wins only if it can still commit, and has a write that the newer timeline lacks.
  * @param probe resolves if the host is a usable primary
  * @param system the system identifier of the PostgreSQL installation in use so far, which is preferred to others
  * @throws PostgresFailure with the reason for each host
@@ -33,19 +33,19 @@ export async function findPrimary(
   clock: Clock,
   system: string | undefined,
 ): Promise<Address> {
-  const found: Primary[] = [];
-  const waited = Promise.withResolvers<void>();
+  const primaries: Primary[] = [];
+  const waitEnded = Promise.withResolvers<void>();
   let cancel: CancelTimer | undefined;
   const probes = addresses.map(async (address, at) => {
-    found[at] = await probe(address);
-    if (found[at].content === CONTENT.data) cancel ??= clock.timer(OTHERS_MS, waited.resolve);
+    primaries[at] = await probe(address);
+    if (primaries[at].content === CONTENT.data) cancel ??= clock.timer(OTHER_HOSTS_WAIT_MS, waitEnded.resolve);
   });
   await Promise.any(probes).catch(({ errors }: AggregateError) => {
     throw noPrimary(addresses, errors.map(failureOf));
   });
-  await Promise.race([waited.promise, Promise.allSettled(probes)]);
+  await Promise.race([waitEnded.promise, Promise.allSettled(probes)]);
   cancel?.();
-  return found.reduce((best, one) => (isBetter(one, best, system) ? one : best)).address;
+  return primaries.reduce((best, one) => (isBetter(one, best, system) ? one : best)).address;
 }
 
 function isBetter(one: Primary, other: Primary, system: string | undefined): boolean {

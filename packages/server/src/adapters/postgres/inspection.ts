@@ -76,8 +76,8 @@ export class Inspection {
     const server = setupIn((await this.#reads.run(SETUP))[0]?.[0]);
     const { citusRecoveryMs } = server;
     this.isDistributed = citusRecoveryMs !== null && (await isDistributed(this.#reads, this.#schema));
-    const ofCitus = citusRecoveryMs === null ? [] : await this.#citusWarnings(citusRecoveryMs);
-    this.warnings = [...standbyWarnings('database', server), ...ofCitus];
+    const citusWarnings = citusRecoveryMs === null ? [] : await this.#citusWarnings(citusRecoveryMs);
+    this.warnings = [...standbyWarnings('database', server), ...citusWarnings];
   }
 
   async #citusWarnings(recoveryMs: number): Promise<readonly DatabaseWarning[]> {

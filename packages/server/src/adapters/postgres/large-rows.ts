@@ -16,7 +16,7 @@ const RECORD_BYTES_MAX = LARGE_ROWS_BYTES_MAX / 4;
 /** An upper estimate for the objects and the transaction name of one copy. */
 const OVERHEAD_BYTES = 1024;
 
-interface Copy {
+interface CachedCopy {
   readonly row: StoredRow;
   /** The latest transaction after which the database is known to have had this row. */
   readonly witness: TransactionRef;
@@ -30,43 +30,44 @@ export interface Recalled {
    */
   readonly parameters: readonly Buffer[] | undefined;
   /**
-   * Parses the statement's rows, and fills in the omitted records from the cache. `found` is the database's latest
-   * transaction at the time of the read.
+   * Parses the statement's rows, and fills in the omitted records from the cache. `latestTransaction` is the database's
+   * latest at the time of the read.
    */
-  readonly complete: (found: TransactionRef, resultRows: readonly Cells[]) => Map<RecordKey, StoredRow>;
-  /** Updates the cache with the changes of the statement's transaction, `after`. Call it once that has committed. */
-  readonly onCommit: (after: TransactionRef, changes: CommitChanges) => void;
+  readonly complete: (latestTransaction: TransactionRef, resultRows: readonly Cells[]) => Map<RecordKey, StoredRow>;
+  /** Updates the cache with the changes of the statement's transaction. Call it once that has committed. */
+  readonly onCommit: (committedTransaction: TransactionRef, changes: CommitChanges) => void;
 }
 
 /**
  * Cached copies of the large rows that this node has read or written. Every read still queries the database,
  * which omits a record if the row has the copy's sequence and the copy's witness transaction is in the
  * database's history. The sequence alone is not enough, because a database that has lost commits reuses
- * sequences. A copy thus needs no invalidation, and a stale copy only takes memory.
+ * sequences: after a failover, sequence 7 may hold another record than the cached one. The witness is then missing from
+ * the history, so the record is sent. A copy thus needs no invalidation, and a stale copy only takes memory.
  */
 export class LargeRows {
   /** Least recently used first. */
-  readonly #copies = new Map<RecordKey, Copy>();
+  readonly #copies = new Map<RecordKey, CachedCopy>();
   #bytes = 0;
   /** Counts the calls of `clear`, so that a statement in flight does not bring an erased row back. */
-  #generation = 0;
+  #clearCount = 0;
 
   recall(keys: readonly RecordKey[]): Recalled {
-    const generation = this.#generation;
+    const clearCountAtStart = this.#clearCount;
     const copies = this.#copies.size === 0 ? [] : keys.flatMap((key) => this.#copies.get(key) ?? []);
     return {
       parameters: copies.length === 0 ? undefined : parametersOf(copies),
-      complete: (found, resultRows) => {
+      complete: (latestTransaction, resultRows) => {
         const rows = rowsIn(resultRows, copies);
-        if (generation !== this.#generation) return rows;
+        if (clearCountAtStart !== this.#clearCount) return rows;
         for (const { row } of copies) if (!rows.has(row.key)) this.#drop(row.key);
-        for (const row of rows.values()) this.#keep(row, found);
+        for (const row of rows.values()) this.#keep(row, latestTransaction);
         return rows;
       },
-      onCommit: (after, { rows, removed }) => {
+      onCommit: (committedTransaction, { rows, removed }) => {
         for (const { key } of removed) this.#drop(key);
         for (const row of rows) {
-          if (generation === this.#generation) this.#keep(row, after);
+          if (clearCountAtStart === this.#clearCount) this.#keep(row, committedTransaction);
           else this.#drop(row.key);
         }
       },
@@ -85,19 +86,19 @@ export class LargeRows {
   clear(): void {
     this.#copies.clear();
     this.#bytes = 0;
-    this.#generation++;
+    this.#clearCount++;
   }
 
   #keep(row: StoredRow, { id, version, transaction }: TransactionRef): void {
-    const before = this.#drop(row.key);
+    const previousCopy = this.#drop(row.key);
     if (row.record.length < LARGE_RECORD_BYTES || row.record.length > RECORD_BYTES_MAX) return;
-    const kept = before?.row === row ? row : detached(row);
-    this.#copies.set(kept.key, { row: kept, witness: { id, version, transaction } });
-    this.#bytes += retainedBytes(kept);
+    const keptRow = previousCopy?.row === row ? row : detachedCopyOf(row);
+    this.#copies.set(keptRow.key, { row: keptRow, witness: { id, version, transaction } });
+    this.#bytes += retainedBytes(keptRow);
     while (this.#bytes > LARGE_ROWS_BYTES_MAX) this.#drop(this.#copies.keys().next().value as RecordKey);
   }
 
-  #drop(key: RecordKey): Copy | undefined {
+  #drop(key: RecordKey): CachedCopy | undefined {
     const copy = this.#copies.size === 0 ? undefined : this.#copies.get(key);
     if (!copy) return undefined;
     this.#copies.delete(key);
@@ -106,7 +107,7 @@ export class LargeRows {
   }
 }
 
-function parametersOf(copies: readonly Copy[]): readonly Buffer[] {
+function parametersOf(copies: readonly CachedCopy[]): readonly Buffer[] {
   return [
     bigintArray(copies.map(({ row }) => row.sequence)),
     bigintArray(copies.map(({ witness }) => witness.version)),
@@ -115,17 +116,18 @@ function parametersOf(copies: readonly Copy[]): readonly Buffer[] {
   ];
 }
 
-function rowsIn(resultRows: readonly Cells[], copies: readonly Copy[]): Map<RecordKey, StoredRow> {
+function rowsIn(resultRows: readonly Cells[], copies: readonly CachedCopy[]): Map<RecordKey, StoredRow> {
   const rows = new Map<RecordKey, StoredRow>();
   for (const cells of resultRows) {
-    const row = cells[2] === null ? confirmed(rowOf(cells).key, cells[1] as Sequence, copies) : rowOf(cells);
+    // The cells are the key, the sequence, and the record, which is null if the database has omitted it.
+    const row = cells[2] === null ? cachedRowFor(rowOf(cells).key, cells[1] as Sequence, copies) : rowOf(cells);
     rows.set(row.key, row);
   }
   return rows;
 }
 
 /** Returns the cached row for a record that the database has omitted, which confirms that the copy is valid. */
-function confirmed(key: RecordKey, sequence: Sequence, copies: readonly Copy[]): StoredRow {
+function cachedRowFor(key: RecordKey, sequence: Sequence, copies: readonly CachedCopy[]): StoredRow {
   const copy = copies.find(({ row }) => row.sequence === sequence && row.key === key);
   invariant(copy !== undefined, 'the database omits only records that this node has');
   return copy.row;
@@ -135,7 +137,7 @@ function confirmed(key: RecordKey, sequence: Sequence, copies: readonly Copy[]):
  * Copies a row so that it retains no other memory. The original may refer to the row that it has replaced,
  * directly or through a `WeakMap`, and its key and record may be slices of a much larger request.
  */
-function detached({ key, sequence, record }: StoredRow): StoredRow {
+function detachedCopyOf({ key, sequence, record }: StoredRow): StoredRow {
   const recordCopy = Buffer.allocUnsafeSlow(record.length);
   recordCopy.set(record);
   return { key: keyBytes(key).toString('utf8') as RecordKey, sequence, record: recordCopy };

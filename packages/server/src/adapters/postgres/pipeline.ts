@@ -23,11 +23,11 @@ export function bind(statement: Statement, ...values: readonly Parameter[]): Bou
 }
 
 /** The names of the statements that each connection has prepared. `null` if the connection must not prepare statements. */
-const preparedOn = new WeakMap<Connection, Set<string> | null>();
+const preparedNamesByConnection = new WeakMap<Connection, Set<string> | null>();
 
 /** Disables prepared statements for this client, for use behind a pooler, which may switch server sessions. */
 export function prepareNothingOn(client: ClientBase): void {
-  preparedOn.set((client as Client).connection, null);
+  preparedNamesByConnection.set((client as Client).connection, null);
 }
 
 /**
@@ -40,7 +40,7 @@ export function prepareNothingOn(client: ClientBase): void {
 export class StatementPipeline extends Query {
   readonly #statements: readonly BoundStatement[];
   readonly #results: StatementResult[] = [];
-  #prepared: Set<string> | undefined;
+  #preparedNames: Set<string> | undefined;
   #rows: Cells[] = [];
   /**
    * The error from the first row that could not be parsed. The remaining rows are still read, because
@@ -57,12 +57,12 @@ export class StatementPipeline extends Query {
 
   override submit = (connection: Connection): void => {
     const { stream } = connection;
-    if (!preparedOn.has(connection)) preparedOn.set(connection, new Set());
-    const prepared = preparedOn.get(connection) ?? undefined;
-    this.#prepared = prepared;
+    if (!preparedNamesByConnection.has(connection)) preparedNamesByConnection.set(connection, new Set());
+    const preparedNames = preparedNamesByConnection.get(connection) ?? undefined;
+    this.#preparedNames = preparedNames;
     stream.cork();
     try {
-      for (const statement of this.#statements) send(connection, statement, prepared);
+      for (const statement of this.#statements) send(connection, statement, preparedNames);
       connection.sync();
     } finally {
       stream.uncork();
@@ -79,7 +79,7 @@ export class StatementPipeline extends Query {
   }
 
   handleCommandComplete({ text }: { readonly text: string }): void {
-    this.#prepared?.add((this.#statements[this.#results.length] as BoundStatement).statement.name);
+    this.#preparedNames?.add((this.#statements[this.#results.length] as BoundStatement).statement.name);
     this.#results.push({ command: text.split(' ', 1)[0] as string, rows: this.#rows });
     this.#rows = [];
   }
@@ -96,15 +96,15 @@ export class StatementPipeline extends Query {
 function send(
   connection: Connection,
   { statement: { name, text }, values }: BoundStatement,
-  prepared: ReadonlySet<string> | undefined,
+  preparedNames: ReadonlySet<string> | undefined,
 ): void {
-  if (!prepared) connection.parse({ name: '', text, types: [] }, true);
-  else if (!prepared.has(name)) {
+  if (!preparedNames) connection.parse({ name: '', text, types: [] }, true);
+  else if (!preparedNames.has(name)) {
     // Closed first: if the statement failed earlier, the server may still have it under this name.
     connection.close({ type: 'S', name }, true);
     connection.parse({ name, text, types: [] }, true);
   }
-  connection.bind({ statement: prepared ? name : '', values: values.map(textOf) }, true);
+  connection.bind({ statement: preparedNames ? name : '', values: values.map(textOf) }, true);
   connection.execute(null, true);
 }
 

@@ -54,14 +54,14 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   if (!SCHEMA.test(settings.schema)) throw new RangeError('the schema is not a plain lower-case name');
   const statements = statementsFor(settings.schema);
   const crashSafety = new CrashSafety(log);
-  const whileOpening = new Retries({ clock, random, withinMs: openMs });
+  const openingRetries = new Retries({ clock, random, withinMs: openMs });
   const counters = newCounters();
   const connections = new Connections({ settings, clock, counters, log });
   const abort = async (error: unknown): Promise<never> => {
     await connections.close();
     throw error;
   };
-  const opening = await findOrCreateStore({ ...options, connections, crashSafety }, statements, whileOpening).catch(
+  const opening = await findOrCreateStore({ ...options, connections, crashSafety }, statements, openingRetries).catch(
     abort,
   );
   const retries = new Retries({ clock, random, withinMs: retryMs });
@@ -81,6 +81,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const reads = new PostgresReads(dependencies);
   const deadRows = new DeadRows(reads, statements.dead);
   const inspection = new Inspection(reads, settings.schema, clock);
+  // `Presence` registers this node in the database, so that nodes of other clusters can see that the store is in use.
   const presence = user && new Presence({ connections, reads, clock }, user);
   // Unless the store's metadata already names this node's cluster, fail if another cluster is using the store.
   if (!user?.owns(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
@@ -88,8 +89,8 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   await inspection.runIfDue();
   let closing: Promise<void> | undefined;
 
-  const whileOpen = <Result>(ask: () => Promise<Result>): Promise<Result> =>
-    closing ? Promise.reject(new StoreFailedError('the store is closed')) : ask();
+  const whileOpen = <Result>(operation: () => Promise<Result>): Promise<Result> =>
+    closing ? Promise.reject(new StoreFailedError('the store is closed')) : operation();
   const migrateTo = (version: number): Promise<void> =>
     retries
       .run(() => migrate(connections, version))
@@ -105,6 +106,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   return {
     ...opening,
     counters,
+    // Each promotion of a standby starts a new PostgreSQL *timeline*.
     get timeline() {
       return connections.timeline;
     },
@@ -129,6 +131,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     deadRows: (atMs, after, limits) => whileOpen(() => deadRows.page(atMs, after, limits)),
     readState: (seen) =>
       whileOpen(() => {
+        // `seen` is the latest transaction that this node knows. A promoted standby is checked for that transaction.
         connections.timelines.see(seen);
         // The store polls its state while it is in use, so these checks need no timer, which would keep an idle database awake.
         void inspection.runIfDue();

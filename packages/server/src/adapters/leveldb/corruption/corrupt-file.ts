@@ -60,13 +60,14 @@ export async function checkTable(
   const index = await readIndex(file, fileBytes);
   if (!index) return { name };
   const blocks: TableSpan[] = [];
-  const reused = spareBuffer ?? Buffer.allocUnsafeSlow(READ_BYTES);
+  const readBuffer = spareBuffer ?? Buffer.allocUnsafeSlow(READ_BYTES);
   spareBuffer = undefined;
-  for await (const read of readBlocks(file, index.blocks, reused)) {
+  for await (const read of readBlocks(file, index.blocks, readBuffer)) {
+    // `stored` holds the block's bytes, and is `undefined` if the block is corrupt.
     for (const { block, stored } of read) if (!stored) blocks.push({ first: block.first, last: block.last });
     if (blocks.length === 0) await afterRead?.(read.reduce((sum, { block }) => sum + block.bytes, 0));
   }
-  spareBuffer = reused;
+  spareBuffer = readBuffer;
   return blocks.length === 0 && index.isFilterIntact ? undefined : { name, blocks };
 }
 

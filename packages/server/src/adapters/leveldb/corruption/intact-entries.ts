@@ -69,24 +69,24 @@ export async function* newestEntries<Table extends ReadableTable>(
     else Object.assign(cursor, { entries: page.value, at: 0 });
   };
   try {
-    for (const found: NewestEntry<Table>[] = []; ; ) {
+    for (const newestSoFar: NewestEntry<Table>[] = []; ; ) {
       const cursor = firstOf(cursors);
       const table = unopened.at(-1);
       if (table && (!cursor || table.span.first <= entryAt(cursor).key)) {
         unopened.pop();
-        const opened = { table, pages: pagesOf(table, span, onRead), entries: [], at: 0 };
-        cursors.add(opened);
-        await nextPage(opened);
+        const newCursor = { table, pages: pagesOf(table, span, onRead), entries: [], at: 0 };
+        cursors.add(newCursor);
+        await nextPage(newCursor);
         continue;
       }
-      if (!cursor) return yield found;
+      if (!cursor) return yield newestSoFar;
       const { key, value } = entryAt(cursor);
-      const last = found.at(-1);
-      if (last?.key !== key) found.push({ key, value, table: cursor.table, olderIn: [] });
+      const last = newestSoFar.at(-1);
+      if (last?.key !== key) newestSoFar.push({ key, value, table: cursor.table, olderIn: [] });
       else if (last.table !== cursor.table) last.olderIn.push(cursor.table);
       if (++cursor.at < cursor.entries.length) continue;
       // Hold back the last key, because more of its entries may follow.
-      yield found.splice(0, found.length - 1);
+      yield newestSoFar.splice(0, newestSoFar.length - 1);
       await nextPage(cursor);
     }
   } finally {
@@ -111,7 +111,7 @@ function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined
 
 /** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
 async function* pagesOf(
-  { path, bytes, damaged: corrupt }: ReadableTable,
+  { path, bytes, damaged: corruptSpans }: ReadableTable,
   span: TableSpan,
   onRead: ((bytes: number) => void) | undefined,
 ): AsyncGenerator<readonly TableEntry[]> {
@@ -122,10 +122,11 @@ async function* pagesOf(
     const index = await readIndex(file, bytes);
     if (!index) throw new CorruptReadError(basename(path));
     const isIntact = (block: TableSpan) =>
-      !corrupt.some(({ first, last }) => first === block.first && last === block.last);
+      !corruptSpans.some(({ first, last }) => first === block.first && last === block.last);
     const blocks = index.blocks.filter((block) => overlap(block, span) && isIntact(block));
     for await (const read of readBlocks(file, blocks)) {
       for (const { stored } of read) {
+        // `stored` holds the block's bytes, and is `undefined` if the block is corrupt.
         if (!stored) throw new CorruptReadError(basename(path));
         onRead?.(stored.length);
         const entries = entriesIn(stored).filter(({ key }) => isIn(span, key));

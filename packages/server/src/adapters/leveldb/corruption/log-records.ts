@@ -5,6 +5,7 @@ const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const LENGTH_AT = 4;
 const TYPE_AT = 6;
+/** A record is a whole change (1), or its first (2), middle (3) or last (4) fragment. */
 const TYPE = { full: 1, last: 4 } as const;
 
 /**
@@ -44,8 +45,8 @@ interface LogRecord {
 
 /** Parses the record at an offset. Returns `undefined` if there is none, or if it is incomplete or corrupt. */
 function recordAt(bytes: Buffer, at: number): LogRecord | undefined {
-  const left = BLOCK_BYTES - (at % BLOCK_BYTES);
-  const start = left < HEADER_BYTES ? at + left : at;
+  const bytesLeftInBlock = BLOCK_BYTES - (at % BLOCK_BYTES);
+  const start = bytesLeftInBlock < HEADER_BYTES ? at + bytesLeftInBlock : at;
   if (start + HEADER_BYTES > bytes.length) return undefined;
   const type = bytes.readUInt8(start + TYPE_AT);
   const end = start + HEADER_BYTES + bytes.readUInt16LE(start + LENGTH_AT);

@@ -18,6 +18,7 @@ const UNFINISHED = '-salvaging';
 const FINISHED = '-salvaged';
 const CORRUPT = '-damaged';
 
+/** The result of a replacement: the names of the corrupt files, and the number of records in the new store. */
 export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
   /** The directory to which the corrupt files were moved. */
   readonly folder: string;
@@ -43,10 +44,13 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
   return { files, records, folder: directory };
 }
 
-/** If a finished salvage exists, moves the corrupt `directory` to `aside`, and moves the salvage into its place. */
-export async function finishReplacing(directory: string, aside = unusedName(directory + CORRUPT)): Promise<void> {
+/** If a finished salvage exists, moves the corrupt `directory` to `asideDirectory`, and the salvage into its place. */
+export async function finishReplacing(
+  directory: string,
+  asideDirectory = unusedName(directory + CORRUPT),
+): Promise<void> {
   if (!existsSync(directory + FINISHED)) return;
-  if (existsSync(directory)) await renameDurably(directory, aside);
+  if (existsSync(directory)) await renameDurably(directory, asideDirectory);
   await renameDurably(directory + FINISHED, directory);
 }
 

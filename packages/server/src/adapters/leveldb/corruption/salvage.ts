@@ -63,14 +63,14 @@ export interface Salvaged {
 /**
  * Builds a new store from the intact data of a corrupt store. Copies the rows of all blocks and log entries with a
  * valid checksum, and the named metadata entries. The new store is durable when this resolves.
- * Rows may be missing, so the replication positions are not copied. The new store thus starts without
- * claims, even on the writes that the corrupt store made itself.
+ * The replication positions are not copied. A position says "this store has all of store X's writes up to sequence N",
+ * which may be false once rows are missing. The new store makes no such claim even about the corrupt store's writes.
  * @throws NoRoomForRows, UnknownFormat, or the disk's error
  */
 export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   const { from, to, hasRoomFor } = options;
-  const found = await survey(join(from, ROWS_DIRECTORY), options.known);
-  const source = new CorruptStoreReader(found);
+  const surveyResult = await survey(join(from, ROWS_DIRECTORY), options.known);
+  const source = new CorruptStoreReader(surveyResult);
   const state = await source.readState(from);
   const id = options.idAfter(state.formerId);
   await rm(to, { recursive: true, force: true });
@@ -82,11 +82,12 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   try {
     await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
-    const files = [...new Set([...found.corruptNames, ...state.corruptLogs])];
-    const earlier = salvageIn(state.notes.get(SALVAGE_METADATA));
+    const files = [...new Set([...surveyResult.corruptNames, ...state.corruptLogs])];
+    // `notes` are the store's named metadata entries.
+    const earlierSalvage = salvageIn(state.notes.get(SALVAGE_METADATA));
     // Keep the lost ranges of an earlier salvage too, because they may not have been repaired yet.
-    const lost = [...(earlier?.lost ?? []), ...source.lostRecords()];
-    const formerIds = [...(earlier?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
+    const lost = [...(earlierSalvage?.lost ?? []), ...source.lostRecords()];
+    const formerIds = [...(earlierSalvage?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
     const salvageMetadata: Salvage = { stage: 'salvaged', files, lost, formerIds };
     const notes = new Map([...state.notes, [SALVAGE_METADATA, JSON.stringify(salvageMetadata)]]);
     const rows = new PendingRows(emptyState(id));
@@ -94,7 +95,7 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
     await writeRows(database, rows, { logNumber: 0, logSalt: log.salt, logBytes: log.bytesMin }, hasRoomFor, false);
     if (state.isFinal) await database.setFinal();
     await syncDirectories(join(to, ROWS_DIRECTORY), to);
-    const intactTables = found.tables.filter(({ path }) => !files.includes(basename(path)));
+    const intactTables = surveyResult.tables.filter(({ path }) => !files.includes(basename(path)));
     const copiedTables = source.hasSkippedEntries ? [] : intactTables.map(({ path }) => basename(path));
     return { files, records: database.records, copiedTables };
   } finally {
@@ -137,11 +138,11 @@ class CorruptStoreReader {
   /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a corrupt block. */
   hasSkippedEntries = false;
 
-  constructor(found: CorruptionSurvey) {
-    this.#survey = found;
+  constructor(surveyResult: CorruptionSurvey) {
+    this.#survey = surveyResult;
     // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a corrupt
     // range, it is unknown which commits are missing, so every key counts as possibly lost.
-    this.#mayHaveLostAnyKey = found.lost.some((span) => isIn(span, HEAD_KEY));
+    this.#mayHaveLostAnyKey = surveyResult.lost.some((span) => isIn(span, HEAD_KEY));
   }
 
   async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
@@ -151,6 +152,7 @@ class CorruptStoreReader {
       const isInOrder = entry.key > last;
       if (isInOrder) last = entry.key;
       else this.#mayHaveLostAnyKey = true;
+      // `distrusted` lists the key ranges that a compaction may have copied from corrupt blocks.
       if (isInOrder && !this.#survey.distrusted.some((one) => isIn(one, entry.key))) yield entry;
       else this.hasSkippedEntries = true;
     }
@@ -199,13 +201,14 @@ class CorruptStoreReader {
   /** Returns the merged key ranges in which records may be lost. Call it only after `rows` has been read to its end. */
   lostRecords(): readonly KeySpan[] {
     const spans = this.#mayHaveLostAnyKey ? [ALL_KEYS] : this.#survey.lost.filter((span) => overlap(span, RECORDS));
-    const joined: TableSpan[] = [];
+    const mergedSpans: TableSpan[] = [];
     for (const span of spans.toSorted((one, other) => (one.first < other.first ? -1 : 1))) {
-      const before = joined.at(-1);
-      if (!before || !overlap(before, span)) joined.push(span);
-      else if (span.last > before.last) joined[joined.length - 1] = { first: before.first, last: span.last };
+      const previousSpan = mergedSpans.at(-1);
+      if (!previousSpan || !overlap(previousSpan, span)) mergedSpans.push(span);
+      else if (span.last > previousSpan.last)
+        mergedSpans[mergedSpans.length - 1] = { first: previousSpan.first, last: span.last };
     }
-    return joined.map(recordKeysIn);
+    return mergedSpans.map(recordKeysIn);
   }
 }
 
@@ -245,26 +248,26 @@ async function commitsAfter(
 
 /** Copies the latest row of each key, from the SSTables or from the log, to the new store. Returns the highest sequence. */
 async function copyRows(source: CorruptStoreReader, state: RecoveredState, writer: RowWriter): Promise<Sequence> {
-  const logged = new Map<RecordKey, { readonly sequence: Sequence; readonly record?: Uint8Array }>();
+  const rowsFromLog = new Map<RecordKey, { readonly sequence: Sequence; readonly record?: Uint8Array }>();
   for (const { rows, removed, sequence } of state.entries) {
-    for (const row of rows) logged.set(row.key, row);
-    for (const key of removed) logged.set(key, { sequence });
+    for (const row of rows) rowsFromLog.set(row.key, row);
+    for (const key of removed) rowsFromLog.set(key, { sequence });
   }
-  let highest = state.sequence;
+  let highestSequence = state.sequence;
   const add = (key: RecordKey, sequence: Sequence, record: Uint8Array) => {
-    if (sequence > highest) highest = sequence;
+    if (sequence > highestSequence) highestSequence = sequence;
     return writer.add({ key, sequence, record, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined });
   };
   try {
     for await (const { key, sequence, record } of source.rows()) {
-      if ((logged.get(key)?.sequence ?? NO_SEQUENCE) >= sequence) continue;
-      logged.delete(key);
+      if ((rowsFromLog.get(key)?.sequence ?? NO_SEQUENCE) >= sequence) continue;
+      rowsFromLog.delete(key);
       await add(key, sequence, record);
     }
-    for (const [key, { sequence, record }] of logged) if (record) await add(key, sequence, record);
+    for (const [key, { sequence, record }] of rowsFromLog) if (record) await add(key, sequence, record);
     if (state.origin) writer.batch.setOrigin(state.origin);
     await writer.write();
-    return highest;
+    return highestSequence;
   } finally {
     await writer.close();
   }

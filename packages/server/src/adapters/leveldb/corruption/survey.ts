@@ -21,20 +21,20 @@ export interface CorruptionSurvey {
 }
 
 /**
- * Verifies all SSTables without changing them. `known` lists corruption that was found earlier,
+ * Verifies all SSTables without changing them. `knownCorruptFiles` lists corruption that was found earlier,
  * including in files that have since been deleted.
  */
-export async function survey(path: string, known: readonly CorruptFile[]): Promise<CorruptionSurvey> {
-  const names = new Set(known.map(({ name }) => name));
+export async function survey(path: string, knownCorruptFiles: readonly CorruptFile[]): Promise<CorruptionSurvey> {
+  const names = new Set(knownCorruptFiles.map(({ name }) => name));
   const list = await readFileList(path).catch((error: unknown) => {
     if (!(error instanceof CorruptStoreError)) throw error;
     for (const { name } of error.files) names.add(name);
     return undefined;
   });
-  const inDirectory = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
+  const numbersOnDisk = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
   // Distrust a manifest that names a missing SSTable: it may have lost the record of the compaction that replaced that file.
-  const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => inDirectory.includes(number));
-  const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : inDirectory)]);
+  const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => numbersOnDisk.includes(number));
+  const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : numbersOnDisk)]);
   const tables: ReadableTable[] = [];
   const lost: TableSpan[] = [];
   for (const number of numbers) {
@@ -46,9 +46,9 @@ export async function survey(path: string, known: readonly CorruptFile[]): Promi
   }
   // A corrupt table that is no longer live may have been compacted, which copies its corruption into other tables.
   const isCompacted = ({ name }: CorruptFile) => !hasFileList || !numbers.has(Number.parseInt(name, 10));
-  const compacted = known.filter((file) => isTable(file.name) && isCompacted(file));
-  lost.push(...compacted.flatMap((file) => spansOf(file, list)));
-  const distrusted = compacted.flatMap((file) => (file.blocks ? spansOf(file, list) : []));
+  const compactedFiles = knownCorruptFiles.filter((file) => isTable(file.name) && isCompacted(file));
+  lost.push(...compactedFiles.flatMap((file) => spansOf(file, list)));
+  const distrusted = compactedFiles.flatMap((file) => (file.blocks ? spansOf(file, list) : []));
   return { tables, corruptNames: [...names], lost, distrusted, hasFileList };
 }
 
@@ -82,5 +82,6 @@ async function surveyTable(
 /** Returns the key ranges that an SSTable's corrupt blocks may have held, or the table's whole range if the blocks are unknown. */
 function spansOf({ name, blocks }: CorruptFile, list: FileList | undefined): readonly TableSpan[] {
   const tableSpan = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
+  // The index has no lower bound for a table's first block, whose `first` is therefore ''.
   return blocks?.map(({ first, last }) => ({ first: first === '' ? tableSpan.first : first, last })) ?? [tableSpan];
 }

@@ -76,6 +76,7 @@ const HELD_SHARE_MAX = 1 / 3;
  */
 const HELD_ROOM_BYTES = 1024 * 1024 * 1024;
 
+/** The `checkedAtMs` of a table that has not been verified since startup. */
 const NEVER = Number.NEGATIVE_INFINITY;
 
 interface Table {
@@ -121,6 +122,7 @@ export class TableMonitor implements HeldTables {
     this.#limits = { ...MONITOR_LIMITS, ...limits };
   }
 
+  /** The corrupt files found so far. */
   get found(): readonly CorruptFile[] {
     return [...this.#corruptFiles.values()];
   }
@@ -141,17 +143,17 @@ export class TableMonitor implements HeldTables {
 
   /**
    * Verifies SSTables before a store opens, and returns the corrupt tables. The newest tables, and those
-   * that opening will read (`isRead`), are verified in full. For the others, only the length is checked.
+   * that opening will read (`isReadOnOpening`), are verified in full. For the others, only the length is checked.
    * Call it before LevelDB is opened, which may compact files immediately.
    */
-  async checkAtStart(sizes: TableSizes, isRead: (number: number) => boolean): Promise<readonly CorruptFile[]> {
+  async checkAtStart(sizes: TableSizes, isReadOnOpening: (number: number) => boolean): Promise<readonly CorruptFile[]> {
     const { openFilesMax } = await openFileStats();
     if (openFilesMax !== null) this.#heldMax = Math.min(HELD_MAX, HELD_SHARE_MAX * openFilesMax);
     this.#add(sizes);
     await this.#hold(sizes);
     let bytesLeft = this.#limits.startBytes;
     for (const table of this.#tables.values()) {
-      if (bytesLeft > 0 || isRead(table.number) || !(await this.#hasExpectedLength(table)))
+      if (bytesLeft > 0 || isReadOnOpening(table.number) || !(await this.#hasExpectedLength(table)))
         await this.#verifyTable(table);
       bytesLeft -= table.bytes;
     }
@@ -212,9 +214,9 @@ export class TableMonitor implements HeldTables {
   }
 
   /** Opens the live SSTables if the disk has space to spare, and closes them otherwise. */
-  async #hold(live: TableSizes): Promise<void> {
+  async #hold(liveSizes: TableSizes): Promise<void> {
     const hasRoom = this.#hasRoomToHold();
-    for (const table of [...this.#tables.values()].filter(({ number }) => live.has(number))) {
+    for (const table of [...this.#tables.values()].filter(({ number }) => liveSizes.has(number))) {
       const { held } = table;
       if (held && !hasRoom) {
         table.held = undefined;

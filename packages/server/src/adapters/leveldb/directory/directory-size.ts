@@ -30,10 +30,10 @@ export class DirectorySize {
   }
 }
 
-/** The total size of the files in a directory and its subdirectories, except the files named in `known`. */
-async function bytesIn(directory: string, known: ReadonlySet<string>): Promise<number> {
+/** The total size of the files in a directory and its subdirectories, except the files named in `excludedNames`. */
+async function bytesIn(directory: string, excludedNames: ReadonlySet<string>): Promise<number> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true });
-  const files = entries.filter((entry) => entry.isFile() && !known.has(entry.name));
+  const files = entries.filter((entry) => entry.isFile() && !excludedNames.has(entry.name));
   // A compaction may delete a file after it was listed. Such a file counts as 0 bytes.
   const sizes = await Promise.all(
     files.map(({ parentPath, name }) =>

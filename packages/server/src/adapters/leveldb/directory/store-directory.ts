@@ -12,10 +12,10 @@ import { StoreOpenError } from '../../../ports/store.ts';
  */
 export async function makeDirectory(path: string): Promise<string | undefined> {
   try {
-    const made = await makeAll(path);
+    const topmostCreated = await makeAll(path);
     if (!(await stat(path)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' });
     await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
-    return made;
+    return topmostCreated;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOTDIR' || code === 'EEXIST') {
@@ -36,8 +36,8 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
 async function makeAll(path: string): Promise<string | undefined> {
   if (await make(path, 'ENOENT')) return path;
   if (await pathExists(path)) return undefined;
-  const made = await makeAll(dirname(path));
-  return (await make(path)) ? (made ?? path) : made;
+  const topmostCreated = await makeAll(dirname(path));
+  return (await make(path)) ? (topmostCreated ?? path) : topmostCreated;
 }
 
 /**
@@ -84,9 +84,9 @@ export async function syncDirectories(path: string, topmostMade: string): Promis
 
 /** Returns the path `name` if nothing exists there, and otherwise the first free one of `name-2`, `name-3` and so on. */
 export function unusedName(name: string): string {
-  let unused = name;
-  for (let count = 2; existsSync(unused); count++) unused = `${name}-${count}`;
-  return unused;
+  let candidate = name;
+  for (let count = 2; existsSync(candidate); count++) candidate = `${name}-${count}`;
+  return candidate;
 }
 
 /** A delay longer than the resolution of file timestamps, which is a few milliseconds. */

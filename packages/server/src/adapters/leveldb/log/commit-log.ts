@@ -24,7 +24,7 @@ const INLINE_BYTES_MAX = 256 * 1024;
  * A scratch buffer for read-ahead. The thread pool reads this far past a segment's last entry, and the
  * bytes are discarded. See `#readAhead`.
  */
-const AHEAD = Buffer.allocUnsafeSlow(2 * INLINE_BYTES_MAX);
+const READ_AHEAD_BUFFER = Buffer.allocUnsafeSlow(2 * INLINE_BYTES_MAX);
 
 interface Segment {
   readonly handle: FileHandle;
@@ -89,21 +89,21 @@ export class CommitLog {
   }
 
   /**
-   * Opens an existing log, and returns the entries to replay: those with numbers above `after`. If `bytesMin` is
-   * given, each file must be at least that long. With `isReadOnly`, the files are not changed.
+   * Opens an existing log, and returns the entries to replay: those with numbers above `lastFlushedNumber`.
+   * If `bytesMin` is given, each file must be at least that long. With `isReadOnly`, the files are not changed.
    * @throws CorruptStoreError if an entry in the middle is corrupt, or if a file is too short or missing: acknowledged writes would be lost
    */
   static async open(
     path: string,
-    after: number,
+    lastFlushedNumber: number,
     salt: number,
     bytesMin?: number,
     isReadOnly = false,
   ): Promise<FoundLog> {
     const segments: Segment[] = [];
     try {
-      const found: LogEntry[] = [];
-      const ends: (readonly [FileHandle, number])[] = [];
+      const entriesOfAllSegments: LogEntry[] = [];
+      const tailsToErase: (readonly [FileHandle, number])[] = [];
       for (const file of SEGMENT_FILES) {
         const handle = await openSegment(path, file);
         const { size } = await handle.stat();
@@ -113,16 +113,21 @@ export class CommitLog {
         if (isReadOnly) await handle.sync();
         if (size < (bytesMin ?? 0))
           throw corrupt([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
-        const { entries, end } = entriesIn(new SegmentReader(handle.fd, size, salt), after, join(path, file));
-        found.push(...entries);
-        if (end !== undefined && end < size) ends.push([handle, end]);
+        const { entries, end } = entriesIn(
+          new SegmentReader(handle.fd, size, salt),
+          lastFlushedNumber,
+          join(path, file),
+        );
+        entriesOfAllSegments.push(...entries);
+        if (end !== undefined && end < size) tailsToErase.push([handle, end]);
       }
-      const entries = found.sort((left, right) => left.number - right.number);
+      const entries = entriesOfAllSegments.sort((left, right) => left.number - right.number);
       entries.forEach(({ number }, at) => {
-        if (number !== after + at + 1) throw corrupt(SEGMENT_FILES, path, `its log lacks commit ${after + at + 1}`);
+        if (number !== lastFlushedNumber + at + 1)
+          throw corrupt(SEGMENT_FILES, path, `its log lacks commit ${lastFlushedNumber + at + 1}`);
       });
-      if (!isReadOnly) for (const [handle, end] of ends) await eraseTail(handle, end);
-      const last = entries.at(-1)?.number ?? after;
+      if (!isReadOnly) for (const [handle, end] of tailsToErase) await eraseTail(handle, end);
+      const last = entries.at(-1)?.number ?? lastFlushedNumber;
       const shortest = Math.min(...segments.map(({ bytes }) => bytes));
       return { log: new CommitLog(segments as [Segment, Segment], last, salt, bytesMin ?? shortest), entries };
     } catch (error) {
@@ -180,7 +185,7 @@ export class CommitLog {
    * read the page from disk, and the event loop must not wait for that.
    */
   #readAhead({ handle, end }: Segment): void {
-    handle.read(AHEAD, 0, AHEAD.length, end).catch(() => undefined);
+    handle.read(READ_AHEAD_BUFFER, 0, READ_AHEAD_BUFFER.length, end).catch(() => undefined);
   }
 
   /**
@@ -217,11 +222,11 @@ export class CommitLog {
 
   /** Truncates the inactive segment to its usual size, if large commits have made it more than twice as long. */
   async trim(segmentBytes: number): Promise<void> {
-    const idle = this.#segments[this.#active === 0 ? 1 : 0] as Segment;
+    const inactiveSegment = this.#segments[this.#active === 0 ? 1 : 0] as Segment;
     const bytes = Math.max(segmentBytes, this.bytesMin);
-    if (idle.bytes <= bytes * 2) return;
-    await idle.handle.truncate(bytes);
-    idle.bytes = bytes;
+    if (inactiveSegment.bytes <= bytes * 2) return;
+    await inactiveSegment.handle.truncate(bytes);
+    inactiveSegment.bytes = bytes;
   }
 
   /** Overwrites the inactive segment with zeros. All of its commits must have been flushed to LevelDB. */
@@ -251,26 +256,26 @@ async function openSegment(path: string, file: string): Promise<FileHandle> {
 }
 
 /**
- * Reads the entries of one segment with numbers above `after`, and stops at the first corrupt entry. A corrupt last
+ * Reads the entries of one segment above `lastFlushedNumber`, and stops at the first corrupt entry. A corrupt last
  * entry is harmless: it may be an append torn by a crash, which was never acknowledged. But if an intact newer
  * entry follows, the corrupt entry had been acknowledged, so this function throws.
  */
-function entriesIn(segment: SegmentReader, after: number, file: string): EntriesOfSegment {
+function entriesIn(segment: SegmentReader, lastFlushedNumber: number, file: string): EntriesOfSegment {
   const entries: LogEntry[] = [];
   let at = 0;
   let last = 0;
   for (let entry = segment.entryAt(at); entry !== undefined; entry = segment.entryAt(at)) {
     if (at > 0 && entry.number !== last + 1) break;
-    if (entry.number > after) entries.push(decodeEntry(entry.bytes));
+    if (entry.number > lastFlushedNumber) entries.push(decodeEntry(entry.bytes));
     last = entry.number;
     at += toSectors(entry.bytes.length);
   }
   // If the entries at the start of the segment were all flushed, there is nothing to replay, because a segment is flushed as a
   // whole. The caller zeroes the sector at `end`, so return no `end`, in case the file does hold newer entries further on.
-  if (at > 0 && last <= after) return { entries, end: undefined };
-  for (const later of segment.entriesFrom(at)) {
-    if (later.number > Math.max(last, after))
-      throw corrupt([basename(file)], file, `a commit before ${later.number} is damaged`);
+  if (at > 0 && last <= lastFlushedNumber) return { entries, end: undefined };
+  for (const laterEntry of segment.entriesFrom(at)) {
+    if (laterEntry.number > Math.max(last, lastFlushedNumber))
+      throw corrupt([basename(file)], file, `a commit before ${laterEntry.number} is damaged`);
   }
   return { entries, end: at };
 }
@@ -304,13 +309,13 @@ function corrupt(names: readonly string[], where: string, why: string): CorruptS
 }
 
 /**
- * Salvages the intact entries with numbers above `after` from a corrupt log. They are returned in order, and may have gaps.
+ * Salvages the intact entries above `lastFlushedNumber` from a corrupt log, in order but possibly with gaps.
  * Real entries are recognized by the log's salt, a random number that each of them carries. If `salt` is unknown, it is read from
  * the first entry of each file, the only position where a client's value cannot be mistaken for an entry.
  */
 export async function salvageEntriesIn(
   path: string,
-  after: number,
+  lastFlushedNumber: number,
   salt: number | undefined,
 ): Promise<readonly LogEntry[]> {
   const entries: LogEntry[] = [];
@@ -326,7 +331,7 @@ export async function salvageEntriesIn(
         size,
         first ? saltOf(first.bytes) : salt,
       ).entriesFrom(0))
-        if (number > after) entries.push(decodeEntry(bytes));
+        if (number > lastFlushedNumber) entries.push(decodeEntry(bytes));
     } catch (error) {
       if (!isUnreadable(error)) throw error;
     } finally {

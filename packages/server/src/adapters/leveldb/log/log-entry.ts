@@ -187,7 +187,7 @@ export function decodeEntry(entry: Buffer): LogEntry {
     at += 2;
     return bytes(entry.readUInt16LE(at - 2)).toString('utf8') as RecordKey;
   };
-  const last = sequence();
+  const lastSequence = sequence();
   const stateText = bytes(uint32());
   const rows = Array.from({ length: uint32() }, () => ({
     key: key(),
@@ -197,7 +197,7 @@ export function decodeEntry(entry: Buffer): LogEntry {
   const removed = Array.from({ length: uint32() }, key);
   return {
     number: readSequence(entry, NUMBER_AT),
-    sequence: last,
+    sequence: lastSequence,
     rows,
     removed,
     state: stateText.length === 0 ? undefined : (JSON.parse(stateText.toString('utf8')) as StateChange),

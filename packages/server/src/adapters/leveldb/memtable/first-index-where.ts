@@ -1,5 +1,5 @@
 /** Binary search: returns the first index below `count` for which `holds` is true, or `count` if there is none. */
-export function firstIndexWhere(count: number, holds: (place: number) => boolean): number {
+export function firstIndexWhere(count: number, holds: (index: number) => boolean): number {
   let low = 0;
   let high = count;
   while (low < high) {

@@ -32,7 +32,7 @@ const DEAD_ENTRIES_PER_PAGE_MAX = 2_048;
 const DEAD_ENTRIES_READ_MIN = 64;
 
 /** The methods of `LoggedDatabase` that `deadRows` needs. */
-interface Logged {
+interface LoggedDatabaseMethods {
   readAhead(key: RecordKey): KeylessRow | undefined | Promise<KeylessRow | undefined>;
   flushEarly(): void;
 }
@@ -50,13 +50,18 @@ export class LayeredPages {
   readonly #levelDb: () => Database;
   readonly #frozen: PendingRows | undefined;
   readonly #active: PendingRows;
-  readonly #logged: Logged;
+  readonly #loggedDatabase: LoggedDatabaseMethods;
 
-  constructor(levelDb: () => Database, frozen: PendingRows | undefined, active: PendingRows, logged: Logged) {
+  constructor(
+    levelDb: () => Database,
+    frozen: PendingRows | undefined,
+    active: PendingRows,
+    loggedDatabase: LoggedDatabaseMethods,
+  ) {
     this.#levelDb = levelDb;
     this.#frozen = frozen;
     this.#active = active;
-    this.#logged = logged;
+    this.#loggedDatabase = loggedDatabase;
   }
 
   /**
@@ -69,7 +74,7 @@ export class LayeredPages {
     const fromLevelDb = this.#levelDb().rows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
     // Rows that `mayLeaveOut` omits add no bytes to the page, so the byte limit cannot bound the memtable rows needed.
     const bytesMax = mayLeaveOut ? Number.POSITIVE_INFINITY : limits.bytesMax;
-    const pending = upToFull(this.#pendingBetween(from, to, isReverse), { rowsMax, bytesMax });
+    const fromMemtables = upToFull(this.#pendingBetween(from, to, isReverse), { rowsMax, bytesMax });
     const page = new RowPageBuilder(limits);
     /** Adds a row to the page, unless it is a removal. Returns `false` if the page was already full. */
     const take = ({ key, sequence, record }: PendingRow | StoredRow): boolean => {
@@ -83,17 +88,17 @@ export class LayeredPages {
     for await (const rows of fromLevelDb) {
       for (const row of rows) {
         let isReplaced = false;
-        for (; next < pending.length && !isReplaced; next++) {
-          const replacing = pending[next] as PendingRow;
-          const order = compare(replacing.key, row.key);
+        for (; next < fromMemtables.length && !isReplaced; next++) {
+          const memtableRow = fromMemtables[next] as PendingRow;
+          const order = compare(memtableRow.key, row.key);
           if (order > 0) break;
-          if (!take(replacing)) return page.end(false);
+          if (!take(memtableRow)) return page.end(false);
           isReplaced = order === 0;
         }
         if (!isReplaced && !take(row)) return page.end(false);
       }
     }
-    for (; next < pending.length; next++) if (!take(pending[next] as PendingRow)) return page.end(false);
+    for (; next < fromMemtables.length; next++) if (!take(fromMemtables[next] as PendingRow)) return page.end(false);
     return page.end(true);
   }
 
@@ -106,46 +111,47 @@ export class LayeredPages {
   }
 
   /**
-   * Implements `Store.changes`. The memtables are read and the cursors are opened before the first
-   * `await`, so they reflect the same point in time.
+   * Implements `Store.changes`: returns a page of the rows with a sequence above `after`, in sequence order. The
+   * memtables are read and the cursors are opened before the first `await`, so they reflect the same point in time.
    */
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
     const page = new RowPageBuilder(limits);
     const upTo = this.#active.after.sequence;
     const [active, frozen] = [this.#active, this.#frozen];
     const { count } = active;
-    const pending: StoredRow[] = [];
+    const fromMemtables: StoredRow[] = [];
     for (const rows of [frozen, active]) {
       for (const row of rows?.rowsAfter(after) ?? []) {
-        if (pending.length > limits.rowsMax) break;
-        if (rows === active || active.get(row.key) === undefined) pending.push(row as StoredRow);
+        if (fromMemtables.length > limits.rowsMax) break;
+        if (rows === active || active.get(row.key) === undefined) fromMemtables.push(row as StoredRow);
       }
     }
     if (after < (frozen ?? active).before.sequence) {
+      // `heldAtCount` ignores keys that are first added to the active memtable after this call began.
       const isReplaced = (key: RecordKey) => active.heldAtCount(key, count) || frozen?.get(key) !== undefined;
       for await (const rows of this.#levelDb().rowsAfter(after, isReplaced, limits.rowsMax + 1))
         if (!addAll(page, rows)) return pageUpTo(page);
     }
-    return addAll(page, pending) ? { ...page.end(true), upTo } : pageUpTo(page);
+    return addAll(page, fromMemtables) ? { ...page.end(true), upTo } : pageUpTo(page);
   }
 
-  /** Returns a page of the rows that are deleted or expired at `atMs`, continuing after the cursor `place`. */
-  async deadRows(atMs: number, place: DeadPlace | undefined, { rowsMax, bytesMax }: PageLimits): Promise<DeadPage> {
+  /** Returns a page of the rows that are deleted or expired at `atMs`, continuing after `cursor`. */
+  async deadRows(atMs: number, cursor: DeadPlace | undefined, { rowsMax, bytesMax }: PageLimits): Promise<DeadPage> {
     const rows: StoredRow[] = [];
     let bytes = 0;
     let last: DeadOrder | undefined;
-    const after = place === undefined ? undefined : parseDeadPlace(place);
+    const after = cursor === undefined ? undefined : parseDeadPlace(cursor);
     const { entries, end } = await this.#deadEntries(atMs, after, rowsMax);
     for (const [examined, entry] of entries.entries()) {
       const isFull = rows.length > 0 && (rows.length >= rowsMax || bytes >= bytesMax);
       if (last && (isFull || examined >= DEAD_ENTRIES_PER_PAGE_MAX)) {
         // An empty page means that all index entries examined were stale: their keys have since been changed or removed in a memtable. Only
         // a flush deletes such entries from LevelDB, and an idle store might not flush for a long time, so start one now.
-        if (rows.length === 0) this.#logged.flushEarly();
+        if (rows.length === 0) this.#loggedDatabase.flushEarly();
         return { rows, next: deadPlaceOf(last) };
       }
       last = entry;
-      const read = this.#logged.readAhead(entry.key);
+      const read = this.#loggedDatabase.readAhead(entry.key);
       const row = read instanceof Promise ? await read : read;
       if (row?.sequence !== entry.sequence) continue;
       rows.push({ key: entry.key, ...row });
@@ -161,20 +167,20 @@ export class LayeredPages {
    */
   async #deadEntries(atMs: number, after: DeadOrder | undefined, rowsMax: number) {
     const fromLevelDb = this.#levelDb().dead(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));
-    const pending = [this.#active, this.#frozen].flatMap((rows) => firstOf(rows?.dead(atMs, after) ?? []));
+    const fromMemtables = [this.#active, this.#frozen].flatMap((rows) => firstOf(rows?.dead(atMs, after) ?? []));
     const isCurrent = ({ key }: DeadEntry) =>
       this.#active.get(key) === undefined && this.#frozen?.get(key) === undefined;
     const found: DeadEntry[] = [];
-    let current = 0;
+    let currentEntryCount = 0;
     let end: DeadOrder | undefined;
     for await (const entries of fromLevelDb) {
       found.push(...entries);
-      current += entries.filter(isCurrent).length;
-      if (current <= rowsMax && found.length <= DEAD_ENTRIES_PER_PAGE_MAX) continue;
+      currentEntryCount += entries.filter(isCurrent).length;
+      if (currentEntryCount <= rowsMax && found.length <= DEAD_ENTRIES_PER_PAGE_MAX) continue;
       end = found.at(-1);
       break;
     }
-    const all = [...found, ...pending.filter((entry) => !end || compareDeadOrder(entry, end) <= 0)].sort(
+    const all = [...found, ...fromMemtables.filter((entry) => !end || compareDeadOrder(entry, end) <= 0)].sort(
       compareDeadOrder,
     );
     return {
@@ -186,15 +192,15 @@ export class LayeredPages {
 
 /** Takes the memtable rows that would fill a page by themselves, and one more. Removals do not count. */
 function upToFull(rows: Iterable<PendingRow>, limits: PageLimits): readonly PendingRow[] {
-  const taken: PendingRow[] = [];
+  const takenRows: PendingRow[] = [];
   const page = new RowPageBuilder(limits);
   for (const row of rows) {
-    taken.push(row);
+    takenRows.push(row);
     if (!row.record) continue;
     if (page.isFull) break;
     page.add(row as StoredRow);
   }
-  return taken;
+  return takenRows;
 }
 
 /** Takes as many entries as one page may examine, and one more. */

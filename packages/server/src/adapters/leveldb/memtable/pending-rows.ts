@@ -33,7 +33,7 @@ export interface PendingRow {
  */
 export class PendingRows {
   readonly #arena = new RowArena();
-  readonly #sorted = new SortedKeys();
+  readonly #sortedKeys = new SortedKeys();
   /**
    * These four arrays are indexed by key number: keys are numbered in order of first appearance. `#latest` holds the
    * address of the key's latest row in `#arena`, which stores the rows' bytes.
@@ -104,19 +104,22 @@ export class PendingRows {
     this.#after = after;
   }
 
-  /** Stores a put or a removal, updates the counts, and returns the address of the key's new row. */
-  #put(key: RecordKey, now: KeylessRow | undefined, replaced: KeylessRow | undefined): number {
-    const row = this.#arena.add(key, (now ?? replaced)?.sequence ?? NO_SEQUENCE, now?.record);
+  /**
+   * Stores a put, or a removal if `newRow` is undefined. `replaced` is the key's previous row, if any. Updates the
+   * counts, and returns the address of the key's new row.
+   */
+  #put(key: RecordKey, newRow: KeylessRow | undefined, replaced: KeylessRow | undefined): number {
+    const row = this.#arena.add(key, (newRow ?? replaced)?.sequence ?? NO_SEQUENCE, newRow?.record);
     const number = this.#arena.keyNumber(row);
     const isNew = number === this.#keys.length;
     const bytesBefore = isNew ? undefined : this.#arena.recordLength(this.#latest[number] as number);
     const existed = (isNew ? replaced : bytesBefore) !== undefined;
-    this.#keysAdded += (now ? 1 : 0) - (existed ? 1 : 0);
-    this.#recordBytes += (now?.record.length ?? 0) - (bytesBefore ?? 0);
+    this.#keysAdded += (newRow ? 1 : 0) - (existed ? 1 : 0);
+    this.#recordBytes += (newRow?.record.length ?? 0) - (bytesBefore ?? 0);
     this.#latest[number] = row;
     if (!isNew) return row;
     this.#keys.push(key);
-    this.#sorted.add(key);
+    this.#sortedKeys.add(key);
     this.#replaces.push(replaced?.sequence ?? NO_SEQUENCE);
     this.#replacesDeadFromMs.push(replaced && deadFromMs(replaced.record));
     return row;
@@ -134,8 +137,8 @@ export class PendingRows {
   }
 
   /** The row at this index of `#inOrder`, unless it has since been replaced or removed. */
-  #currentRowAt(place: number): PendingRow | undefined {
-    const row = this.#inOrder[place] as number;
+  #currentRowAt(position: number): PendingRow | undefined {
+    const row = this.#inOrder[position] as number;
     return this.#latest[this.#arena.keyNumber(row)] === row ? this.#rowAt(row) : undefined;
   }
 
@@ -146,20 +149,20 @@ export class PendingRows {
 
   /** Yields the rows with `from <= key < to`, in byte order of their keys or in reverse. Do not add commits during the iteration. */
   *between(from: RecordKey, to: RecordKey, isReverse = false): Generator<PendingRow> {
-    for (const key of this.#sorted.between(from, to, isReverse)) yield this.#rowAt(this.#arena.find(key));
+    for (const key of this.#sortedKeys.between(from, to, isReverse)) yield this.#rowAt(this.#arena.find(key));
   }
 
   /** Yields the latest row of each key whose sequence is above `after`, in sequence order. */
   *rowsAfter(after: Sequence): Generator<PendingRow> {
     for (
-      let place = firstIndexWhere(
+      let position = firstIndexWhere(
         this.#inOrder.length,
         (at) => this.#arena.sequence(this.#inOrder[at] as number) > after,
       );
-      place < this.#inOrder.length;
-      place++
+      position < this.#inOrder.length;
+      position++
     ) {
-      const row = this.#currentRowAt(place);
+      const row = this.#currentRowAt(position);
       if (row) yield row;
     }
   }
@@ -170,20 +173,20 @@ export class PendingRows {
    */
   *dead(atMs: number, after: DeadOrder | undefined): Generator<DeadEntry> {
     const dead = this.#dead;
-    let place = after ? firstIndexWhere(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
-    for (let entry = dead[place]; entry && entry.deadFromMs <= atMs; entry = dead[++place]) yield entry;
+    let position = after ? firstIndexWhere(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
+    for (let entry = dead[position]; entry && entry.deadFromMs <= atMs; entry = dead[++position]) yield entry;
   }
 
   /** Examines the next rows of `#inOrder`, and adds those that are deleted or will expire to `#dead`. Returns whether rows are left. */
   searchDead(): boolean {
-    const known = this.#dead.length;
+    const deadCountBefore = this.#dead.length;
     const end = Math.min(this.#inOrder.length, this.#deadExamined + EXAMINED_ROWS_MAX);
     for (; this.#deadExamined < end; this.#deadExamined++) {
       const row = this.#currentRowAt(this.#deadExamined);
       const fromMs = row?.record && deadFromMs(row.record);
       if (row && fromMs !== undefined) this.#dead.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
     }
-    if (this.#dead.length > known) this.#dead.sort(compareDeadOrder);
+    if (this.#dead.length > deadCountBefore) this.#dead.sort(compareDeadOrder);
     return end < this.#inOrder.length;
   }
 }

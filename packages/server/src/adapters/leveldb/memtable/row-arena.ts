@@ -11,6 +11,7 @@ const SHARING_BYTES_MAX = BLOCK_BYTES / 4;
 const BLOCKS_MAX = 2 ** (31 - BLOCK_BITS);
 /** The layout of a row: its sequence, its key's number, two lengths, the key in UTF-16, and the record. */
 const [SEQUENCE_AT, NUMBER_AT, RECORD_LENGTH_AT, KEY_LENGTH_AT, KEY_AT] = [0, 8, 12, 16, 18];
+/** The record length of a row that removes its key. */
 const REMOVED = -1;
 export const NO_ROW = 0;
 
@@ -34,7 +35,7 @@ export class RowArena {
   /** The first block is empty, so that no row has the address `NO_ROW`. */
   readonly #blocks = [blockOf(0)];
   /** The address of the block that takes the next short row, and how much of it is used. */
-  #shared = 0;
+  #sharedBlockAddress = 0;
   #end = BLOCK_BYTES;
   readonly #seed = keyHashSeed();
   /** Pairs of a hash and an address, with linear probing. At most half of the slots are occupied. */
@@ -43,26 +44,26 @@ export class RowArena {
 
   /** The latest row of a key, or `NO_ROW`. */
   find(key: RecordKey): number {
-    return this.#table[this.#placeOf(key, hashOfKey(key, this.#seed)) + 1] as number;
+    return this.#table[this.#slotOf(key, hashOfKey(key, this.#seed)) + 1] as number;
   }
 
   /** Adds a row and returns its address. A row without a record is a removal. Keys are numbered in order of first appearance. */
   add(key: RecordKey, sequence: Sequence, record: Uint8Array | undefined): number {
     const { length } = key;
     const hash = hashOfKey(key, this.#seed);
-    const place = this.#placeOf(key, hash);
-    const before = this.#table[place + 1] as number;
+    const slot = this.#slotOf(key, hash);
+    const previousRow = this.#table[slot + 1] as number;
     const row = this.#allocate(KEY_AT + 2 * length + (record?.length ?? 0));
     const { view, bytes } = this.#blockOf(row);
     const at = offsetOf(row);
     view.setFloat64(at + SEQUENCE_AT, sequence, true);
-    view.setInt32(at + NUMBER_AT, before === NO_ROW ? this.#keys++ : this.keyNumber(before), true);
+    view.setInt32(at + NUMBER_AT, previousRow === NO_ROW ? this.#keys++ : this.keyNumber(previousRow), true);
     view.setInt32(at + RECORD_LENGTH_AT, record?.length ?? REMOVED, true);
     view.setUint16(at + KEY_LENGTH_AT, length, true);
     for (let unit = 0; unit < length; unit++) view.setUint16(at + KEY_AT + 2 * unit, unitAt(key, unit), true);
     if (record) bytes.set(record, at + KEY_AT + 2 * length);
-    this.#table[place] = hash;
-    this.#table[place + 1] = row;
+    this.#table[slot] = hash;
+    this.#table[slot + 1] = row;
     if (4 * this.#keys > this.#table.length) this.#grow();
     return row;
   }
@@ -99,11 +100,11 @@ export class RowArena {
   #allocate(bytes: number): number {
     if (bytes > SHARING_BYTES_MAX) return this.#addBlock(bytes);
     if (this.#end + bytes > BLOCK_BYTES) {
-      this.#shared = this.#addBlock(BLOCK_BYTES);
+      this.#sharedBlockAddress = this.#addBlock(BLOCK_BYTES);
       this.#end = 0;
     }
     this.#end += bytes;
-    return this.#shared + this.#end - bytes;
+    return this.#sharedBlockAddress + this.#end - bytes;
   }
 
   /** Returns the address of the block's first byte. */
@@ -112,12 +113,13 @@ export class RowArena {
     return (this.#blocks.push(blockOf(length)) - 1) << BLOCK_BITS;
   }
 
-  #placeOf(key: RecordKey, hash: number): number {
+  /** Returns the index in `#table` of the key's pair, or of the empty pair where the key would be inserted. */
+  #slotOf(key: RecordKey, hash: number): number {
     const table = this.#table;
-    for (let place = hash << 1; ; place += 2) {
-      place &= table.length - 1;
-      const row = table[place + 1] as number;
-      if (row === NO_ROW || (table[place] === hash && this.#hasKey(row, key))) return place;
+    for (let slot = hash << 1; ; slot += 2) {
+      slot &= table.length - 1;
+      const row = table[slot + 1] as number;
+      if (row === NO_ROW || (table[slot] === hash && this.#hasKey(row, key))) return slot;
     }
   }
 
@@ -132,14 +134,14 @@ export class RowArena {
   }
 
   #grow(): void {
-    const old = this.#table;
-    const table = new Int32Array(2 * old.length);
-    for (let from = 0; from < old.length; from += 2) {
-      if (old[from + 1] === NO_ROW) continue;
-      let place = ((old[from] as number) << 1) & (table.length - 1);
-      while (table[place + 1] !== NO_ROW) place = (place + 2) & (table.length - 1);
-      table[place] = old[from] as number;
-      table[place + 1] = old[from + 1] as number;
+    const oldTable = this.#table;
+    const table = new Int32Array(2 * oldTable.length);
+    for (let from = 0; from < oldTable.length; from += 2) {
+      if (oldTable[from + 1] === NO_ROW) continue;
+      let slot = ((oldTable[from] as number) << 1) & (table.length - 1);
+      while (table[slot + 1] !== NO_ROW) slot = (slot + 2) & (table.length - 1);
+      table[slot] = oldTable[from] as number;
+      table[slot + 1] = oldTable[from + 1] as number;
     }
     this.#table = table;
   }

@@ -3,7 +3,7 @@ import { compareKeys, keyOrder, type RecordKey } from '@meridian/core/base/ids';
 /** Keys are sorted in runs of this length. Sorting one takes a third of a millisecond, too short to delay requests noticeably. */
 const RUN_LENGTH = 512;
 const SURROGATE = /[\ud800-\udfff]/;
-const byUnits = (left: string, right: string): number => (left < right ? -1 : 1);
+const byCodeUnits = (left: string, right: string): number => (left < right ? -1 : 1);
 
 /** A position in a sorted run. The keys from `at` up to `end` have not been yielded yet. */
 interface Cursor {
@@ -19,24 +19,28 @@ interface Cursor {
  */
 export class SortedKeys {
   readonly #runs: RecordKey[][] = [];
-  #fresh: RecordKey[] = [];
+  #unsortedKeys: RecordKey[] = [];
 
   /** Adds a key, which must not be in the set yet. */
   add(key: RecordKey): void {
-    this.#fresh.push(key);
-    if (this.#fresh.length < RUN_LENGTH) return;
+    this.#unsortedKeys.push(key);
+    if (this.#unsortedKeys.length < RUN_LENGTH) return;
     // Without surrogate pairs, JavaScript's string order equals UTF-8 byte order, and the built-in comparison is faster.
-    this.#runs.push(SURROGATE.test(this.#fresh.join('')) ? this.#fresh.sort(compareKeys) : this.#fresh.sort(byUnits));
-    this.#fresh = [];
+    this.#runs.push(
+      SURROGATE.test(this.#unsortedKeys.join(''))
+        ? this.#unsortedKeys.sort(compareKeys)
+        : this.#unsortedKeys.sort(byCodeUnits),
+    );
+    this.#unsortedKeys = [];
   }
 
   /** Yields the keys with `from <= key < to`, in order or in reverse. Do not add keys during the iteration. */
   between(from: RecordKey, to: RecordKey, isReverse = false): Generator<RecordKey> {
     const compare = keyOrder(isReverse);
-    const fresh = this.#fresh.filter((key) => compareKeys(from, key) <= 0 && compareKeys(key, to) < 0);
-    const cursors: Cursor[] = [{ run: fresh.sort(compare), at: 0, end: fresh.length }];
+    const unsortedInRange = this.#unsortedKeys.filter((key) => compareKeys(from, key) <= 0 && compareKeys(key, to) < 0);
+    const cursors: Cursor[] = [{ run: unsortedInRange.sort(compare), at: 0, end: unsortedInRange.length }];
     for (const run of this.#runs) {
-      const [at, end] = [placeOf(from, run, compareKeys), placeOf(to, run, compareKeys)];
+      const [at, end] = [lowerBound(from, run, compareKeys), lowerBound(to, run, compareKeys)];
       // For a reverse scan, make a reversed copy of the run. That costs little compared with merging it.
       cursors.push(isReverse ? { run: run.slice(at, end).reverse(), at: 0, end: end - at } : { run, at, end });
     }
@@ -47,7 +51,7 @@ export class SortedKeys {
 type Compare = typeof compareKeys;
 
 /** Binary search: returns how many keys of the run sort before `key`. The result must be between `low` and `high`. */
-function placeOf(key: RecordKey, run: readonly RecordKey[], compare: Compare, low = 0, high = run.length): number {
+function lowerBound(key: RecordKey, run: readonly RecordKey[], compare: Compare, low = 0, high = run.length): number {
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (compare(run[middle] as RecordKey, key) < 0) low = middle + 1;
@@ -59,7 +63,7 @@ function placeOf(key: RecordKey, run: readonly RecordKey[], compare: Compare, lo
 /** Merges sorted runs with a min-heap, whose top is the run with the least next key. */
 function* merged(cursors: readonly Cursor[], compare: Compare): Generator<RecordKey> {
   const heap = cursors.filter(({ at, end }) => at < end);
-  for (let at = (heap.length >>> 1) - 1; at >= 0; at--) sink(heap, at, compare);
+  for (let at = (heap.length >>> 1) - 1; at >= 0; at--) siftDown(heap, at, compare);
   while (heap.length > 0) {
     const top = heap[0] as Cursor;
     // Yield all keys of the top run that sort before any other run's next key. Keys are often added in order, so these can be many.
@@ -69,7 +73,7 @@ function* merged(cursors: readonly Cursor[], compare: Compare): Generator<Record
       if (heap.length === 0) return;
       if (last !== top) heap[0] = last;
     }
-    sink(heap, 0, compare);
+    siftDown(heap, 0, compare);
   }
 }
 
@@ -85,22 +89,22 @@ function secondKey([, left, right]: readonly Cursor[], compare: Compare): Record
  */
 function endBefore(key: RecordKey | undefined, { run, at, end }: Cursor, compare: Compare): number {
   if (key === undefined) return end;
-  let below = at;
+  let lastIndexBelow = at;
   let step = 1;
-  while (below + step < end && compare(run[below + step] as RecordKey, key) < 0) {
-    below += step;
+  while (lastIndexBelow + step < end && compare(run[lastIndexBelow + step] as RecordKey, key) < 0) {
+    lastIndexBelow += step;
     step *= 2;
   }
-  return placeOf(key, run, compare, below + 1, Math.min(below + step, end));
+  return lowerBound(key, run, compare, lastIndexBelow + 1, Math.min(lastIndexBelow + step, end));
 }
 
 function nextOf({ run, at }: Cursor): RecordKey {
   return run[at] as RecordKey;
 }
 
-function sink(heap: Cursor[], from: number, compare: Compare): void {
-  const sunk = heap[from] as Cursor;
-  const key = nextOf(sunk);
+function siftDown(heap: Cursor[], from: number, compare: Compare): void {
+  const movedCursor = heap[from] as Cursor;
+  const key = nextOf(movedCursor);
   let at = from;
   for (;;) {
     let child = 2 * at + 1;
@@ -111,5 +115,5 @@ function sink(heap: Cursor[], from: number, compare: Compare): void {
     heap[at] = heap[child] as Cursor;
     at = child;
   }
-  heap[at] = sunk;
+  heap[at] = movedCursor;
 }

@@ -56,10 +56,11 @@ export async function migrateFromLmdb(
   const { records, state, entries } = lmdbStore;
   const writer = new RowWriter(database, hasRoomFor);
   try {
-    let done = 0;
+    let rowsDone = 0;
     for (const row of lmdbStore.rows()) {
-      done += 1;
-      if (await writer.add({ ...row, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined })) onProgress(done, records);
+      rowsDone += 1;
+      if (await writer.add({ ...row, replaces: NO_SEQUENCE, replacesDeadFromMs: undefined }))
+        onProgress(rowsDone, records);
     }
     writer.batch.setOrigin(origin);
     await writer.write();

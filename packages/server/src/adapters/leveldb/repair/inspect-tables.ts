@@ -82,7 +82,7 @@ export async function inspectTables(directory: string, onProgress?: OnProgress):
 
 /**
  * Cross-checks rows against index entries. A row and its index entries are written and deleted
- * together, so if either exists without the other, it has lost its tombstone.
+ * together. So if only one of them exists, both were deleted, and the bug has made that one reappear.
  */
 class Inspector {
   readonly #tables: readonly RankedTable[];
@@ -92,7 +92,7 @@ class Inspector {
   /** Maps each key to the length of its value. */
   readonly #toRewrite = new Map<string, number>();
   /** The sequences in the index. Sequences that have a row are marked. */
-  readonly #indexed = new SequenceSet();
+  readonly #indexedSequences = new SequenceSet();
   /** The rows without an index entry. They were removed, and have reappeared. */
   readonly #reappearedRows = new Map<RecordKey, Sequence>();
   #records = 0;
@@ -105,17 +105,19 @@ class Inspector {
   }
 
   async run(): Promise<Inspection> {
-    await this.#read(INDEX, (key) => this.#indexed.add(numberOf(key, 1)));
+    await this.#read(INDEX, (key) => this.#indexedSequences.add(numberOf(key, 1)));
     await this.#read(AFTER_INDEX, (key, value) => key.startsWith(KIND.record) && this.#onRow(key, value));
     await this.#read(BEFORE_INDEX, (key, value) => {
       if (key === COUNT_KEY) this.#storedCount = Number(value);
       else if (key === HEAD_KEY) this.#head = parse(value) as StoredHead;
-      else if (key.startsWith(KIND.dead) && !this.#indexed.isMarked(numberOf(key, 1 + DIGITS))) this.#onStray(key);
+      else if (key.startsWith(KIND.dead) && !this.#indexedSequences.isMarked(numberOf(key, 1 + DIGITS)))
+        this.#onStray(key);
     });
-    if (this.#indexed.size > this.#records) await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
+    if (this.#indexedSequences.size > this.#records)
+      await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
     // The bug only ever leaves too many entries in the index. If there are too few, rows without an entry
     // may be valid, and must not be deleted.
-    if (this.#reappearedRows.size > 0 && this.#indexed.size < this.#storedCount) throw new CorruptReadError();
+    if (this.#reappearedRows.size > 0 && this.#indexedSequences.size < this.#storedCount) throw new CorruptReadError();
     return {
       faults: this.#faults,
       toDelete: [...this.#toDelete].map(bytesOf),
@@ -139,7 +141,10 @@ class Inspector {
     }
   }
 
-  /** Handles a key with an older version in a table that a lookup searches no later than that of the newest one. */
+  /**
+   * Handles a key whose older version is in a table that lookups search before the table with its newest version, or
+   * in a table of the same rank. In the first case, a lookup already returns the older version.
+   */
   #onMisplaced({ key, value, table, olderIn }: NewestEntry<RankedTable>): void {
     if (this.#toRewrite.has(key) || this.#toDelete.has(key)) return;
     if (value) this.#toRewrite.set(key, value.length);
@@ -148,24 +153,24 @@ class Inspector {
     this.#faults[isOutdated ? 'outdatedRows' : 'endangeredKeys'] += 1;
   }
 
-  #onRow(stored: string, value: Buffer): void {
-    const { key, sequence } = rowOf(bytesOf(stored).toString('utf8', 1) as RecordKey, value);
-    if (this.#indexed.mark(sequence)) {
+  #onRow(levelKey: string, value: Buffer): void {
+    const { key, sequence } = rowOf(bytesOf(levelKey).toString('utf8', 1) as RecordKey, value);
+    if (this.#indexedSequences.mark(sequence)) {
       this.#records += 1;
       return;
     }
     this.#reappearedRows.set(key, sequence);
     this.#faults.returnedRows += 1;
-    this.#delete(stored);
+    this.#delete(levelKey);
   }
 
-  #onIndexEntry(stored: string, value: Buffer): void {
-    if (this.#indexed.isMarked(numberOf(stored, 1))) return;
-    const { key, sequence } = indexEntryOf([stored, value]);
+  #onIndexEntry(levelKey: string, value: Buffer): void {
+    if (this.#indexedSequences.isMarked(numberOf(levelKey, 1))) return;
+    const { key, sequence } = indexEntryOf([levelKey, value]);
     // This index entry has no row. If it is newer than a row of its key that seemed to have reappeared, that row has
     // not lost a tombstone. Instead, the newer row is missing, which is corruption.
     if (sequence > (this.#reappearedRows.get(key) ?? sequence)) throw new CorruptReadError();
-    this.#onStray(stored);
+    this.#onStray(levelKey);
   }
 
   #onStray(key: string): void {

@@ -10,6 +10,7 @@ import { COUNT_KEY, isKnownFormat, KIND, ROWS_DIRECTORY } from '../stored-form.t
 import { NoRoomForRows, type RoomCheck } from '../write-rows.ts';
 import { type Faults, type Inspection, inspectTables, type OnProgress } from './inspect-tables.ts';
 
+/** Whether reads were affected: by old versions, removed rows that reappeared, or index entries without a row. */
 function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Faults): boolean {
   return outdatedRows + returnedRows + strayIndexEntries > 0;
 }
@@ -20,16 +21,16 @@ function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Fau
  * No write changes what the store should hold, so after a crash the next startup simply inspects it again.
  * @throws NoRoomForRows, or the error of LevelDB
  */
-export async function repairStore(database: Database, found: Inspection, hasRoomFor: RoomCheck): Promise<void> {
-  const { toDelete, toRewrite, bytesToRewrite, records, faults } = found;
+export async function repairStore(database: Database, inspection: Inspection, hasRoomFor: RoomCheck): Promise<void> {
+  const { toDelete, toRewrite, bytesToRewrite, records, faults } = inspection;
   const keys = toDelete.length + toRewrite.length;
   // A wrong count is the only remaining trace of a removed row that reappeared, and was then overwritten or removed again.
-  const wasWrong = hasVisibleFaults(faults) || records !== database.records;
-  if (keys > 0 || wasWrong) {
+  const hadWrongData = hasVisibleFaults(faults) || records !== database.records;
+  if (keys > 0 || hadWrongData) {
     const bytes = bytesToWrite(keys, bytesToRewrite);
     if (!hasRoomFor(bytes)) throw new NoRoomForRows(bytes + OPEN_BYTES_MIN);
     const toPut = new Map([[COUNT_KEY, String(records)]]);
-    if (wasWrong) toPut.set(KIND.note + REPAIRED_METADATA, JSON.stringify(faults));
+    if (hadWrongData) toPut.set(KIND.note + REPAIRED_METADATA, JSON.stringify(faults));
     await database.correct(toDelete, toPut, toRewrite);
   }
   // A full disk must not keep a sound store from serving reads. The store's next flush also writes the flag.

@@ -47,7 +47,7 @@ export class SequenceSet {
     const page = pages[firstIndexWhere(pages.length, (at) => (pages[at] as Page).first > sequence) - 1];
     if (!page) return undefined;
     const offset = sequence - page.first;
-    const at = firstIndexWhere(page.length, (place) => (page.offsets[place] as number) >= offset);
+    const at = firstIndexWhere(page.length, (index) => (page.offsets[index] as number) >= offset);
     return page.offsets[at] === offset ? { page, at } : undefined;
   }
 }

@@ -30,28 +30,29 @@ export function uncompress(input: Buffer, allocate = (bytes: number): Buffer => 
       if (length > 256 || from + length + WORD > inputEnd || at + length + WORD > outputEnd)
         output.set(input.subarray(from, from + length), at);
       else
-        for (let done = 0; done < length; done += WORD)
-          outputWords.setInt32(at + done, inputWords.getInt32(from + done, true), true);
+        for (let bytesCopied = 0; bytesCopied < length; bytesCopied += WORD)
+          outputWords.setInt32(at + bytesCopied, inputWords.getInt32(from + bytesCopied, true), true);
       from += length;
       at += length;
       continue;
     }
-    let back = input[from] as number;
+    let copyDistance = input[from] as number;
     let end = at + 1 + size;
     if (element === ELEMENT.nearCopy) {
-      back += (size >>> 3) << 8;
+      copyDistance += (size >>> 3) << 8;
       end = at + 4 + (size & 7);
       from += 1;
     } else if (element === ELEMENT.copy) {
-      back = inputWords.getUint16(from, true);
+      copyDistance = inputWords.getUint16(from, true);
       from += 2;
     } else {
-      back = inputWords.getInt32(from, true);
+      copyDistance = inputWords.getInt32(from, true);
       from += 4;
     }
     // The source of a copy may overlap the bytes that it produces.
-    if (back < WORD || end + WORD > outputEnd) for (; at < end; at++) output[at] = output[at - back] as number;
-    else for (; at < end; at += WORD) outputWords.setInt32(at, outputWords.getInt32(at - back, true), true);
+    if (copyDistance < WORD || end + WORD > outputEnd)
+      for (; at < end; at++) output[at] = output[at - copyDistance] as number;
+    else for (; at < end; at += WORD) outputWords.setInt32(at, outputWords.getInt32(at - copyDistance, true), true);
     at = end;
   }
   return output;

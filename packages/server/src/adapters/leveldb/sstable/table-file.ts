@@ -77,11 +77,11 @@ export async function readIndex(file: FileHandle, fileBytes: number): Promise<In
   const footer = fileBytes < FOOTER_BYTES ? undefined : await read(file, fileBytes - FOOTER_BYTES, FOOTER_BYTES);
   const readAt = async ({ at, bytes }: BlockHandle) =>
     at + bytes < fileBytes ? verified(await read(file, at, bytes + TRAILER_BYTES)) : undefined;
-  const places = footer && blockHandlesIn(footer);
-  const index = places && (await readAt(places.index));
-  if (!places || !index) return undefined;
+  const handles = footer && blockHandlesIn(footer);
+  const index = handles && (await readAt(handles.index));
+  if (!handles || !index) return undefined;
   const blocks = blocksIn(index);
-  const filters = await readAt(places.filters);
+  const filters = await readAt(handles.filters);
   let isFilterIntact = filters !== undefined;
   for (const [, value] of filters ? pairsIn(filters) : [])
     if (!(await readAt(readBlockHandle(new LevelByteReader(value))))) isFilterIntact = false;
@@ -129,27 +129,27 @@ export function readBlockHandle(reader: LevelByteReader): BlockHandle {
 
 /**
  * Reads and verifies blocks, which must be in file order. Nearby blocks are read together and yielded as one array. If
- * they are read into `reused`, their bytes are valid only until the next array is requested.
+ * they are read into `reusedBuffer`, their bytes are valid only until the next array is requested.
  */
 export async function* readBlocks(
   file: FileHandle,
   blocks: readonly TableBlock[],
-  reused?: Buffer,
+  reusedBuffer?: Buffer,
 ): AsyncGenerator<readonly ReadBlock[]> {
   const endOf = ({ at, bytes }: BlockHandle) => at + bytes + TRAILER_BYTES;
   for (let from = 0, to = 1; from < blocks.length; from = to++) {
     const { at } = blocks[from] as TableBlock;
     while (to < blocks.length && endOf(blocks[to] as TableBlock) - at <= READ_BYTES) to++;
-    const all = await read(file, at, endOf(blocks[to - 1] as TableBlock) - at, reused);
-    const found: ReadBlock[] = [];
+    const chunk = await read(file, at, endOf(blocks[to - 1] as TableBlock) - at, reusedBuffer);
+    const blocksRead: ReadBlock[] = [];
     for (const block of blocks.slice(from, to)) {
       // One bad sector fails the whole read. In that case, read each block separately to save the others.
-      const stored = all
-        ? verified(all, block.at - at, endOf(block) - at)
+      const stored = chunk
+        ? verified(chunk, block.at - at, endOf(block) - at)
         : verified(await read(file, block.at, endOf(block) - block.at));
-      found.push({ block, stored });
+      blocksRead.push({ block, stored });
     }
-    yield found;
+    yield blocksRead;
   }
 }
 
@@ -198,8 +198,9 @@ export function verified(bytes: Buffer | undefined, from = 0, to = bytes?.length
 }
 
 /** Reads exactly `length` bytes. Returns `undefined` if the file ends earlier, or if the disk cannot read them. */
-async function read(file: FileHandle, at: number, length: number, reused?: Buffer): Promise<Buffer | undefined> {
-  const bytes = reused && length <= reused.length ? reused.subarray(0, length) : Buffer.allocUnsafe(length);
+async function read(file: FileHandle, at: number, length: number, reusedBuffer?: Buffer): Promise<Buffer | undefined> {
+  const bytes =
+    reusedBuffer && length <= reusedBuffer.length ? reusedBuffer.subarray(0, length) : Buffer.allocUnsafe(length);
   try {
     for (let done = 0; done < length; ) {
       const { bytesRead } = await file.read(bytes, done, length - done, at + done);

@@ -10,15 +10,15 @@ const SEED = 0xbc9f_1d34;
 const FACTOR = 0xc6a4_a793;
 
 export function filterHashOf(key: Buffer): number {
-  const rest = key.length % 4;
-  const words = key.length - rest;
+  const tailBytes = key.length % 4;
+  const wholeWordBytes = key.length - tailBytes;
   let hash = SEED ^ Math.imul(key.length, FACTOR);
-  for (let at = 0; at < words; at += 4) {
+  for (let at = 0; at < wholeWordBytes; at += 4) {
     hash = Math.imul(hash + int32At(key, at), FACTOR);
     hash ^= hash >>> 16;
   }
-  if (rest === 0) return hash;
-  hash = Math.imul(hash + key.readUIntLE(words, rest), FACTOR);
+  if (tailBytes === 0) return hash;
+  hash = Math.imul(hash + key.readUIntLE(wholeWordBytes, tailBytes), FACTOR);
   return hash ^ (hash >>> 24);
 }
 
@@ -30,7 +30,7 @@ export function mayHold(filters: Buffer, blockAt: number, keyHash: number): bool
   const last = int32At(filters, offsetAt + 4) - 1;
   let hash = keyHash;
   const step = (hash >>> 17) | (hash << 15);
-  for (let left = filters[last] as number; left > 0; left--) {
+  for (let probesLeft = filters[last] as number; probesLeft > 0; probesLeft--) {
     const bit = (hash >>> 0) % (8 * (last - start));
     if (((filters[start + (bit >>> 3)] as number) & (1 << (bit & 7))) === 0) return false;
     hash = (hash + step) | 0;

@@ -32,8 +32,9 @@ export class TableRun implements SortedKeyList {
 
 /** Whether `one` sorts before `other`. For short keys, this is faster than the native call to `Buffer.compare`. */
 export function isBelow(one: Buffer, other: Buffer): boolean {
-  const common = Math.min(one.length, other.length);
-  for (let at = 0; at < common; at++) if (one[at] !== other[at]) return (one[at] as number) < (other[at] as number);
+  const commonLength = Math.min(one.length, other.length);
+  for (let at = 0; at < commonLength; at++)
+    if (one[at] !== other[at]) return (one[at] as number) < (other[at] as number);
   return one.length < other.length;
 }
 
@@ -51,17 +52,17 @@ export function* blocksOfScan(
   isReverse: boolean,
 ): Generator<readonly [TableReader, number]> {
   const [start, end] = [blockFrom(run, first), blockFrom(run, last)];
-  const [endTable, endBlock] = isReverse ? end : after(run, end);
-  let place = isReverse ? before(run, start) : start;
+  const [endTable, endBlock] = isReverse ? end : nextBlock(run, end);
+  let position = isReverse ? previousBlock(run, start) : start;
   for (
-    let [table, block] = place;
+    let [table, block] = position;
     table < endTable || (table === endTable && block <= endBlock);
-    [table, block] = place
+    [table, block] = position
   ) {
     const reader = run.tables[table];
     if (!reader) return;
     yield [reader, block];
-    place = after(run, place);
+    position = nextBlock(run, position);
   }
 }
 
@@ -70,11 +71,11 @@ function blockFrom(run: TableRun, key: Buffer): BlockOfRun {
   return [table, run.tables[table]?.blockOf(key) ?? 0];
 }
 
-function after(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
+function nextBlock(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
   return block + 1 < (run.tables[table]?.blockCount ?? 0) ? [table, block + 1] : [table + 1, 0];
 }
 
-function before(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
-  const previous = block === 0 ? run.tables[table - 1] : undefined;
-  return previous ? [table - 1, previous.blockCount - 1] : [table, Math.max(0, block - 1)];
+function previousBlock(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
+  const previousTable = block === 0 ? run.tables[table - 1] : undefined;
+  return previousTable ? [table - 1, previousTable.blockCount - 1] : [table, Math.max(0, block - 1)];
 }

@@ -10,18 +10,21 @@ const WAITING_SHARE = 1 / 500;
 /** Unused budget accumulates for this long, so that a rare short wait changes nothing. */
 const SAVED_MS = 1_000;
 /**
- * Each read that hits the page cache earns this much wait budget. A round trip through the thread pool would cost the event
- * loop several times as much, so a few cold pages must not send all reads of a warm store to the pool.
+ * Each read that hits the page cache earns `ms` of wait budget, up to `msMax` in total. A round trip through the thread
+ * pool would cost the event loop several times `ms`, so a few cold pages must not send all cached reads to the pool.
  */
 const EARNED = { ms: 0.01, msMax: 25 };
 /** Querying the system's disk read counter takes time, so only one fetch in this many is sampled. */
 const FETCHES_SAMPLED = 16;
 /** One slow read exhausts the budget for at most this long, because its cause may have been a paused process. */
 const SPENT_MS_MAX = 20_000;
-/** A series is `length` slow reads, with fewer than `gap` fast reads between them. */
+/** `length` slow reads, with fewer than `gap` fast reads between them, are a *series*, and count as disk waits. */
 const SERIES = { length: 4, gap: 16 };
 
-/** Limits the time that synchronous reads make the event loop wait for the disk. It is a token bucket. */
+/**
+ * Limits the time that synchronous reads make the event loop wait for the disk. It is a token bucket: with no budget
+ * saved or earned, a disk wait of 1 ms sends the reads of the next 500 ms to the thread pool.
+ */
 export class WaitBudget {
   readonly #countDeviceReads: () => number;
   #deviceReads: number;
@@ -74,9 +77,9 @@ export class WaitBudget {
    */
   onFetch(): ((nowMs: number) => void) | undefined {
     if (!this.#doesCounterWork || ++this.#fetches % FETCHES_SAMPLED > 0) return undefined;
-    const before = this.#countDeviceReads();
+    const deviceReadsBefore = this.#countDeviceReads();
     return (nowMs) => {
-      if (this.#countDeviceReads() === before) this.#earn(FETCHES_SAMPLED, nowMs);
+      if (this.#countDeviceReads() === deviceReadsBefore) this.#earn(FETCHES_SAMPLED, nowMs);
     };
   }
 
