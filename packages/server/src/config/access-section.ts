@@ -10,30 +10,30 @@ import type { ConfigErrorFactory } from './setting-error.ts';
  * Relative paths are resolved against `directory`. Throws the error that `errorAt` returns.
  */
 export function accessRulesOf(
-  written: NonNullable<ClusterDocument['access']>,
+  section: NonNullable<ClusterDocument['access']>,
   directory: string,
   errorAt: ConfigErrorFactory,
 ): AccessRules {
-  const { mode = 'enforce', tokens = [], roles = {}, anonymous = [], certificates, issuers } = written;
+  const { mode = 'enforce', tokens = [], roles = {}, anonymous = [], certificates, issuers } = section;
   for (const name of Object.keys(roles)) {
     if (!new RegExp(NAME_PATTERN).test(name))
       throw errorAt('access.roles', `'${name}' is not a name of 1 to 63 characters a-z, 0-9 and -`);
     if (BUILT_IN_ROLES.has(name)) throw errorAt(`access.roles.${name}`, 'this is a built-in role: choose another name');
   }
-  const known = [...BUILT_IN_ROLES.keys(), ...Object.keys(roles)];
-  checkRoles(anonymous, 'access.anonymous', known, errorAt);
+  const knownRoles = [...BUILT_IN_ROLES.keys(), ...Object.keys(roles)];
+  checkRoles(anonymous, 'access.anonymous', knownRoles, errorAt);
   tokens.forEach(({ name, sha256, tokenFile, roles: assignedRoles }, at) => {
     if ((sha256 === undefined) === (tokenFile === undefined))
       throw errorAt(`access.tokens[${at}]`, 'expected either sha256 or tokenFile');
-    checkRoles(assignedRoles, `access.tokens[${at}].roles`, known, errorAt);
-    const before = tokens.slice(0, at);
-    if (before.some((other) => other.name === name))
+    checkRoles(assignedRoles, `access.tokens[${at}].roles`, knownRoles, errorAt);
+    const earlierTokens = tokens.slice(0, at);
+    if (earlierTokens.some((other) => other.name === name))
       throw errorAt(`access.tokens[${at}].name`, `another token is already called '${name}'`);
-    const same = before.find((other) => sha256 !== undefined && other.sha256 === sha256);
-    if (same) throw errorAt(`access.tokens[${at}].sha256`, `this is the same token as '${same.name}'`);
+    const duplicate = earlierTokens.find((other) => sha256 !== undefined && other.sha256 === sha256);
+    if (duplicate) throw errorAt(`access.tokens[${at}].sha256`, `this is the same token as '${duplicate.name}'`);
   });
   certificates?.forEach(({ subject, roles: assignedRoles }, at) => {
-    checkRoles(assignedRoles, `access.certificates[${at}].roles`, known, errorAt);
+    checkRoles(assignedRoles, `access.certificates[${at}].roles`, knownRoles, errorAt);
     if (certificates.findIndex((other) => other.subject === subject) !== at)
       throw errorAt(
         `access.certificates[${at}].subject`,
@@ -42,18 +42,18 @@ export function accessRulesOf(
   });
   issuers?.forEach((issuer, at) => {
     for (const [value, assignedRoles] of Object.entries(issuer.roles))
-      checkRoles(assignedRoles, `access.issuers[${at}].roles[${JSON.stringify(value)}]`, known, errorAt);
+      checkRoles(assignedRoles, `access.issuers[${at}].roles[${JSON.stringify(value)}]`, knownRoles, errorAt);
   });
   const grants = Object.entries(roles).map(
-    ([name, all]) => [name, all.map((grant) => ({ prefix: '', ...grant }))] as const,
+    ([name, roleGrants]) => [name, roleGrants.map((grant) => ({ prefix: '', ...grant }))] as const,
   );
   // Tokens with a `tokenFile` are added later, when their files are read.
-  const hashed = tokens.flatMap(({ name, sha256, roles: assignedRoles }) =>
+  const hashedTokens = tokens.flatMap(({ name, sha256, roles: assignedRoles }) =>
     sha256 === undefined ? [] : [{ name, sha256, roles: assignedRoles }],
   );
   return {
     mode,
-    tokens: hashed,
+    tokens: hashedTokens,
     roles: new Map(grants),
     anonymous,
     certificates,
@@ -63,9 +63,14 @@ export function accessRulesOf(
   };
 }
 
-function checkRoles(roles: readonly string[], at: string, known: readonly string[], errorAt: ConfigErrorFactory): void {
-  const unknown = roles.findIndex((role) => !known.includes(role));
-  if (unknown < 0) return;
-  const name = roles[unknown] as string;
-  throw errorAt(`${at}[${unknown}]`, `there is no role '${name}'${hint(name, known)}`);
+function checkRoles(
+  roles: readonly string[],
+  at: string,
+  knownRoles: readonly string[],
+  errorAt: ConfigErrorFactory,
+): void {
+  const unknownRoleIndex = roles.findIndex((role) => !knownRoles.includes(role));
+  if (unknownRoleIndex < 0) return;
+  const name = roles[unknownRoleIndex] as string;
+  throw errorAt(`${at}[${unknownRoleIndex}]`, `there is no role '${name}'${hint(name, knownRoles)}`);
 }

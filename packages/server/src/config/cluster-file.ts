@@ -93,6 +93,7 @@ export interface ClusterFile {
   /** The URLs at or below which clients may start other backups. `undefined`: anywhere. */
   readonly backupPlaces: readonly string[] | undefined;
   readonly alerts: AlertReceivers;
+  /** Hashes of the file's content, for comparing it with the cluster files of other nodes. */
   readonly digests: FileDigests;
 }
 
@@ -105,36 +106,38 @@ export function readClusterFile(path: string): ClusterFile {
 export function parseClusterFile(path: string, text: string): ClusterFile {
   const document = parseYaml(path, text);
   const problem = schemaProblem(ClusterDocument, document);
-  if (problem) throw new SettingError(where(path, problem.path), problem.problem);
+  if (problem) throw new SettingError(errorLocation(path, problem.path), problem.problem);
   const directory = dirname(resolve(path));
-  const written = document as ClusterDocument;
-  const errorAt = (at: string, what: string): SettingError => new SettingError(where(path, at), what);
-  checkClusterRules(written, errorAt);
-  const regions = written.regions.map((region) => resolveRegion(region, directory));
+  const clusterDocument = document as ClusterDocument;
+  const errorAt = (fieldPath: string, message: string): SettingError =>
+    new SettingError(errorLocation(path, fieldPath), message);
+  checkClusterRules(clusterDocument, errorAt);
+  const regions = clusterDocument.regions.map((region) => resolveRegion(region, directory));
   checkStoreHistory(regions, errorAt);
   return {
     path,
-    cluster: written.cluster,
-    secretFile: resolve(directory, written.secretFile),
+    cluster: clusterDocument.cluster,
+    secretFile: resolve(directory, clusterDocument.secretFile),
     regions,
-    emptyNodesWaitFromMs: emptyNodesWaitFromMs(written.emptyNodesWait, errorAt),
-    wanRttMs: byLinkName(written.wan?.rtt ?? {}),
-    relayRegions: written.links?.relayRegions,
-    bulkMbitMax: written.links?.bulkMbitMax,
-    access: written.access && accessRulesOf(written.access, directory, errorAt),
-    tokenFiles: (written.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
+    emptyNodesWaitFromMs: emptyNodesWaitFromMs(clusterDocument.emptyNodesWait, errorAt),
+    wanRttMs: byLinkName(clusterDocument.wan?.rtt ?? {}),
+    relayRegions: clusterDocument.links?.relayRegions,
+    bulkMbitMax: clusterDocument.links?.bulkMbitMax,
+    access: clusterDocument.access && accessRulesOf(clusterDocument.access, directory, errorAt),
+    tokenFiles: (clusterDocument.access?.tokens ?? []).flatMap(({ name, tokenFile, roles }) =>
       tokenFile === undefined ? [] : [{ name, path: resolve(directory, tokenFile), roles }],
     ),
-    limits: written.limits && rateLimitsOf(written.limits, written.access !== undefined, errorAt),
+    limits:
+      clusterDocument.limits && rateLimitsOf(clusterDocument.limits, clusterDocument.access !== undefined, errorAt),
     backupTargets: backupTargetsOf(
-      written.backup?.targets ?? [],
+      clusterDocument.backup?.targets ?? [],
       regions.map(({ name }) => name),
       directory,
       errorAt,
     ),
-    backupPlaces: written.backup?.places && backupPlacesOf(written.backup.places, errorAt),
-    alerts: alertReceiversOf(written.alerts ?? {}, errorAt),
-    digests: digestsOf(written),
+    backupPlaces: clusterDocument.backup?.places && backupPlacesOf(clusterDocument.backup.places, errorAt),
+    alerts: alertReceiversOf(clusterDocument.alerts ?? {}, errorAt),
+    digests: digestsOf(clusterDocument),
   };
 }
 
@@ -152,14 +155,14 @@ function resolveRegion(region: WrittenRegion, directory: string): ClusterRegion 
 function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], directory: string): ClusterNode {
   const database = databaseOf(node.store);
   // Nodes with the same database share one store, so a store setting on any of them applies to all.
-  const sharing = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);
+  const nodesOfStore = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);
   return {
     ...node,
     store: database === undefined ? resolve(directory, node.store) : node.store,
-    storeName: sharing.find(({ storeName }) => storeName)?.storeName ?? sharing[0]?.name ?? node.name,
-    zone: sharing.find(({ zone }) => zone)?.zone,
-    capacity: sharing.find(({ capacity }) => capacity)?.capacity ?? 1,
-    joined: sharing.find(({ joined }) => joined)?.joined ?? 1,
+    storeName: nodesOfStore.find(({ storeName }) => storeName)?.storeName ?? nodesOfStore[0]?.name ?? node.name,
+    zone: nodesOfStore.find(({ zone }) => zone)?.zone,
+    capacity: nodesOfStore.find(({ capacity }) => capacity)?.capacity ?? 1,
+    joined: nodesOfStore.find(({ joined }) => joined)?.joined ?? 1,
   };
 }
 
@@ -177,12 +180,12 @@ export function findNode(file: ClusterFile, name: string): { region: ClusterRegi
  */
 export function linkRttMs(file: ClusterFile, one: string, other: string): number {
   if (one === other) return 0;
-  const known = file.wanRttMs.get(linkName(one, other)) ?? measuredRttMs(one, other);
-  if (known !== undefined) return known;
+  const knownRttMs = file.wanRttMs.get(linkName(one, other)) ?? measuredRttMs(one, other);
+  if (knownRttMs !== undefined) return knownRttMs;
   const [from, to] = [one, other].map((name) => file.regions.find((region) => region.name === name));
   return from && to ? estimatedRttMs(from, to) : 0;
 }
 
-function where(path: string, at: string): string {
-  return at === '' ? path : `${path}: ${at}`;
+function errorLocation(path: string, fieldPath: string): string {
+  return fieldPath === '' ? path : `${path}: ${fieldPath}`;
 }

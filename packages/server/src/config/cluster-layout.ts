@@ -14,8 +14,10 @@ export function layoutOf({ cluster, regions }: ClusterFile): Layout {
 
 /** Nodes that share a store produce a single entry. */
 function storesOf({ name, nodes }: ClusterRegion): LayoutStore[] {
-  const first = nodes.filter(({ storeName }, at) => nodes.findIndex((node) => node.storeName === storeName) === at);
-  return first.map(({ storeName, capacity, joined, zone }) => ({
+  const firstNodePerStore = nodes.filter(
+    ({ storeName }, at) => nodes.findIndex((node) => node.storeName === storeName) === at,
+  );
+  return firstNodePerStore.map(({ storeName, capacity, joined, zone }) => ({
     name: storeName as StoreName,
     region: name as RegionName,
     capacity,

@@ -42,20 +42,20 @@ export function checkClusterRules(file: ClusterDocument, errorAt: ConfigErrorFac
 type NodeAt = ClusterDocument['regions'][number]['nodes'][number] & { readonly at: string };
 
 function checkEngine(node: NodeAt, errorAt: ConfigErrorFactory): void {
-  const place = storeLocation(node.store);
+  const location = storeLocation(node.store);
   // The error omits the value, because a password could be anywhere in it.
-  if (!place)
+  if (!location)
     throw errorAt(
       `${node.at}.store`,
       'is neither a directory nor a postgres:// URL: write only the URL itself, or begin a directory with ./',
     );
-  const problem = place.kind === 'postgres' ? problemOf(() => parsePostgresUrl(node.store)) : undefined;
+  const problem = location.kind === 'postgres' ? problemOf(() => parsePostgresUrl(node.store)) : undefined;
   if (problem !== undefined) throw errorAt(`${node.at}.store`, problem);
   if (node.cache === undefined) return;
   const { cache } = node;
   const cacheProblem = problemOf(() => parseRedisUrl(cache));
   if (cacheProblem !== undefined) throw errorAt(`${node.at}.cache`, cacheProblem);
-  if (place.kind === 'folder')
+  if (location.kind === 'folder')
     throw errorAt(
       `${node.at}.cache`,
       'an embedded store needs no cache, because it reads from memory: remove the field',
@@ -73,19 +73,19 @@ function problemOf(parse: () => unknown): string | undefined {
 
 /** A directory belongs to one node. A database is one store, shared by all nodes of one region that specify it. */
 function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
-  const directories = nodes.filter(({ store }) => databaseOf(store) === undefined);
-  const others = nodes.filter((node) => !directories.includes(node));
-  const databases = Map.groupBy(others, ({ store }) => databaseOf(store));
+  const embeddedNodes = nodes.filter(({ store }) => databaseOf(store) === undefined);
+  const databaseNodes = nodes.filter((node) => !embeddedNodes.includes(node));
+  const databases = Map.groupBy(databaseNodes, ({ store }) => databaseOf(store));
   checkDistinct(
-    directories.map(({ store, at }) => ({ value: normalize(`${store}/.`), at: `${at}.store` })),
+    embeddedNodes.map(({ store, at }) => ({ value: normalize(`${store}/.`), at: `${at}.store` })),
     'embedded store',
     errorAt,
   );
-  for (const sharing of databases.values()) checkSharing(sharing, errorAt);
+  for (const nodesOfStore of databases.values()) checkSharing(nodesOfStore, errorAt);
   const entries = [
-    ...directories.map(({ storeName, name, at }) => ({ value: storeName ?? name, at: `${at}.storeName` })),
-    ...[...databases.values()].map((sharing) => {
-      const first = sharing.find(({ storeName }) => storeName) ?? (sharing[0] as NodeAt);
+    ...embeddedNodes.map(({ storeName, name, at }) => ({ value: storeName ?? name, at: `${at}.storeName` })),
+    ...[...databases.values()].map((nodesOfStore) => {
+      const first = nodesOfStore.find(({ storeName }) => storeName) ?? (nodesOfStore[0] as NodeAt);
       return { value: first.storeName ?? first.name, at: `${first.at}.storeName` };
     }),
   ];
@@ -93,14 +93,14 @@ function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): voi
 }
 
 /** Nodes that share a database must be in one region, and must not disagree about their store's settings. */
-function checkSharing(sharing: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
-  const first = sharing[0] as NodeAt;
+function checkSharing(nodesOfStore: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
+  const first = nodesOfStore[0] as NodeAt;
   const regionOf = ({ at }: NodeAt): string => at.slice(0, at.indexOf('.'));
-  for (const node of sharing) {
+  for (const node of nodesOfStore) {
     if (regionOf(node) !== regionOf(first))
       throw errorAt(`${node.at}.store`, `${first.at} uses this database in another region`);
     for (const field of ['storeName', 'capacity', 'joined', 'zone'] as const) {
-      const other = sharing.find((one) => one[field] !== undefined && one[field] !== node[field]);
+      const other = nodesOfStore.find((one) => one[field] !== undefined && one[field] !== node[field]);
       if (node[field] !== undefined && other)
         throw errorAt(`${node.at}.${field}`, `${other.at} shares this store but has '${other[field]}'`);
     }
@@ -135,12 +135,13 @@ function checkLinks(file: ClusterDocument, errorAt: ConfigErrorFactory): void {
   const seen = new Map<string, string>();
   for (const link of Object.keys(file.wan?.rtt ?? {})) {
     const at = `wan.rtt["${link}"]`;
-    const ends = link.split('|');
-    if (ends.length !== 2 || ends[0] === ends[1])
+    const linkRegions = link.split('|');
+    if (linkRegions.length !== 2 || linkRegions[0] === linkRegions[1])
       throw errorAt(at, "write a link as 'region|region', with two different regions");
-    const unknown = ends.find((end) => !names.includes(end));
-    if (unknown !== undefined) throw errorAt(at, `there is no region '${unknown}'${hint(unknown, names)}`);
-    const canonical = ends.toSorted().join('|');
+    const unknownRegion = linkRegions.find((end) => !names.includes(end));
+    if (unknownRegion !== undefined)
+      throw errorAt(at, `there is no region '${unknownRegion}'${hint(unknownRegion, names)}`);
+    const canonical = linkRegions.toSorted().join('|');
     const first = seen.get(canonical);
     if (first !== undefined) throw errorAt(at, `the link is already given as "${first}"`);
     seen.set(canonical, link);

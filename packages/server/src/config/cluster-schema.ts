@@ -16,7 +16,7 @@ const CLOCK_TOLERANCE_SECONDS_MAX = 300;
 /** The longest round trip that can be simulated. */
 export const LINK_RTT_MS_MAX = 10_000;
 
-const closed = { additionalProperties: false };
+const NO_OTHER_FIELDS = { additionalProperties: false };
 const Name = Type.String({ pattern: NAME_PATTERN });
 const Text = Type.String({ minLength: 1 });
 const Capacity = Type.Number({ exclusiveMinimum: 0, maximum: CAPACITY_MAX });
@@ -34,7 +34,7 @@ const Node = Type.Object(
     capacity: Type.Optional(Capacity),
     joined: Type.Optional(LayoutVersion),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const FormerStore = Type.Object(
@@ -44,7 +44,7 @@ const FormerStore = Type.Object(
     joined: Type.Optional(LayoutVersion),
     left: LayoutVersion,
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Region = Type.Object(
@@ -55,7 +55,7 @@ const Region = Type.Object(
     nodes: Type.Array(Node, { minItems: 1 }),
     formerStores: Type.Optional(Type.Array(FormerStore)),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const oneOf = <const Values extends readonly string[]>(values: Values) =>
@@ -67,7 +67,7 @@ const Grant = Type.Object(
     namespace: Type.String({ pattern: NAMESPACE_PATTERN }),
     prefix: Type.Optional(Text),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Token = Type.Object(
@@ -77,12 +77,12 @@ const Token = Type.Object(
     tokenFile: Type.Optional(Text),
     roles: Type.Array(Name),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Certificate = Type.Object(
   { subject: Type.String({ pattern: SUBJECT_PATTERN }), roles: Type.Array(Name) },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Issuer = Type.Object(
@@ -96,7 +96,7 @@ const Issuer = Type.Object(
     roles: Type.Record(Type.String(), Type.Array(Name)),
     clockToleranceSeconds: Type.Optional(Type.Number({ minimum: 0, maximum: CLOCK_TOLERANCE_SECONDS_MAX })),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Access = Type.Object(
@@ -108,7 +108,7 @@ const Access = Type.Object(
     certificates: Type.Optional(Type.Array(Certificate)),
     issuers: Type.Optional(Type.Array(Issuer)),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Rate = Type.Object(
@@ -116,7 +116,7 @@ const Rate = Type.Object(
     perSecond: Type.Number({ exclusiveMinimum: 0, maximum: RATE_MAX }),
     burst: Type.Optional(Type.Integer({ minimum: 1, maximum: RATE_MAX })),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Limits = Type.Object(
@@ -125,7 +125,7 @@ const Limits = Type.Object(
     perAddress: Type.Optional(Rate),
     roles: Type.Optional(Type.Record(Type.String(), Rate)),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 export const DURATION_PATTERN = '^[1-9]\\d{0,6}[smhd]$';
@@ -146,15 +146,15 @@ const BackupTarget = Type.Object(
     every: Type.Optional(Duration),
     bytesPerSecond: Type.Optional(Type.Integer({ minimum: 1_000 })),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 const Backup = Type.Object(
   { targets: Type.Optional(Type.Array(BackupTarget, { minItems: 1 })), places: Type.Optional(Type.Array(Text)) },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
-const Alerts = Type.Object({ webhook: Type.Optional(Text), heartbeat: Type.Optional(Text) }, closed);
+const Alerts = Type.Object({ webhook: Type.Optional(Text), heartbeat: Type.Optional(Text) }, NO_OTHER_FIELDS);
 
 /** The lowest cap on bulk traffic between regions, in Mbit/s. Below it, pings alone would take a noticeable share. */
 const BULK_MBIT_MIN = 0.1;
@@ -163,7 +163,7 @@ const Links = Type.Object(
     relayRegions: Type.Optional(Type.Array(Name)),
     bulkMbitMax: Type.Optional(Type.Number({ minimum: BULK_MBIT_MIN })),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 /** The cluster file as written. */
@@ -176,7 +176,7 @@ export const ClusterDocument = Type.Object(
     wan: Type.Optional(
       Type.Object(
         { rtt: Type.Optional(Type.Record(Type.String(), Type.Number({ minimum: 0, maximum: LINK_RTT_MS_MAX }))) },
-        closed,
+        NO_OTHER_FIELDS,
       ),
     ),
     links: Type.Optional(Links),
@@ -185,7 +185,7 @@ export const ClusterDocument = Type.Object(
     backup: Type.Optional(Backup),
     alerts: Type.Optional(Alerts),
   },
-  closed,
+  NO_OTHER_FIELDS,
 );
 
 export type ClusterDocument = Static<typeof ClusterDocument>;

@@ -2,29 +2,29 @@ import type { SettingKind } from './setting-kinds.ts';
 
 /** The query parameters of a database URL. Errors have one-line, user-facing messages. */
 export class UrlParameters {
-  readonly #given = new Map<string, string>();
+  readonly #values = new Map<string, string>();
 
   constructor(query: URLSearchParams, names: readonly string[]) {
     for (const [name, value] of query) {
       if (!names.includes(name))
         throw new Error(`unknown parameter ${JSON.stringify(name)}: expected one of ${names.join(', ')}`);
-      if (this.#given.has(name)) throw new Error(`${name} is given twice`);
+      if (this.#values.has(name)) throw new Error(`${name} is given twice`);
       if (value === '') throw new Error(`${name} is empty`);
-      this.#given.set(name, value);
+      this.#values.set(name, value);
     }
   }
 
   get(name: string): string | undefined {
-    return this.#given.get(name);
+    return this.#values.get(name);
   }
 
-  read<Value>(name: string, kind: SettingKind<Value>, otherwise: Value): Value {
-    return this.optional(name, kind) ?? otherwise;
+  read<Value>(name: string, kind: SettingKind<Value>, defaultValue: Value): Value {
+    return this.optional(name, kind) ?? defaultValue;
   }
 
   optional<Value>(name: string, kind: SettingKind<Value>): Value | undefined {
-    const given = this.#given.get(name);
-    return given === undefined ? undefined : readPart(name, kind, given);
+    const text = this.#values.get(name);
+    return text === undefined ? undefined : readPart(name, kind, text);
   }
 
   /** PEM files: the CA certificates that may sign the server's certificate, and this node's own certificate and key. */
@@ -43,17 +43,17 @@ export interface DatabaseCertificateFiles {
   readonly key: string | undefined;
 }
 
-export function readPart<Value>(name: string, kind: SettingKind<Value>, given: string): Value {
-  const value = kind.parse(given);
-  if (value === undefined) throw new Error(`${name} is ${JSON.stringify(given)}: expected ${kind.expected}`);
+export function readPart<Value>(name: string, kind: SettingKind<Value>, text: string): Value {
+  const value = kind.parse(text);
+  if (value === undefined) throw new Error(`${name} is ${JSON.stringify(text)}: expected ${kind.expected}`);
   return value;
 }
 
 /** Percent-decodes a URL component. */
-export function decodedPart(part: string, what: string): string {
+export function decodedPart(part: string, partName: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    throw new Error(`${what} in the URL has a % without two hexadecimal digits after it`);
+    throw new Error(`${partName} in the URL has a % without two hexadecimal digits after it`);
   }
 }

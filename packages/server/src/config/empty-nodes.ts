@@ -7,14 +7,15 @@ const TIME_PATTERN = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
  */
 const SETUP_MS = 6 * 3_600_000;
 
-/** The wall-clock time from which the setting `emptyNodesWait` applies, or `undefined` if it is off. */
+/** The wall-clock time from which the setting `emptyNodesWait` applies: 0 if always, `undefined` if never. */
 export function emptyNodesWaitFromMs(
-  written: unknown,
+  settingValue: unknown,
   errorAt: (at: string, what: string) => Error,
 ): number | undefined {
-  if (written === undefined || written === false) return undefined;
-  if (written === true) return 0;
-  const fromMs = typeof written === 'string' && TIME_PATTERN.test(written) ? Date.parse(written) : Number.NaN;
+  if (settingValue === undefined || settingValue === false) return undefined;
+  if (settingValue === true) return 0;
+  const fromMs =
+    typeof settingValue === 'string' && TIME_PATTERN.test(settingValue) ? Date.parse(settingValue) : Number.NaN;
   if (Number.isNaN(fromMs))
     throw errorAt('emptyNodesWait', 'expected true, false or a time such as 2027-01-31T18:00:00Z');
   return fromMs;

@@ -18,9 +18,9 @@ export function digestOfSecrets(secrets: readonly Uint8Array[]): string {
 }
 
 function digestOf(value: unknown): string {
-  const sorted = (_name: string, part: unknown): unknown =>
+  const sortFields = (_name: string, part: unknown): unknown =>
     part && typeof part === 'object' && !Array.isArray(part)
       ? Object.fromEntries(Object.entries(part).sort(([one], [other]) => (one < other ? -1 : 1)))
       : part;
-  return createHash('sha256').update(JSON.stringify(value, sorted)).digest('hex').slice(0, 8);
+  return createHash('sha256').update(JSON.stringify(value, sortFields)).digest('hex').slice(0, 8);
 }

@@ -11,11 +11,11 @@ const CLOCK_TOLERANCE_SECONDS = 30;
  * receives the field, and returns the error to throw.
  */
 export function issuerRuleOf(
-  written: WrittenIssuer,
+  issuerEntry: WrittenIssuer,
   directory: string,
   errorAt: (field: string, problem: string) => Error,
 ): IssuerRule {
-  const { jwksUrl: url, jwksFile: file, roles, ...rule } = written;
+  const { jwksUrl: url, jwksFile: file, roles, ...rule } = issuerEntry;
   if ((url === undefined) === (file === undefined)) throw errorAt('', 'expected either jwksUrl or jwksFile');
   if (url !== undefined && !isWebAddress(url))
     throw errorAt('.jwksUrl', 'expected an https:// or http:// URL without a password');

@@ -140,18 +140,18 @@ function passwordOf(
 
 function tlsOf(parameters: UrlParameters, hosts: readonly PostgresHost[]): PostgresUrl['tls'] {
   const isSocket = (host: string): boolean => host.startsWith('/');
-  const isSystem = parameters.get('sslrootcert') === 'system';
+  const usesSystemCas = parameters.get('sslrootcert') === 'system';
   const hasSsl = parameters.optional('ssl', choice('true')) !== undefined;
   const needsTls =
     hasSsl ||
     parameters.get('channel_binding') === 'require' ||
     hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
-  const mode = parameters.read('sslmode', TLS_MODE, isSystem ? 'verify-full' : needsTls ? 'require' : 'disable');
+  const mode = parameters.read('sslmode', TLS_MODE, usesSystemCas ? 'verify-full' : needsTls ? 'require' : 'disable');
   if (hasSsl && mode === 'disable') throw new Error('ssl is true, but sslmode is disable');
   // As in libpq: PostgreSQL has no TLS on Unix sockets, where nobody else can eavesdrop.
   if (hosts.every(({ host }) => isSocket(host))) return { mode: 'disable' };
   // As in libpq, the host name must be verified, because anybody can get a certificate from a public CA for their own name.
-  if (isSystem && mode !== 'verify-full')
+  if (usesSystemCas && mode !== 'verify-full')
     throw new Error(`sslrootcert=system needs sslmode=verify-full, found ${mode}`);
   const { rootCertificate, certificate, key } = parameters.certificates();
   if (mode === 'disable' && (rootCertificate ?? certificate) !== undefined) {

@@ -3,14 +3,14 @@ import { SettingError } from './setting-error.ts';
 
 /**
  * Reads a file specified by a setting.
- * @throws SettingError with the message `missing` if the file does not exist, or with the code of any other error
+ * @throws SettingError with `messageIfMissing` if the file does not exist, or with the code of any other error
  */
-export function readNamedFile(path: string, missing: string): Buffer {
+export function readNamedFile(path: string, messageIfMissing: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    throw new SettingError(path, code === 'ENOENT' ? missing : unreadable(code));
+    throw new SettingError(path, code === 'ENOENT' ? messageIfMissing : unreadable(code));
   }
 }
 

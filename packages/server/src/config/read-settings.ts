@@ -32,7 +32,9 @@ const PREFIX = 'MERIDIAN_';
 const LETTERS_PER_TYPO = 8;
 
 interface Source {
+  /** The flag, variable or file entry, for error messages. */
   readonly where: string;
+  /** The unparsed value, or `undefined` if this source does not set it. */
   readonly given: unknown;
 }
 
@@ -41,12 +43,12 @@ interface Source {
  * @throws SettingError with a one-line message, for an unknown variable or key, or an invalid value
  */
 export function readSettings<Name extends SettingName>(
-  wanted: readonly Name[],
+  settingNames: readonly Name[],
   sources: SettingSources,
 ): Settings<Name> {
   checkVariables(sources.env);
   const file = readSettingsFile(sources);
-  const values = wanted.map((setting) => {
+  const values = settingNames.map((setting) => {
     const source = [
       { where: flagOf(setting), given: sources.flags[setting] },
       { where: variableOf(setting), given: sources.env[variableOf(setting)] || undefined },
@@ -67,13 +69,13 @@ function parse(setting: SettingName, source: Source): unknown {
 }
 
 function checkVariables(env: SettingSources['env']): void {
-  const known = [...SETTING_NAMES.map(variableOf), ...OTHER_VARIABLES].map((name) => name.slice(PREFIX.length));
+  const knownNames = [...SETTING_NAMES.map(variableOf), ...OTHER_VARIABLES].map((name) => name.slice(PREFIX.length));
   for (const [variable, value] of Object.entries(env)) {
     if (!variable.startsWith(PREFIX) || value === undefined) continue;
     const name = variable.slice(PREFIX.length);
-    if (known.includes(name)) continue;
+    if (knownNames.includes(name)) continue;
     // Other programs can use the prefix too: Kubernetes sets MERIDIAN_PORT for a service with this name.
-    const suggestion = nearest(name, known, Math.ceil(name.length / LETTERS_PER_TYPO));
+    const suggestion = nearest(name, knownNames, Math.ceil(name.length / LETTERS_PER_TYPO));
     if (suggestion === undefined) continue;
     throw new SettingError(variable, `there is no such setting, did you mean '${PREFIX}${suggestion}'?`);
   }
@@ -97,11 +99,11 @@ function readSettingsFile({ env, folder: directory }: SettingSources): SettingsF
 }
 
 function checkKeys(path: string, values: Readonly<Record<string, unknown>>): void {
-  const known = SETTING_NAMES.map(dashed);
+  const knownNames = SETTING_NAMES.map(dashed);
   for (const [key, value] of Object.entries(values)) {
     const where = `${path}: ${key}`;
     const setting = SETTING_NAMES.find((name) => dashed(name) === key);
-    if (!setting) throw new SettingError(where, `there is no such setting${hint(key, known)}`);
+    if (!setting) throw new SettingError(where, `there is no such setting${hint(key, knownNames)}`);
     const isList = Array.isArray(value) && value.every((item) => typeof item === 'string');
     if (value === null || (typeof value === 'object' && !isList)) {
       throw new SettingError(where, `expected ${SETTINGS[setting].kind.expected}`);

@@ -39,10 +39,10 @@ const PREFIX = matching(/^[A-Za-z0-9_.:/-]{1,64}$/, '1 to 64 of the characters A
 /**
  * Parses `redis://[user:password@]host[:port][/database]?ttl=60s&value_bytes_max=64KiB&timeout=20ms&prefix=meridian:`,
  * or `rediss` with TLS, or `redis+cluster://[user:password@]host:port,host:port` for a cluster (`rediss+cluster` with
- * TLS). `otherPassword` is used if the URL has neither a password nor a password file.
+ * TLS). `fallbackPassword` is used if the URL has neither a password nor a password file.
  * @throws Error with a one-line message that omits the password
  */
-export function parseRedisUrl(url: string, otherPassword?: string): RedisSettings {
+export function parseRedisUrl(url: string, fallbackPassword?: string): RedisSettings {
   // The pattern rejects an @ after the first / or ?. Such an @ would end a password that contains an unescaped / or ?,
   // and later errors would quote a part of that password as the database or a parameter.
   const [, scheme, login, hosts, path, query] =
@@ -64,7 +64,7 @@ export function parseRedisUrl(url: string, otherPassword?: string): RedisSetting
     servers,
     ...kind,
     ...certificates,
-    ...parseLogin(login, parameters.get('password_file'), otherPassword),
+    ...parseLogin(login, parameters.get('password_file'), fallbackPassword),
     database: Number(database),
     ttlMs: parameters.read('ttl', duration(1_000, 3_600_000), 60_000),
     valueBytesMax: parameters.read('value_bytes_max', bytes(1, 1024 * 1024), 64 * 1024),
@@ -74,8 +74,9 @@ export function parseRedisUrl(url: string, otherPassword?: string): RedisSetting
 }
 
 function parseServer(text: string): { readonly host: string; readonly port: number } {
-  const [, bracketed, plain, port] = /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
-  const host = bracketed ?? plain;
+  const [, ipv6Address, nameOrIpv4, port] =
+    /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
+  const host = ipv6Address ?? nameOrIpv4;
   if (!host) throw new Error(`expected ${URL_FORMATS}`);
   return { host, port: readPart('the port', integer(1, 65_535), port ?? '6379') };
 }
@@ -83,9 +84,9 @@ function parseServer(text: string): { readonly host: string; readonly port: numb
 function parseLogin(
   login: string | undefined,
   passwordFile: string | undefined,
-  otherPassword: string | undefined,
+  fallbackPassword: string | undefined,
 ): Pick<RedisSettings, 'user' | 'password' | 'passwordFile'> {
-  const fallback = passwordFile === undefined ? otherPassword : undefined;
+  const fallback = passwordFile === undefined ? fallbackPassword : undefined;
   if (login === undefined) return { user: undefined, password: fallback, passwordFile };
   if (passwordFile !== undefined && login.includes(':'))
     throw new Error('give either a password or a password_file, not both');
@@ -103,8 +104,8 @@ function parseLogin(
 function duration(minMs: number, maxMs: number): SettingKind<number> {
   return {
     expected: `a time like 500ms or 60s, from ${minMs} to ${maxMs} ms`,
-    parse: (given) => {
-      const [, digits, unit] = /^(\d{1,9})(ms|s)$/.exec(given) ?? [];
+    parse: (text) => {
+      const [, digits, unit] = /^(\d{1,9})(ms|s)$/.exec(text) ?? [];
       const ms = Number(digits) * (unit === 's' ? 1_000 : 1);
       return ms >= minMs && ms <= maxMs ? ms : undefined;
     },

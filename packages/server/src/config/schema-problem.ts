@@ -24,17 +24,20 @@ export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem
   // An unknown field is reported first, because a misspelled field also causes an error about a missing one.
   const failure = failures.find(({ keyword }) => keyword === 'additionalProperties') ?? failures[0];
   if (!failure) return undefined;
-  const at = failure.instancePath;
+  const pointer = failure.instancePath;
   if (failure.keyword === 'additionalProperties') {
     const field = failure.params.additionalProperties[0] as string;
     const { properties } = valueAt(schema, failure.schemaPath) as TObject;
-    return { path: readablePath(`${at}/${field}`), problem: `unknown field${hint(field, Object.keys(properties))}` };
+    return {
+      path: readablePath(`${pointer}/${field}`),
+      problem: `unknown field${hint(field, Object.keys(properties))}`,
+    };
   }
   if (failure.keyword === 'required')
-    return { path: readablePath(`${at}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
+    return { path: readablePath(`${pointer}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
   // A file that holds only a text is probably a secret or a token, named by mistake.
-  const found = typeof document === 'string' ? 'a text' : describeValue(valueAt(document, at));
-  return { path: readablePath(at), problem: wrongValue(failure, found) };
+  const found = typeof document === 'string' ? 'a text' : describeValue(valueAt(document, pointer));
+  return { path: readablePath(pointer), problem: wrongValue(failure, found) };
 }
 
 function wrongValue(failure: Failure, found: string): string {

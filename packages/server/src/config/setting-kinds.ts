@@ -8,17 +8,17 @@ export interface SettingKind<Value> {
 }
 
 export function text(expected = 'a text'): SettingKind<string> {
-  return { expected, parse: (given) => (given === '' ? undefined : given) };
+  return { expected, parse: (input) => (input === '' ? undefined : input) };
 }
 
 export function matching(pattern: RegExp, expected: string): SettingKind<string> {
-  return { expected, parse: (given) => (pattern.test(given) ? given : undefined) };
+  return { expected, parse: (input) => (pattern.test(input) ? input : undefined) };
 }
 
 export function integer(min: number, max: number): SettingKind<number> {
   return {
     expected: `a whole number from ${min} to ${max}`,
-    parse: (given) => inRange(/^\d{1,15}$/.test(given) ? Number(given) : Number.NaN, min, max),
+    parse: (input) => inRange(/^\d{1,15}$/.test(input) ? Number(input) : Number.NaN, min, max),
   };
 }
 
@@ -28,8 +28,8 @@ const BYTE_UNITS: Readonly<Record<string, number>> = { '': 1, KiB: 1_024, MiB: 1
 export function bytes(min: number, max: number): SettingKind<number> {
   return {
     expected: `bytes, KiB, MiB or GiB, from ${bytesText(min)} to ${bytesText(max)}`,
-    parse: (given) => {
-      const [, digits, unit] = /^(\d{1,15})(|KiB|MiB|GiB)$/.exec(given) ?? [];
+    parse: (input) => {
+      const [, digits, unit] = /^(\d{1,15})(|KiB|MiB|GiB)$/.exec(input) ?? [];
       return inRange(Number(digits) * (BYTE_UNITS[unit ?? ''] ?? Number.NaN), min, max);
     },
   };
@@ -49,21 +49,21 @@ export function flag(): SettingKind<boolean> {
     ['0', false],
     ['no', false],
   ]);
-  return { expected: 'true or false', parse: (given) => values.get(given.toLowerCase()) };
+  return { expected: 'true or false', parse: (input) => values.get(input.toLowerCase()) };
 }
 
 export function choice<const Choice extends string>(...choices: readonly Choice[]): SettingKind<Choice> {
   return {
     expected: `one of ${choices.join(', ')}`,
-    parse: (given) => choices.find((candidate) => candidate === given),
+    parse: (input) => choices.find((candidate) => candidate === input),
   };
 }
 
 function list(expected: string, isValid: (parts: readonly string[]) => boolean): SettingKind<readonly string[]> {
   return {
     expected,
-    parse: (given) => {
-      const parts = given.split(',').map((part) => part.trim());
+    parse: (input) => {
+      const parts = input.split(',').map((part) => part.trim());
       return isValid(parts) ? parts : undefined;
     },
   };
@@ -97,9 +97,9 @@ export function subnets(): SettingKind<readonly string[]> {
 }
 
 function isSubnet(text: string): boolean {
-  const [address = '', bits, ...more] = text.split('/');
+  const [address = '', bits, ...extraParts] = text.split('/');
   const version = address.includes('%') ? 0 : isIP(address);
-  if (version === 0 || more.length > 0) return false;
+  if (version === 0 || extraParts.length > 0) return false;
   return bits === undefined || (/^\d{1,3}$/.test(bits) && Number(bits) <= (version === 4 ? 32 : 128));
 }
 
@@ -107,9 +107,9 @@ function isSubnet(text: string): boolean {
 export function listenAddress(canBeOff = true): SettingKind<string> {
   return {
     expected: canBeOff ? 'HOST:PORT, such as 127.0.0.1:6379, or off' : 'HOST:PORT, such as 0.0.0.0:8001',
-    parse: (given) => {
-      const isAddress = HOST_AND_PORT.test(given) && integer(1, 65_535).parse(given.slice(given.lastIndexOf(':') + 1));
-      return isAddress || (canBeOff && given === 'off') ? given : undefined;
+    parse: (input) => {
+      const isAddress = HOST_AND_PORT.test(input) && integer(1, 65_535).parse(input.slice(input.lastIndexOf(':') + 1));
+      return isAddress || (canBeOff && input === 'off') ? input : undefined;
     },
   };
 }
@@ -117,8 +117,8 @@ export function listenAddress(canBeOff = true): SettingKind<string> {
 export function httpUrl(): SettingKind<string> {
   return {
     expected: 'an http or https URL, or HOST:PORT',
-    parse: (given) => {
-      const text = HOST_AND_PORT.test(given) ? `http://${given}` : given;
+    parse: (input) => {
+      const text = HOST_AND_PORT.test(input) ? `http://${input}` : input;
       const url = URL.canParse(text) ? new URL(text) : undefined;
       return url?.protocol === 'http:' || url?.protocol === 'https:' ? text.replace(/\/+$/, '') : undefined;
     },

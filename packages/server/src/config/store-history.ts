@@ -10,6 +10,7 @@ interface Membership {
   readonly name: string;
   readonly joined: number;
   readonly left: number;
+  /** The entry's path in the cluster file, for error messages. */
   readonly at: string;
 }
 
@@ -19,7 +20,7 @@ interface Membership {
  */
 export function checkStoreHistory(regions: readonly RegionStores[], errorAt: ConfigErrorFactory): void {
   for (const [r, { nodes, formerStores }] of regions.entries()) {
-    const current = nodes.map(
+    const currentMemberships = nodes.map(
       ({ storeName, joined }, n): Membership => ({
         name: storeName,
         joined,
@@ -27,10 +28,12 @@ export function checkStoreHistory(regions: readonly RegionStores[], errorAt: Con
         at: `regions[${r}].nodes[${n}]`,
       }),
     );
-    const former = formerStores.map((store, f): Membership => ({ ...store, at: `regions[${r}].formerStores[${f}]` }));
-    for (const [f, { name, joined, left, at }] of former.entries()) {
+    const formerMemberships = formerStores.map(
+      (store, f): Membership => ({ ...store, at: `regions[${r}].formerStores[${f}]` }),
+    );
+    for (const [f, { name, joined, left, at }] of formerMemberships.entries()) {
       if (left <= joined) throw errorAt(`${at}.left`, `must be above 'joined', which is ${joined}, found ${left}`);
-      const others = [...current, ...former.slice(0, f)].filter((other) => other.name === name);
+      const others = [...currentMemberships, ...formerMemberships.slice(0, f)].filter((other) => other.name === name);
       const overlapping = others.find((other) => joined < other.left && other.joined < left);
       if (!overlapping) continue;
       const version = Math.max(joined, overlapping.joined);

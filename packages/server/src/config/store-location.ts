@@ -38,6 +38,6 @@ function identityOf({ host, port, otherHosts = [], database, schema, user, optio
 
 /** The identity of the store's database, or `undefined` if the store is not in a database. */
 export function databaseOf(store: string): string | undefined {
-  const place = storeLocation(store);
-  return place?.kind === 'postgres' ? place.database : undefined;
+  const location = storeLocation(store);
+  return location?.kind === 'postgres' ? location.database : undefined;
 }

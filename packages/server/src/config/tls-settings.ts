@@ -19,14 +19,15 @@ export interface TlsSettings {
 export function tlsSettings(settings: NodeSettings): TlsSettings | undefined {
   const { tlsCertificateFile: certificate, tlsKeyFile: key, tlsCaFile: ca, httpTls, peerTls: peers } = settings;
   if (certificate === undefined || key === undefined) {
-    if (certificate !== undefined) throw missing('--tls-key-file', '--tls-certificate-file');
-    if (key !== undefined) throw missing('--tls-certificate-file', '--tls-key-file');
-    if (ca !== undefined) throw missing('--tls-certificate-file', '--tls-ca-file');
-    if (peers !== 'off') throw missing('--tls-certificate-file', `--peer-tls ${peers}`);
-    if (httpTls !== undefined && httpTls !== 'off') throw missing('--tls-certificate-file', `--http-tls ${httpTls}`);
+    if (certificate !== undefined) throw missingSetting('--tls-key-file', '--tls-certificate-file');
+    if (key !== undefined) throw missingSetting('--tls-certificate-file', '--tls-key-file');
+    if (ca !== undefined) throw missingSetting('--tls-certificate-file', '--tls-ca-file');
+    if (peers !== 'off') throw missingSetting('--tls-certificate-file', `--peer-tls ${peers}`);
+    if (httpTls !== undefined && httpTls !== 'off')
+      throw missingSetting('--tls-certificate-file', `--http-tls ${httpTls}`);
     return undefined;
   }
-  if (peers !== 'off' && ca === undefined) throw missing('--tls-ca-file', `--peer-tls ${peers}`);
+  if (peers !== 'off' && ca === undefined) throw missingSetting('--tls-ca-file', `--peer-tls ${peers}`);
   const paths = {
     certificate: resolve(certificate),
     key: resolve(key),
@@ -35,6 +36,6 @@ export function tlsSettings(settings: NodeSettings): TlsSettings | undefined {
   return { paths, peers, http: httpTls ?? 'require' };
 }
 
-function missing(setting: string, requiredBy: string): SettingError {
+function missingSetting(setting: string, requiredBy: string): SettingError {
   return new SettingError(setting, `${requiredBy} needs it`);
 }

@@ -12,16 +12,16 @@ export function withTokensOfFiles(file: ClusterFile): {
 } {
   const { access, tokenFiles } = file;
   if (!access || tokenFiles.length === 0) return { clusterFile: file, warnings: [] };
-  const read = tokenFiles.map(({ path, name, roles }) => ({ path, name, roles, ...readTokenFile(path) }));
+  const fileTokens = tokenFiles.map(({ path, name, roles }) => ({ path, name, roles, ...readTokenFile(path) }));
   const tokens = [...access.tokens];
-  for (const { path, name, roles, token } of read) {
+  for (const { path, name, roles, token } of fileTokens) {
     const sha256 = hashOfToken(token);
-    const same = tokens.find((other) => other.sha256 === sha256);
-    if (same) throw new SettingError(path, `this is the same token as '${same.name}'`);
+    const duplicate = tokens.find((other) => other.sha256 === sha256);
+    if (duplicate) throw new SettingError(path, `this is the same token as '${duplicate.name}'`);
     tokens.push({ name, sha256, roles });
   }
   return {
     clusterFile: { ...file, access: { ...access, tokens } },
-    warnings: read.flatMap(({ warnings }) => warnings),
+    warnings: fileTokens.flatMap(({ warnings }) => warnings),
   };
 }

@@ -32,10 +32,10 @@ export function byLinkName(rttMs: Readonly<Record<string, number>>): ReadonlyMap
   return new Map(Object.entries(rttMs).map(([link, ms]) => [link.split('|').sort().join('|'), ms]));
 }
 
-const measured = byLinkName(table.rttMs);
+const measuredRttMsByLink = byLinkName(table.rttMs);
 
 export function measuredRttMs(one: string, other: string): number | undefined {
-  return measured.get(linkName(one, other));
+  return measuredRttMsByLink.get(linkName(one, other));
 }
 
 const EARTH_RADIUS_KM = 6_371;
@@ -58,6 +58,6 @@ export function distanceKm(one: Coordinates, other: Coordinates): number {
   const radians = Math.PI / 180;
   const latitudes = Math.sin(((other.latitude - one.latitude) * radians) / 2) ** 2;
   const longitudes = Math.sin(((other.longitude - one.longitude) * radians) / 2) ** 2;
-  const share = latitudes + Math.cos(one.latitude * radians) * Math.cos(other.latitude * radians) * longitudes;
-  return 2 * EARTH_RADIUS_KM * Math.asin(Math.sqrt(Math.min(1, share)));
+  const haversine = latitudes + Math.cos(one.latitude * radians) * Math.cos(other.latitude * radians) * longitudes;
+  return 2 * EARTH_RADIUS_KM * Math.asin(Math.sqrt(Math.min(1, haversine)));
 }

@@ -6,7 +6,8 @@ import { traceIdOf } from './request/trace-parent.ts';
 import { abort, reject } from './response/send.ts';
 
 /** Paths that need no credentials: health checks, the API description, the console, and the start page that leads to them. */
-const PUBLIC = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?|openapi\.json\/?|console\/?|docs(?:\/[^?]*)?)?(?:\?|$)/;
+const PUBLIC_PATHS =
+  /^\/(?:health(?:\/(?:live|ready|cluster))?\/?|openapi\.json\/?|console\/?|docs(?:\/[^?]*)?)?(?:\?|$)/;
 /** This path returns more details to clients with the `monitor` permission. */
 const HEALTH = /^\/health\/?(?:\?|$)/;
 
@@ -40,12 +41,13 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
     const { authorization } = request.headers;
     const certificate = authorization === undefined ? http.tls?.certificateOf(request.socket) : undefined;
     const identity = access.identify(authorization, certificate);
+    // `identity` is a promise if the credentials must be verified asynchronously.
     if ('service' in identity) proceed(identity, request, response);
     else
       identity
-        .then((verified) => {
+        .then((verifiedIdentity) => {
           // Drop the request if the client has disconnected meanwhile: it may have sent the same write to another node.
-          if (!request.socket.destroyed) proceed(verified, request, response);
+          if (!request.socket.destroyed) proceed(verifiedIdentity, request, response);
         })
         .catch((thrown: unknown) => abort(http, request, thrown));
   };
@@ -54,5 +56,5 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
 function isPublic({ method, url = '', headers }: IncomingMessage): boolean {
   // Browsers send no credentials with a CORS preflight request.
   if (method === 'OPTIONS' && headers['access-control-request-method'] !== undefined) return true;
-  return PUBLIC.test(url);
+  return PUBLIC_PATHS.test(url);
 }

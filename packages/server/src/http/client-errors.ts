@@ -28,25 +28,25 @@ export function handleClientError(
   // Node.js reports the same error again for each later packet. Closing the connection at this point
   // would make the client's operating system drop the response.
   if (socket.writableEnded && error.code !== 'ECONNRESET') return;
-  const isLost = error.code === 'ECONNRESET' || !socket.writable;
-  const last = lastPipelined(socket);
-  const end = (): void => endWithError(error, socket, requestId, requestTimeoutMs);
-  if (isLost) {
+  const isDisconnected = error.code === 'ECONNRESET' || !socket.writable;
+  const lastQueued = lastPipelined(socket);
+  const failRequest = (): void => endWithError(error, socket, requestId, requestTimeoutMs);
+  if (isDisconnected) {
     socket.destroy();
   } else if (error.code !== 'ERR_HTTP_REQUEST_TIMEOUT') {
-    end();
-  } else if (last) {
+    failRequest();
+  } else if (lastQueued) {
     // The server does not read the rest of a request while earlier pipelined requests are waiting, so the
     // delay is not the client's fault. Node.js reports a request timeout only once, so the timer is
     // restarted when the request reaches the head of the queue.
-    onBecomingCurrent(last.response, () => {
+    onBecomingCurrent(lastQueued.response, () => {
       const check = () => {
-        if (!last.request.complete) handleClientError(error, socket, requestId, requestTimeoutMs);
+        if (!lastQueued.request.complete) handleClientError(error, socket, requestId, requestTimeoutMs);
       };
       setTimeout(check, requestTimeoutMs).unref();
     });
   } else {
-    whenTooSlow(socket, requestTimeoutMs / CHECKS_PER_TIMEOUT, end);
+    whenTooSlow(socket, requestTimeoutMs / CHECKS_PER_TIMEOUT, failRequest);
   }
 }
 
@@ -144,7 +144,7 @@ function problemOf(code: string): MeridianError {
 
 /**
  * Whether another response has started, or is pending for an earlier request. No error may be sent then: the client
- * would mistake it for that response, although the earlier request may have taken effect.
+ * would take the error for the result of its earlier request, which may have succeeded.
  */
 function hasPendingResponse(socket: Socket): boolean {
   const current = currentResponse(socket);

@@ -22,11 +22,11 @@ interface AcceptedCodings {
 }
 
 /** Clients send the same header repeatedly, so the last result is cached. */
-let last: { readonly header: string; readonly wanted: AcceptedCodings } | undefined;
+let lastParsed: { readonly header: string; readonly wanted: AcceptedCodings } | undefined;
 
 export function wantedCodings(header: string): AcceptedCodings {
-  if (last?.header !== header) last = { header, wanted: parseAcceptEncoding(header) };
-  return last.wanted;
+  if (lastParsed?.header !== header) lastParsed = { header, wanted: parseAcceptEncoding(header) };
+  return lastParsed.wanted;
 }
 
 function parseAcceptEncoding(header: string): AcceptedCodings {
@@ -38,9 +38,14 @@ function parseAcceptEncoding(header: string): AcceptedCodings {
   }
   const weightOf = (coding: Coding): number => weights.get(coding) ?? weights.get('*') ?? 0;
   // A header that does not list `identity` allows it, as the last choice.
-  const plain = weights.get('identity') ?? weights.get('*');
-  const codings = (['zstd', 'gzip'] as const).filter((one) => weightOf(one) > 0 && weightOf(one) >= (plain ?? 0));
-  return { codings: codings.sort((one, other) => weightOf(other) - weightOf(one)), needsCoding: plain === 0 };
+  const uncompressedWeight = weights.get('identity') ?? weights.get('*');
+  const codings = (['zstd', 'gzip'] as const).filter(
+    (one) => weightOf(one) > 0 && weightOf(one) >= (uncompressedWeight ?? 0),
+  );
+  return {
+    codings: codings.sort((one, other) => weightOf(other) - weightOf(one)),
+    needsCoding: uncompressedWeight === 0,
+  };
 }
 
 /** Chooses one of `codings` to compress a response with these headers and this size. Returns `undefined` for no compression. */
@@ -50,11 +55,13 @@ export function codingFor(
   headers: string,
   bytes: number,
 ): Coding | undefined {
-  // Only a header with a weight can require the compression of a short response.
+  // A short response is compressed only if the client insists, which takes a weight such as `identity;q=0`.
   if (accept === undefined || (bytes < BYTES_MIN.zstd && !accept.includes('='))) return undefined;
-  const wanted = wantedCodings(accept);
-  if (!wanted.needsCoding && isCompressedType(TYPE.exec(headers)?.[1] ?? '')) return undefined;
-  return wanted.codings.find((one) => codings.includes(one) && (wanted.needsCoding || bytes >= BYTES_MIN[one]));
+  const acceptedByClient = wantedCodings(accept);
+  if (!acceptedByClient.needsCoding && isCompressedType(TYPE.exec(headers)?.[1] ?? '')) return undefined;
+  return acceptedByClient.codings.find(
+    (one) => codings.includes(one) && (acceptedByClient.needsCoding || bytes >= BYTES_MIN[one]),
+  );
 }
 
 /**

@@ -14,15 +14,15 @@ export interface HttpLimits {
   readonly requestTimeoutMs: number;
   /** How long a connection stays open between two requests. */
   readonly idleTimeoutMs: number;
-  /** How long a client may read nothing of a response. Some clients stop reading. */
+  /** How long a client may read nothing of a response before its connection is closed. */
   readonly stallTimeoutMs: number;
   /** How long a stopping node keeps idle connections open after it stops accepting new ones. A request may already be in flight. */
   readonly lingerMs: number;
   /** How long a response may take to start after the client has closed its side of the connection. The client may have given up. */
   readonly leftTimeoutMs: number;
   /**
-   * The shortest freeze of this process, such as a VM suspension, that counts as a pause. After a pause, a write is
-   * dropped if its client has closed its side, because the client may have written a newer value at another node.
+   * The shortest freeze of this process, such as a VM suspension, that counts as a pause. During a pause, a client may
+   * give up, close its connection, and write a newer value at another node. Its waiting write is then dropped here.
    */
   readonly pauseMsMin: number;
   /** The timeout of an operation if the request specifies none. */
@@ -82,8 +82,8 @@ export const BATCH_OPERATIONS_MAX = 1000;
 /** The maximum number of records in one request to `/replicate` or `/admin/restore`. */
 export const RECORDS_MAX = 1000;
 /**
- * The maximum number of JSON fields and items in a record, which is validated and merged without
- * pausing. This is enough for 100 siblings whose sessions have seen 500 stores each.
+ * The maximum number of JSON fields and items in a record. It is limited because a record is validated and merged
+ * without yielding to the event loop. This is enough for 100 siblings, each with a vector of 500 stores.
  */
 export const RECORD_PARTS_MAX = 50_000;
 /** A restore sends all siblings of a key in one request, as base64, together with a megabyte of other keys. */

@@ -33,19 +33,19 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     reject(http, request, response, error);
   };
   const begin: RequestListener = (request, response) => {
-    const fault = http.isStopping
+    const rejection = http.isStopping
       ? new MeridianError('SHUTTING_DOWN', 'This node is stopping. Send the request to another node.')
-      : faultOf(request);
+      : rejectionOf(request);
     if (handleCors(http.corsOrigins, request, response)) return;
     unknownHeaders.report(request, response);
-    if (fault) rejectAndClose(request, response, fault);
+    if (rejection) rejectAndClose(request, response, rejection);
     else handle(request, response);
   };
-  const traced = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
-  const listener = traced((request, response) => {
+  const withTracing = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
+  const listener = withTracing((request, response) => {
     // Ignore a request on a connection that has sent its last response and is closing (`closing.ts`).
     if (request.socket.writableEnded) return;
-    if (isEndUncertain(request)) response.shouldKeepAlive = false;
+    if (isRequestEndUncertain(request)) response.shouldKeepAlive = false;
     // A response without a socket has to wait for earlier responses on its connection. This is rare.
     if (response.socket === null) enqueuePipelined(begin, request, response);
     else begin(request, response);
@@ -68,7 +68,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   });
   // Simple, strictly well-formed ("plain") requests take a fast path that bypasses Node's parser and `listener`.
   server.handlePlainRequests({
-    handle: traced(handle) as unknown as PlainHandling['handle'],
+    handle: withTracing(handle) as unknown as PlainHandling['handle'],
     admit: http.longRequests.admit,
     isPlain: (request) => isPlain(request) && !unknownHeaders.areIn(request.headers),
     headersTimeoutMs: limits.headersTimeoutMs,
@@ -96,15 +96,16 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
 }
 
 /**
- * Whether it is unclear where the next request begins, so that the connection must close after this one. If a request has the
- * header `Upgrade`, Node drops the input that arrived with it. HTTP/1.0 has no transfer codings (RFC 9112, 6.1).
+ * Whether it is unclear where the next request begins, so that the connection must close after this one.
+ * After a request with the header `Upgrade`, Node drops any further input that arrived with it. In HTTP/1.0,
+ * `Transfer-Encoding` is not defined, so the end of such a body is ambiguous (RFC 9112, 6.1).
  */
-function isEndUncertain({ headers, httpVersion }: IncomingMessage): boolean {
+function isRequestEndUncertain({ headers, httpVersion }: IncomingMessage): boolean {
   return headers.upgrade !== undefined || (httpVersion === '1.0' && headers['transfer-encoding'] !== undefined);
 }
 
 /** Returns the error with which a request must be rejected regardless of its path, if any. */
-function faultOf({ headers, rawHeaders, httpVersion }: IncomingMessage): MeridianError | undefined {
+function rejectionOf({ headers, rawHeaders, httpVersion }: IncomingMessage): MeridianError | undefined {
   const { host, 'transfer-encoding': coding } = headers;
   if (host === undefined) {
     if (httpVersion === '1.1')

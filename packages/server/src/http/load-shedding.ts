@@ -6,7 +6,7 @@ import type { HttpContext } from './http-context.ts';
 import { abort, reject, writeResponses } from './response/send.ts';
 
 /** Paths that bypass the queue: load balancers and operators need them most when a node is overloaded. */
-const URGENT = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
+const URGENT_PATHS = /^\/(?:health|metrics|admin)(?:[/?]|$)/;
 /**
  * The limit on the total body size of queued requests. A request that would exceed it is handled immediately instead.
  * That is safe, because the store itself rejects writes when too many are pending.
@@ -16,11 +16,11 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024;
  * When the queue is full, even a rejection waits until the node has time to send it. Requests with a body above this
  * size are rejected immediately, so that their bodies do not stay in memory.
  */
-const SMALL_BYTES = 16 * 1024;
+const DEFERRED_REJECTION_BYTES_MAX = 16 * 1024;
 
 type QueuedRequest = Parameters<RequestListener>;
 
-interface Queued {
+interface QueueingListeners {
   readonly onConnection: () => void;
   readonly onRequest: RequestListener;
 }
@@ -28,7 +28,7 @@ interface Queued {
 /**
  * Queues requests while the node is busy, and rejects some if more arrive than it can serve. Runs before any work is done for a request.
  */
-export function queued(http: HttpContext, next: RequestListener): Queued {
+export function queued(http: HttpContext, next: RequestListener): QueueingListeners {
   const handle: RequestListener = (request, response) => {
     http.spans?.of(request)?.onDequeued();
     try {
@@ -48,18 +48,20 @@ export function queued(http: HttpContext, next: RequestListener): Queued {
       waitingBytes -= bytesOf(request);
       rejectForLoad(http, request, response);
     },
+    // After a round of queued requests has been handled, their buffered responses are written.
     finishTurn: writeResponses,
   });
   return {
     onConnection: () => queue.onConnection(),
     onRequest: (request, response) => {
-      if (queue.hasTime() || URGENT.test(request.url ?? '')) {
+      // `hasTime` is true while the node is not busy, so that a request need not wait.
+      if (queue.hasTime() || URGENT_PATHS.test(request.url ?? '')) {
         handle(request, response);
         return;
       }
       const bytes = bytesOf(request);
       const { isFull } = queue;
-      if (isFull && bytes > SMALL_BYTES) {
+      if (isFull && bytes > DEFERRED_REJECTION_BYTES_MAX) {
         rejectForLoad(http, request, response);
       } else if (waitingBytes + bytes > WAITING_BYTES_MAX) {
         handle(request, response);

@@ -9,7 +9,7 @@ import type { ConnectionLimits, LimitedConnection } from '../admission/connectio
 export class LongRequests {
   readonly #limits: ConnectionLimits;
   readonly #connections = new WeakMap<Socket, LimitedConnection>();
-  readonly #running = new Set<() => void>();
+  readonly #endCallbacks = new Set<() => void>();
 
   constructor(limits: ConnectionLimits) {
     this.#limits = limits;
@@ -29,19 +29,19 @@ export class LongRequests {
     const connection = this.#connections.get(socket);
     // Pipelined requests share a connection, and only the first request exempts it from the limit.
     this.#connections.delete(socket);
-    const countAgain = connection && this.#limits.exempt(connection);
-    this.#running.add(end);
+    const endExemption = connection && this.#limits.exempt(connection);
+    this.#endCallbacks.add(end);
     socket.once('close', end);
     return () => {
-      if (!this.#running.delete(end)) return;
+      if (!this.#endCallbacks.delete(end)) return;
       socket.off('close', end);
       if (!connection || socket.destroyed) return;
       this.#connections.set(socket, connection);
-      countAgain?.();
+      endExemption?.();
     };
   }
 
   endAll(): void {
-    for (const end of [...this.#running]) end();
+    for (const end of [...this.#endCallbacks]) end();
   }
 }

@@ -34,14 +34,14 @@ export function guardedFromOtherSites(
 function hostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) => boolean {
   if (allowedHosts.includes('*')) return () => true;
   const names = new Set(allowedHosts.map(nameOf));
-  const endings = [...names].filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
+  const wildcardSuffixes = [...names].filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
   /** Cached because most requests have the same `Host` as the previous request. */
   let lastAllowedHost: string | undefined;
   return ({ headers: { host }, socket }) => {
     // Browsers always send the header. Health checks in HTTP/1.0 may not.
     if (host === lastAllowedHost || host === undefined) return true;
     const name = nameOf(host);
-    if (names.has(name) || endings.some((ending) => name.endsWith(ending))) {
+    if (names.has(name) || wildcardSuffixes.some((suffix) => name.endsWith(suffix))) {
       lastAllowedHost = host;
       return true;
     }

@@ -12,7 +12,7 @@ const HEALTH = /^\/health(?:\/(?:live|ready|cluster))?\/?(?:\?|$)/;
 
 /** Rejects requests from an address that exceeds its rate limit. Runs before authentication, to prevent brute-force guessing of tokens. */
 export function limitedByAddress(http: HttpContext, handle: RequestListener): RequestListener {
-  return limited(http, handle, (limits, request) => {
+  return withRateLimit(http, handle, (limits, request) => {
     const address = http.addresses.of(request);
     return address === undefined ? undefined : limits.countAddress(address, 1);
   });
@@ -20,7 +20,7 @@ export function limitedByAddress(http: HttpContext, handle: RequestListener): Re
 
 /** Rejects requests from a client that exceeds its rate limit, regardless of their source address. */
 export function limitedByToken(http: HttpContext, handle: RequestListener): RequestListener {
-  return limited(http, handle, (limits, request) => {
+  return withRateLimit(http, handle, (limits, request) => {
     const client = cachedService(request)?.client;
     return client && limits.countClient(client, 1);
   });
@@ -28,17 +28,17 @@ export function limitedByToken(http: HttpContext, handle: RequestListener): Requ
 
 type Check = (limits: RequestLimits, request: IncomingMessage) => LimitReached | undefined;
 
-function limited(http: HttpContext, handle: RequestListener, check: Check): RequestListener {
+function withRateLimit(http: HttpContext, handle: RequestListener, check: Check): RequestListener {
   const { requestLimits } = http;
   if (!requestLimits) return handle;
   return (request, response) => {
-    const reached = HEALTH.test(request.url ?? '') ? undefined : check(requestLimits, request);
-    if (!reached) {
+    const exceededLimit = HEALTH.test(request.url ?? '') ? undefined : check(requestLimits, request);
+    if (!exceededLimit) {
       handle(request, response);
       return;
     }
     const requestId = http.ids.of(request);
-    const error = requestLimits.reject(reached, {
+    const error = requestLimits.reject(exceededLimit, {
       requestId,
       traceId: traceIdOf(request),
       address: http.addresses.of(request),

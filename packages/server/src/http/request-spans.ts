@@ -14,7 +14,7 @@ const KNOWN_METHOD = /^(?:GET|HEAD|PUT|POST|PATCH|DELETE|OPTIONS|QUERY|TRACE)$/;
 /** Creates trace spans for requests that their callers have sampled. Exists only on a node that has a collector configured. */
 export class RequestSpans {
   readonly #sink: SpanSink;
-  readonly #open = new WeakMap<IncomingMessage, OpenSpan>();
+  readonly #openSpans = new WeakMap<IncomingMessage, OpenSpan>();
 
   constructor(sink: SpanSink) {
     this.#sink = sink;
@@ -30,19 +30,19 @@ export class RequestSpans {
   }
 
   of(request: IncomingMessage): OpenSpan | undefined {
-    return request.headers.traceparent === undefined ? undefined : this.#open.get(request);
+    return request.headers.traceparent === undefined ? undefined : this.#openSpans.get(request);
   }
 
   #begin(parent: TraceParent, request: IncomingMessage, response: ServerResponse): void {
     const span = new OpenSpan(parent, 'encrypted' in request.socket ? 'https' : 'http');
-    this.#open.set(request, span);
-    const closing: EventEmitter = response instanceof PlainResponse ? request.socket : response;
+    this.#openSpans.set(request, span);
+    const closeEmitter: EventEmitter = response instanceof PlainResponse ? request.socket : response;
     const end = (): void => {
-      closing.off('close', end);
-      if (this.#open.delete(request)) this.#sink.add(span.end(request, response));
+      closeEmitter.off('close', end);
+      if (this.#openSpans.delete(request)) this.#sink.add(span.end(request, response));
     };
     response.once('finish', end);
-    closing.on('close', end);
+    closeEmitter.on('close', end);
   }
 }
 
@@ -78,19 +78,20 @@ class OpenSpan {
   /** Ends the span. The conventions also require `url.path` and `url.query`, which are omitted because they contain keys. */
   end({ method = '', headers }: IncomingMessage, { headersSent, statusCode }: ServerResponse): TracedRequest {
     const [startMs, endMs, error] = [this.#startMs, performance.now(), this.#error];
-    const isKnown = KNOWN_METHOD.test(method);
-    // A status below 500 is not a server failure. Neither is `UnknownWrite`: a lookup of a write that found nothing.
+    const isKnownMethod = KNOWN_METHOD.test(method);
+    // A status below 500 is not a server failure. Neither is `UnknownWrite`, which means that a client asked
+    // for the outcome of an earlier write, and the node has no record of that write.
     const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof UnknownWrite));
     const missingRegions = error?.figures.missingRegions;
     return {
       parent: this.#parent,
       state: headers.tracestate as string | undefined,
-      name: `${isKnown ? method : 'HTTP'} ${this.#route ?? ''}`.trimEnd(),
+      name: `${isKnownMethod ? method : 'HTTP'} ${this.#route ?? ''}`.trimEnd(),
       startMs,
       endMs,
       hasFailed,
       attributes: {
-        'http.request.method': isKnown ? method : '_OTHER',
+        'http.request.method': isKnownMethod ? method : '_OTHER',
         'http.route': this.#route,
         'http.response.status_code': headersSent ? statusCode : undefined,
         'url.scheme': this.#scheme,

@@ -24,16 +24,16 @@ export async function addNode(
 ): Promise<void> {
   const directory = resolve(dependencies.folder, flags.folder);
   const read = readerOf(directory);
-  const before = readRequired(read, NAMES.cluster);
-  const file = parseClusterFile(join(directory, NAMES.cluster), before);
+  const previousText = readRequired(read, NAMES.cluster);
+  const file = parseClusterFile(join(directory, NAMES.cluster), previousText);
   const { regions } = file;
   const existingNodes = regions.flatMap(({ nodes }) => nodes);
-  const former = regions.flatMap(({ formerStores }) => formerStores);
+  const removedStores = regions.flatMap(({ formerStores }) => formerStores);
   const directories = nodeDirectoriesIn(directory);
   // A new node must not reuse the name of a node, a current or former store, or a node directory.
   const names = [
     ...existingNodes.flatMap(({ name, storeName }) => [name, storeName]),
-    ...former.map(({ name }) => name),
+    ...removedStores.map(({ name }) => name),
     ...directories,
   ];
   const existingNodesOn = (region: string, host: string) =>
@@ -55,7 +55,8 @@ export async function addNode(
   );
   const nodeMissingZone = nodes.find(
     ({ region, zone }) =>
-      zone === undefined && regions.some(({ name, nodes: own }) => name === region && own.some((one) => one.zone)),
+      zone === undefined &&
+      regions.some(({ name, nodes: regionNodes }) => name === region && regionNodes.some((one) => one.zone)),
   );
   if (nodeMissingZone)
     throw new SettingError(
@@ -63,16 +64,16 @@ export async function addNode(
       `the nodes of ${nodeMissingZone.region} have zones, so write ${nodeMissingZone.region}/ZONE=${nodeMissingZone.host}`,
     );
   // The edition is the cluster file's revision number. The new nodes are recorded as joining in the next edition.
-  const version = editionOf(file);
-  const document = parseDocument(before);
-  addNodes(document, nodes, version + 1);
+  const edition = editionOf(file);
+  const document = parseDocument(previousText);
+  addNodes(document, nodes, edition + 1);
   const clusterFile: NewFile = { path: NAMES.cluster, text: textOf(document), mode: 'secret' };
-  const { files, nodes: all } = await render(
+  const { files, nodes: allNodes } = await render(
     (path) => (path === NAMES.cluster ? clusterFile.text : read(path)),
     directories,
   );
-  const previousFileName = `cluster-${version}.yaml`;
-  replaceFiles(directory, [{ path: previousFileName, text: before, mode: 'secret' }, clusterFile, ...files]);
+  const previousFileName = `cluster-${edition}.yaml`;
+  replaceFiles(directory, [{ path: previousFileName, text: previousText, mode: 'secret' }, clusterFile, ...files]);
   keepOutOfGit(directory, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
   const neighborsInOtherZones = nodes.flatMap(({ region, host, zone }) =>
     existingNodesOn(region, host).flatMap((other) => (zone !== undefined && other.zone !== zone ? [other.name] : [])),
@@ -84,7 +85,7 @@ export async function addNode(
   const lines = [
     `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The previous version is saved as ${previousFileName}.`,
     '',
-    ...startLines(nodes, all, flags.folder),
+    ...startLines(nodes, allNodes, flags.folder),
     '',
     'Then add them to the layout:',
     `  ${flags.folder === '.' ? '' : `cd ${shellWord(flags.folder)} && `}meridian layout apply ${NAMES.cluster}`,

@@ -54,14 +54,14 @@ export async function newNodeCertificate(
   days: number,
   key?: string,
 ): Promise<CertificateWithKey> {
-  const [ownKey, root] = [key ?? (await keyText(await newKeys())), new X509Certificate(authority.certificate)];
+  const [nodeKey, root] = [key ?? (await keyText(await newKeys())), new X509Certificate(authority.certificate)];
   const rootKey = createPrivateKey(authority.key).export({ type: 'pkcs8', format: 'der' });
   const names = [...new Set([node, ...hosts])].map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }) as const);
   const certificate = await X509CertificateGenerator.create({
     ...validFor(days),
     subject: `CN=${node}`,
     issuer: root.subject,
-    publicKey: createPublicKey(ownKey).export({ type: 'spki', format: 'der' }),
+    publicKey: createPublicKey(nodeKey).export({ type: 'spki', format: 'der' }),
     signingKey: await webcrypto.subtle.importKey('pkcs8', rootKey, ALGORITHM, false, ['sign']),
     extensions: [
       new SubjectAlternativeNameExtension(names),
@@ -69,7 +69,7 @@ export async function newNodeCertificate(
       await AuthorityKeyIdentifierExtension.create(root.publicKey),
     ],
   });
-  return withKey(certificate, ownKey);
+  return withKey(certificate, nodeKey);
 }
 
 function validFor(days: number) {

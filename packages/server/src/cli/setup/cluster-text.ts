@@ -9,11 +9,12 @@ import { placeOfRegion } from './region-places.ts';
 export function addNodes(document: Document, nodes: readonly NewNode[], joined?: number): void {
   const regions = document.get('regions') as YAMLSeq;
   for (const { name, region, zone, host, port } of nodes) {
-    let at = regions.items.findIndex((item) => isMap(item) && item.get('name') === region);
-    if (at < 0) at = regions.items.push(document.createNode({ name: region, ...placeOfRegion(region), nodes: [] })) - 1;
+    let regionIndex = regions.items.findIndex((item) => isMap(item) && item.get('name') === region);
+    if (regionIndex < 0)
+      regionIndex = regions.items.push(document.createNode({ name: region, ...placeOfRegion(region), nodes: [] })) - 1;
     const [http, peer] = [addressOf(host, port), addressOf(host, port + PEER_PORT_OFFSET)];
     document.addIn(
-      ['regions', at, 'nodes'],
+      ['regions', regionIndex, 'nodes'],
       document.createNode({ name, zone, http, peer, store: `./data/${name}`, joined }, { flow: true }),
     );
   }

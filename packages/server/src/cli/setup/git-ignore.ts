@@ -30,10 +30,11 @@ export function privateOnHosts(hasWebhook: boolean): readonly string[] {
 export function keepOutOfGit(directory: string, patterns: readonly string[]): void {
   const file = join(directory, '.gitignore');
   try {
-    const before = existsSync(file) ? readFileSync(file, 'utf8') : '';
-    const lines = before.split(/\r?\n/);
+    const existingText = existsSync(file) ? readFileSync(file, 'utf8') : '';
+    const lines = existingText.split(/\r?\n/);
     const missing = patterns.filter((pattern) => !lines.includes(pattern));
-    if (missing.length > 0) appendFileSync(file, `${before === '' ? '' : '\n'}${[HEADING, ...missing].join('\n')}\n`);
+    if (missing.length > 0)
+      appendFileSync(file, `${existingText === '' ? '' : '\n'}${[HEADING, ...missing].join('\n')}\n`);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new SettingError(file, `cannot be written (${code}), so git would track the secrets beside it`);

@@ -38,11 +38,11 @@ export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
  * that have moved. Returns their paths.
  */
 export function removeOutdatedScripts(directory: string, nodes: readonly HostedNode[]): readonly string[] {
-  const [read, wanted] = [readerOf(directory), new Set(hostScripts(nodes).map(({ path }) => path))];
+  const [read, currentPaths] = [readerOf(directory), new Set(hostScripts(nodes).map(({ path }) => path))];
   const outdated = nodesDirectoryEntries(directory)
     .filter((entry) => entry.isFile() && /^install-.+\.sh$/.test(entry.name))
     .map(({ name }) => `${NAMES.nodes}/${name}`)
-    .filter((path) => !wanted.has(path) && read(path)?.startsWith(HEADING));
+    .filter((path) => !currentPaths.has(path) && read(path)?.startsWith(HEADING));
   for (const path of outdated) rmSync(join(directory, path));
   return outdated;
 }
@@ -85,27 +85,27 @@ echo "Installed $installed."
 }
 
 /**
- * Returns one command per machine in `wanted`, which copies these nodes there and installs them. `all` is all
- * nodes of the cluster, and `directory` is the cluster directory as the user would type it.
+ * Returns one command per machine, which copies that machine's `nodesToInstall` there and installs them.
+ * `directory` is the cluster directory as the user would type it.
  */
 export function installCommands(
-  wanted: readonly HostedNode[],
-  all: readonly HostedNode[],
+  nodesToInstall: readonly HostedNode[],
+  allNodes: readonly HostedNode[],
   directory: string,
   flags: readonly string[] = [],
 ): readonly string[] {
-  const [allNamesByHost, nodes] = [namesByHost(all), join(directory, NAMES.nodes)];
-  return [...namesByHost(wanted)].map(([host, names]) => {
+  const [allNamesByHost, nodes] = [namesByHost(allNodes), join(directory, NAMES.nodes)];
+  return [...namesByHost(nodesToInstall)].map(([host, names]) => {
     // The scp destination `HOST:`, which is the home directory there. An IPv6 address gets brackets.
     const target = addressOf(host, 0).slice(0, -1);
-    const onHost = (copied: string, ...command: string[]): string =>
-      `ssh -t ${shellWord(host)} 'sudo ${command.join(' ')} && rm -r ${copied}'`;
+    const onHost = (copiedPaths: string, ...command: string[]): string =>
+      `ssh -t ${shellWord(host)} 'sudo ${command.join(' ')} && rm -r ${copiedPaths}'`;
     const [name = '', count = 0] = [names[0], allNamesByHost.get(host)?.length];
     if (count === 1)
       return `scp -rp ${shellWord(join(nodes, name))} ${shellWord(target)} && ${onHost(name, `${name}/install.sh`, ...flags)}`;
     const script = scriptName(host);
-    const copied = [script, ...names].join(' ');
-    const installCommand = onHost(copied, `./${script}`, ...flags, ...(names.length < count ? names : []));
-    return `(cd ${shellWord(nodes)} && scp -rp ${copied} ${shellWord(target)}) && ${installCommand}`;
+    const copiedPaths = [script, ...names].join(' ');
+    const installCommand = onHost(copiedPaths, `./${script}`, ...flags, ...(names.length < count ? names : []));
+    return `(cd ${shellWord(nodes)} && scp -rp ${copiedPaths} ${shellWord(target)}) && ${installCommand}`;
   });
 }

@@ -50,17 +50,17 @@ export function splitAddress(address: string): Pick<NewNode, 'host' | 'port'> {
  * @throws SettingError
  */
 export function nodesOn(
-  { host: given = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,
-  taken: ExistingNodes,
+  { host: hostArguments = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,
+  existingNodes: ExistingNodes,
 ): readonly NewNode[] {
   const count = wholeNumber('--nodes-per-host', nodesPerHost, NODES_PER_HOST_MAX);
   const firstPort = wholeNumber('--base-port', basePort, 62_000);
-  const [names, addresses] = [new Set(taken.names), new Set(taken.addresses)];
-  const hosts = given.map(parseHost);
-  const local = hosts.find(({ host }) => isLoopback(host));
-  if (local && !hosts.every(({ host }) => isLoopback(host)))
-    throw new SettingError('--host', `the other machines cannot reach ${local.host}`);
-  return hosts.flatMap(({ region, host, zone = taken.zoneOf?.(region, host) }) => {
+  const [names, addresses] = [new Set(existingNodes.names), new Set(existingNodes.addresses)];
+  const hosts = hostArguments.map(parseHost);
+  const loopbackHost = hosts.find(({ host }) => isLoopback(host));
+  if (loopbackHost && !hosts.every(({ host }) => isLoopback(host)))
+    throw new SettingError('--host', `the other machines cannot reach ${loopbackHost.host}`);
+  return hosts.flatMap(({ region, host, zone = existingNodes.zoneOf?.(region, host) }) => {
     const nodes = Array.from({ length: count }, () => {
       let [number, port] = [1, firstPort];
       while (names.has(`${region}-${number}`)) number += 1;
@@ -70,7 +70,7 @@ export function nodesOn(
       return { name: `${region}-${number}`, region, zone, host, port };
     });
     // The stores of one machine fail together, so they must not hold two replicas of a key. Replicas are spread
-    // over zones, so several nodes on a machine without a zone get a generated zone in common.
+    // over zones, so if a machine has several nodes and no zone, they all get the same generated zone.
     return count === 1 || zone !== undefined
       ? nodes
       : nodes.map((node) => ({ ...node, zone: `host-of-${nodes[0]?.name}`.slice(0, 63) }));
@@ -78,8 +78,8 @@ export function nodesOn(
 }
 
 function parseHost(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
-  const [, region = '', zone, written = ''] = /^([^/=]+)(?:\/([^/=]+))?=(.+)$/.exec(text) ?? [];
-  const host = written.replace(/^\[(.*)\]$/, '$1');
+  const [, region = '', zone, hostText = ''] = /^([^/=]+)(?:\/([^/=]+))?=(.+)$/.exec(text) ?? [];
+  const host = hostText.replace(/^\[(.*)\]$/, '$1');
   if (!isIP(host) && (!HOST_NAME.test(host) || /^[\d.]+$/.test(host)))
     throw new SettingError(
       '--host',
@@ -87,9 +87,9 @@ function parseHost(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
     );
   if (host === '0.0.0.0' || host === '::')
     throw new SettingError('--host', `name the address at which others reach the machine, not ${host}`);
-  const bad = [region, zone].find((name) => name !== undefined && !new RegExp(NAME_PATTERN).test(name));
-  if (bad !== undefined)
-    throw new SettingError('--host', `names have 1 to 63 characters a-z, 0-9 and -, found '${bad}'`);
+  const invalidName = [region, zone].find((name) => name !== undefined && !new RegExp(NAME_PATTERN).test(name));
+  if (invalidName !== undefined)
+    throw new SettingError('--host', `names have 1 to 63 characters a-z, 0-9 and -, found '${invalidName}'`);
   return { region, zone, host };
 }
 

@@ -123,7 +123,7 @@ done
 meridian --version >/dev/null || fail "Install Node and Meridian for all users first: npm install --global meridian-VERSION.tgz"
 for file in ${secrets}; do
   [ -n "$replace" ] || [ ! -e "$home/$file" ] || cmp -s "$file" "$home/$file" ||
-    fail "The installed $file differs from the one in this directory, so nothing was changed. To replace the installed one, add --replace-secrets."
+    fail "This machine already has another $file, so nothing was changed. To replace it with the one in this directory, add --replace-secrets."
 done
 [ -z "$check" ] || exit 0
 

@@ -59,7 +59,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
   addNodes(document, nodes);
   const text = textOf(document);
   // The cluster file is written as a secret, because it may contain the URL of a webhook.
-  const shared: NewFile[] = [
+  const sharedFiles: NewFile[] = [
     { path: NAMES.cluster, text, mode: 'secret' },
     { path: NAMES.secret, text: `${randomBytes(SECRET_BYTES).toString('base64url')}\n`, mode: 'secret' },
   ];
@@ -68,14 +68,14 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
       resolve(workingDirectory, flags.backupCredentials),
       'there is no such credentials file',
     );
-    shared.push({ path: NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
+    sharedFiles.push({ path: NAMES.backupCredentials, text: credentials.toString(), mode: 'secret' });
   }
   const authority = await newAuthority(`${cluster} root`, CA_VALIDITY_DAYS);
   const { host, port } = nodes[0] as NewNode;
   const endpoint = `https://${addressOf(host, port)}`;
   const settings = stringify({ endpoint, 'ca-file': NAMES.root, 'token-file': NAMES.token });
   const files: NewFile[] = [
-    ...shared,
+    ...sharedFiles,
     { path: NAMES.token, text: `${token}\n`, mode: 'secret' },
     { path: NAMES.root, text: authority.certificate },
     { path: NAMES.rootKey, text: authority.key, mode: 'secret' },
@@ -113,17 +113,16 @@ function backupOf(
 }
 
 /**
- * Instructions for starting the nodes `added`, in a cluster whose nodes are `all`. `directory` is the
- * cluster directory as the user would type it.
+ * Instructions for starting `newNodes`. `directory` is the cluster directory as the user would type it.
  */
 export function startLines(
-  added: readonly HostedNode[],
-  all: readonly HostedNode[],
+  newNodes: readonly HostedNode[],
+  allNodes: readonly HostedNode[],
   directory: string,
 ): readonly string[] {
   return [
     'On each machine, install Meridian. Then copy its nodes there, and start them:',
-    ...installCommands(added, all, directory).map((command) => `  ${command}`),
+    ...installCommands(newNodes, allNodes, directory).map((command) => `  ${command}`),
     'Without systemd, run "meridian serve" in the directory of each node.',
   ];
 }

@@ -27,12 +27,12 @@ export interface Sources {
 }
 
 /**
- * Generates the files that a node needs on its machine. `before` is the node's cluster file entry from
+ * Generates the files that a node needs on its machine. `previousEntry` is the node's cluster file entry from
  * when its directory was last written.
  */
 export async function nodeFiles(
   node: ClusterNode,
-  before: ClusterNode | undefined,
+  previousEntry: ClusterNode | undefined,
   { cluster, signer, backups, shared, read, stores }: Sources,
 ): Promise<readonly NewFile[]> {
   const inDirectory = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
@@ -41,7 +41,8 @@ export async function nodeFiles(
   const existingSettings = read(inDirectory(NAMES.settings));
   const settings = parseDocument(existingSettings ?? NEW_SETTINGS_HEADER);
   if (settings.errors.length > 0) throw new SettingError(inDirectory(NAMES.settings), 'is not valid YAML');
-  const hasMoved = before !== undefined && (before.http !== node.http || before.peer !== node.peer);
+  const hasMoved =
+    previousEntry !== undefined && (previousEntry.http !== node.http || previousEntry.peer !== node.peer);
   const keepsSettings = existingSettings !== undefined && !hasMoved;
   if (!keepsSettings) setNameAndAddresses(settings, node);
   const files: NewFile[] = [
@@ -51,19 +52,19 @@ export async function nodeFiles(
     { path: CERTIFICATE, text: certificate },
     { path: NAMES.settings, text: keepsSettings ? existingSettings : settings.toString() },
   ];
-  const listening = settings.get('http-listen');
-  const installed: NodeInstallation = {
+  const listenAddress = settings.get('http-listen');
+  const installation: NodeInstallation = {
     cluster,
     node: node.name,
-    endpoint: ownEndpoint(typeof listening === 'string' ? listening : node.http),
+    endpoint: localEndpoint(typeof listenAddress === 'string' ? listenAddress : node.http),
     files: files.map(({ path }) => path),
     secrets: secretsOfNode(shared),
     backups,
     directory: databaseOf(node.store) === undefined ? stores.get(node.name) : undefined,
   };
   files.push(
-    { path: unitName(installed), text: unitText(installed) },
-    { path: 'install.sh', text: installText(installed), mode: 'program' },
+    { path: unitName(installation), text: unitText(installation) },
+    { path: 'install.sh', text: installText(installation), mode: 'program' },
   );
   return files.map((file) => ({ ...file, path: inDirectory(file.path) }));
 }
@@ -75,7 +76,7 @@ export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
 
 /** Sets the node's name and listen addresses. The operator's other settings are preserved. */
 function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNode): void {
-  const listening = (address: string, offset = 0): string => {
+  const listenAddress = (address: string, offset = 0): string => {
     const { host, port } = splitAddress(address);
     // Listen on all interfaces, because the address in the cluster file may belong to a router in front of the machine.
     const everywhere = isIP(host) === 6 ? '::' : '0.0.0.0';
@@ -83,9 +84,9 @@ function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNo
   };
   const nameAndAddresses = {
     node: name,
-    'http-listen': listening(http),
-    'peer-listen': listening(peer),
-    'redis-listen': listening(http, REDIS_PORT_OFFSET),
+    'http-listen': listenAddress(http),
+    'peer-listen': listenAddress(peer),
+    'redis-listen': listenAddress(http, REDIS_PORT_OFFSET),
   };
   const tls = { 'tls-certificate-file': CERTIFICATE, 'tls-key-file': KEY, 'tls-ca-file': NAMES.root };
   const isNew = !settings.has('node');
@@ -95,7 +96,7 @@ function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNo
     if (isNew || settings.has(setting)) settings.set(setting, value);
 }
 
-function ownEndpoint(listening: string): string {
-  const { host, port } = splitAddress(listening);
+function localEndpoint(listenAddress: string): string {
+  const { host, port } = splitAddress(listenAddress);
   return `https://${addressOf(host === '0.0.0.0' || host === '::' ? 'localhost' : host, port)}`;
 }

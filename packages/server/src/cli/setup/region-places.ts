@@ -27,7 +27,7 @@ const OTHER_PLACES: Readonly<Record<string, Coordinates>> = {
 
 /** The approximate coordinates of a region with this name. Latitude 0 means unknown. */
 export function placeOfRegion(name: string): Coordinates {
-  const [, known = ''] = ALIASES.find(([pattern]) => pattern.test(name)) ?? [];
-  const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(known) ?? OTHER_PLACES[known] ?? {};
+  const [, location = ''] = ALIASES.find(([pattern]) => pattern.test(name)) ?? [];
+  const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(location) ?? OTHER_PLACES[location] ?? {};
   return { latitude, longitude };
 }

@@ -27,10 +27,10 @@ export async function renderDirectories(
   const byDirectory = Map.groupBy(written, (path) =>
     path.startsWith(`${NAMES.nodes}/`) && path.split('/').length > 2 ? path.split('/', 2).join('/') : '.',
   );
-  const lines = [...byDirectory].map(([at, paths]) =>
-    at === '.'
+  const lines = [...byDirectory].map(([subdirectory, paths]) =>
+    subdirectory === '.'
       ? `Updated ${paths.join(' and ')}.`
-      : `Wrote into ${at}: ${paths.map((path) => path.slice(at.length + 1)).join(', ')}`,
+      : `Wrote into ${subdirectory}: ${paths.map((path) => path.slice(subdirectory.length + 1)).join(', ')}`,
   );
   await printLine(dependencies.stderr, [...lines, ...notes, ...nextSteps(rendered, flags.folder)].join('\n'));
 }

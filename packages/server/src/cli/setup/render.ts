@@ -40,10 +40,11 @@ export async function render(read: ReadInDirectory, directories: readonly string
   // Each node directory has a copy of the cluster file from the last render. The copy with the highest edition
   // (revision number) is compared with the current file, to record in that file which stores have joined or left.
   const copies = new Map(directories.flatMap((name) => copyIn(read, name)));
-  const [before] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
-  const written = readRequired(read, NAMES.cluster);
-  const [document, asWritten] = [parseDocument(written), parseClusterFile(NAMES.cluster, written)];
-  const text = before && recordChanges(document, asWritten, before) ? textOf(document) : written;
+  const [lastRenderedFile] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
+  const operatorText = readRequired(read, NAMES.cluster);
+  const [document, operatorFile] = [parseDocument(operatorText), parseClusterFile(NAMES.cluster, operatorText)];
+  const text =
+    lastRenderedFile && recordChanges(document, operatorFile, lastRenderedFile) ? textOf(document) : operatorText;
   const file = parseClusterFile(NAMES.cluster, text);
   const clusterFile: NewFile = { path: NAMES.cluster, text, mode: 'secret' };
   const shared = [
@@ -84,16 +85,16 @@ export async function render(read: ReadInDirectory, directories: readonly string
       return problem ? `Backups to ${name} will fail on nodes installed with install.sh: ${problem}.` : [];
     }),
   ];
-  const changed = files.filter(({ path, text: wanted }) => read(path) !== wanted);
+  const changed = files.filter(({ path, text: newText }) => read(path) !== newText);
   // Whether an existing file with this name is overwritten in any node directory.
-  const replaces = (name: string): boolean =>
+  const isOverwritten = (name: string): boolean =>
     changed.some(
       ({ path }) => read(path) !== undefined && directories.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
     );
-  const replacesSecret = secretsOfNode(shared).some(replaces);
-  const replacesUnit = nodes.some(({ name }) => replaces(unitName({ cluster: file.cluster, node: name })));
+  const replacesSecret = secretsOfNode(shared).some(isOverwritten);
+  const replacesUnit = nodes.some(({ name }) => isOverwritten(unitName({ cluster: file.cluster, node: name })));
   const installFlags = [
-    ...(replacesSecret || replacesUnit || replaces(NAMES.cluster) ? ['--restart'] : []),
+    ...(replacesSecret || replacesUnit || isOverwritten(NAMES.cluster) ? ['--restart'] : []),
     ...(replacesSecret ? ['--replace-secrets'] : []),
   ];
   return { files: changed, notes, installFlags, nodes };
@@ -132,13 +133,13 @@ function filesNamedIn(document: Document): readonly string[] {
  */
 function updatedCliSettings(
   read: ReadInDirectory,
-  now: ClusterFile,
-  earlier: readonly ClusterFile[],
+  currentFile: ClusterFile,
+  earlierFiles: readonly ClusterFile[],
 ): readonly NewFile[] {
   const settings = parseDocument(read(NAMES.settings) ?? '');
   const hasEndpoint = (file: ClusterFile): boolean =>
     nodesOf(file).some(({ http }) => settings.get('endpoint') === `https://${http}`);
-  if (settings.errors.length > 0 || hasEndpoint(now) || !earlier.some(hasEndpoint)) return [];
-  settings.set('endpoint', `https://${nodesOf(now)[0]?.http}`);
+  if (settings.errors.length > 0 || hasEndpoint(currentFile) || !earlierFiles.some(hasEndpoint)) return [];
+  settings.set('endpoint', `https://${nodesOf(currentFile)[0]?.http}`);
   return [{ path: NAMES.settings, text: settings.toString() }];
 }

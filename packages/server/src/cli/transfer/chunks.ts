@@ -18,9 +18,9 @@ export const CHUNK_BYTES_MAX = 1024 * 1024;
  * a key twice, because the operations of a batch are applied in no particular order.
  */
 export async function* chunksOf(
-  read: AsyncIterable<ReadRow>,
+  inputRows: AsyncIterable<ReadRow>,
   bytesRead: () => number,
-  onBadRow: (bad: BadRow) => void | Promise<void>,
+  onBadRow: (badRow: BadRow) => void | Promise<void>,
 ): AsyncGenerator<ImportChunk, void, void> {
   let rows: PlacedRow[] = [];
   let keys = new Set<string>();
@@ -30,7 +30,7 @@ export async function* chunksOf(
     [rows, keys, size] = [[], new Set(), 0];
     return chunk;
   };
-  for await (const row of read) {
+  for await (const row of inputRows) {
     if ('problem' in row) {
       await onBadRow(row);
       continue;

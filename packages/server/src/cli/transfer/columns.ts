@@ -25,33 +25,39 @@ const ALL = 'all';
 export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns | { readonly problem: string } {
   const key = find(names, flags.key ?? 'key');
   if (key === undefined) {
-    const missing = `There is no column ${quoted([flags.key ?? 'key'])}. The columns are ${quoted(names)}.`;
+    const missingColumnText = `There is no column ${quoted([flags.key ?? 'key'])}. The columns are ${quoted(names)}.`;
     // The message suggests the first column as the key, unless a name is a number. The first line may then be data
     // instead of a header, and following the suggestion would lose that row.
     const example = names.some((name) => /^-?\d+([.,]\d+)?$/.test(name)) ? undefined : names[0];
-    return { problem: `${missing} Name the one with the keys, for example --key ${shellWord(example ?? 'NAME')}` };
+    return {
+      problem: `${missingColumnText} Name the one with the keys, for example --key ${shellWord(example ?? 'NAME')}`,
+    };
   }
-  const others = names.filter((name) => name !== key);
-  const value = find(others, flags.value ?? 'value');
-  const ttl = find(others, 'ttl');
+  const otherColumns = names.filter((name) => name !== key);
+  const value = find(otherColumns, flags.value ?? 'value');
+  const ttl = find(otherColumns, 'ttl');
   // Without a `value` column, `expiresAt` may be ordinary data rather than the key's expiry.
-  const expiresAt = value?.toLowerCase() === 'value' ? find(others, 'expiresAt') : undefined;
+  const expiresAt = value?.toLowerCase() === 'value' ? find(otherColumns, 'expiresAt') : undefined;
   if (flags.value !== undefined) {
     if (value !== undefined) return { key, value, ttl: ttl === value ? undefined : ttl, expiresAt };
     return flags.value === ALL
       ? { key, value: undefined }
-      : { problem: `There is no column ${quoted([flags.value])}. The columns beside the key are ${quoted(others)}.` };
+      : {
+          problem: `There is no column ${quoted([flags.value])}. The columns beside the key are ${quoted(otherColumns)}.`,
+        };
   }
   if (value === undefined) return { key, value };
-  const lost = others.filter((name) => name !== value && name !== ttl && name !== expiresAt);
-  if (lost.length === 0) return { key, value, ttl, expiresAt };
+  const unusedColumns = otherColumns.filter((name) => name !== value && name !== ttl && name !== expiresAt);
+  if (unusedColumns.length === 0) return { key, value, ttl, expiresAt };
   return {
-    problem: `The columns ${quoted(lost)} would be lost. Choose what to store: --value ${shellWord(value)} for that column only, or --value ${ALL} for an object of all columns but the key.`,
+    problem: `The columns ${quoted(unusedColumns)} would be lost. Choose what to store: --value ${shellWord(value)} for that column only, or --value ${ALL} for an object of all columns but the key.`,
   };
 }
 
-function find(names: readonly string[], wanted: string): string | undefined {
-  return names.includes(wanted) ? wanted : names.find((name) => name.toLowerCase() === wanted.toLowerCase());
+function find(names: readonly string[], wantedName: string): string | undefined {
+  return names.includes(wantedName)
+    ? wantedName
+    : names.find((name) => name.toLowerCase() === wantedName.toLowerCase());
 }
 
 const NAMES_SHOWN_MAX = 8;

@@ -23,7 +23,7 @@ interface ExportFlags extends ClientFlags {
   readonly prefix?: string;
 }
 
-interface Exported {
+interface ExportCounts {
   rows: number;
   conflicts: number;
 }
@@ -52,7 +52,7 @@ export async function exportRows(
       const written = await (isFile
         ? toFile(client, resolve(dependencies.folder, file), file, flags, dependencies)
         : writeRows(client, dependencies.stdout, flags, dependencies));
-      // A receipt is the metadata of one response. It says how far the node may lag behind other replicas, if known.
+      // A receipt is the metadata of one response. `stalenessMs` bounds the node's replication lag. Null is unknown.
       if (receipts.some(({ stalenessMs }) => stalenessMs === null || stalenessMs > STALENESS_MS_MAX))
         await printNotice(dependencies.stderr, STALE_NODE_WARNING, flags);
       return written;
@@ -69,8 +69,8 @@ export async function exportRows(
     return;
   }
   const perSecond = countText((exported.rows * 1_000) / Math.max(1, tookMs));
-  const place = isFile ? ` to ${file}` : '';
-  const summary = `exported ${plural(exported.rows, 'row')}${place} in ${durationText(tookMs)}, ${perSecond}/s. ${NO_SNAPSHOT}`;
+  const destinationText = isFile ? ` to ${file}` : '';
+  const summary = `exported ${plural(exported.rows, 'row')}${destinationText} in ${durationText(tookMs)}, ${perSecond}/s. ${NO_SNAPSHOT}`;
   await printNotice(dependencies.stderr, summary, flags);
 }
 
@@ -84,24 +84,25 @@ async function toFile(
   givenPath: string,
   flags: ExportFlags,
   dependencies: Dependencies,
-): Promise<Exported> {
-  const found = statSync(path, { throwIfNoEntry: false });
-  if (found?.isDirectory()) throw new SettingError(givenPath, 'expected a file, found a directory');
+): Promise<ExportCounts> {
+  const existingFile = statSync(path, { throwIfNoEntry: false });
+  if (existingFile?.isDirectory()) throw new SettingError(givenPath, 'expected a file, found a directory');
   // Write directly to a pipe or a device: a renamed file would replace it.
-  if (found && !found.isFile()) return writeTo(await openForWriting(path, givenPath), client, flags, dependencies);
+  if (existingFile && !existingFile.isFile())
+    return writeTo(await openForWriting(path, givenPath), client, flags, dependencies);
   // Follow a symbolic link, so that the rename replaces the file and not the link.
-  const target = found ? realpathSync(path) : path;
+  const target = existingFile ? realpathSync(path) : path;
   const partial = `${target}.partial`;
   // Remove any existing entry with this name: in a shared directory, it could be another user's symlink. If it cannot
   // be removed, the exclusive open below fails.
   await unlink(partial).catch(() => undefined);
   const stream = await openForWriting(partial, givenPath, 'wx');
-  const release = beforeSignalExit(dependencies.signals, () => rmSync(partial, { force: true }));
+  const cancelCleanupOnSignal = beforeSignalExit(dependencies.signals, () => rmSync(partial, { force: true }));
   try {
     const exported = await writeTo(stream, client, flags, dependencies);
     const handle = await open(partial, 'r+');
     // Keep the permissions of the file being replaced. Ignore a failure, because some file systems have none.
-    if (found) await handle.chmod(found.mode & 0o777).catch(() => undefined);
+    if (existingFile) await handle.chmod(existingFile.mode & 0o777).catch(() => undefined);
     await handle.sync();
     await handle.close();
     renameSync(partial, target);
@@ -111,7 +112,7 @@ async function toFile(
     rmSync(partial, { force: true });
     throw error;
   } finally {
-    release();
+    cancelCleanupOnSignal();
   }
 }
 
@@ -120,7 +121,7 @@ async function writeTo(
   client: MeridianClient,
   flags: ExportFlags,
   dependencies: Dependencies,
-): Promise<Exported> {
+): Promise<ExportCounts> {
   const exported = await writeRows(client, stream, flags, dependencies);
   // `finished` rejects if a write failed.
   stream.end();
@@ -133,9 +134,9 @@ async function writeRows(
   output: Output,
   flags: ExportFlags,
   dependencies: Dependencies,
-): Promise<Exported> {
+): Promise<ExportCounts> {
   const progress = output.isTTY ? NO_PROGRESS : startProgress(dependencies, 'export', undefined, flags);
-  const exported: Exported = { rows: 0, conflicts: 0 };
+  const exported: ExportCounts = { rows: 0, conflicts: 0 };
   const range = { ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }), pageSize: PAGE_SIZE, values: true };
   let cursor: string | undefined;
   try {

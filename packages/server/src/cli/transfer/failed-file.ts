@@ -11,7 +11,7 @@ export interface FailedFile {
   readonly stream: WriteStream;
 }
 
-/** The maximum number of such files kept from earlier imports. */
+/** How many names are tried (`x.failed`, `x.failed-2`, ...), because the files of earlier imports are kept. */
 const FILES_MAX = 100;
 
 /**
@@ -24,8 +24,8 @@ export async function namedFile(
   { folder: directory }: Dependencies,
 ): Promise<FailedFile> {
   const path = resolve(directory, name);
-  const found = statSync(path, { throwIfNoEntry: false });
-  if (found && file?.isFile() && found.ino === file.ino && found.dev === file.dev)
+  const existingFile = statSync(path, { throwIfNoEntry: false });
+  if (existingFile && file?.isFile() && existingFile.ino === file.ino && existingFile.dev === file.dev)
     throw new SettingError('--errors', 'expected a file other than the one being imported');
   return { name, stream: await openForWriting(path, name) };
 }
@@ -37,11 +37,11 @@ export async function newFile(
 ): Promise<FailedFile | undefined> {
   const name = `${basename(source.name)}.failed`;
   for (let number = 1; number <= FILES_MAX; number++) {
-    const numbered = number === 1 ? name : `${name}-${number}`;
-    const path = resolve(directory, numbered);
+    const numberedName = number === 1 ? name : `${name}-${number}`;
+    const path = resolve(directory, numberedName);
     if (statSync(path, { throwIfNoEntry: false })) continue;
     try {
-      return { name: numbered, stream: await openForWriting(path, numbered, 'wx') };
+      return { name: numberedName, stream: await openForWriting(path, numberedName, 'wx') };
     } catch {
       return undefined;
     }

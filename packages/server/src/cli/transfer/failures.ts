@@ -36,10 +36,10 @@ export class Failures {
   }
 
   /** Counts and saves a row, and prints the reason. */
-  async add(place: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
-    await this.save(place, code, detail, row);
+  async add(position: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
+    await this.save(position, code, detail, row);
     if (++this.#reportedCount > FAILURES_SHOWN_MAX) return;
-    const { line, item } = place;
+    const { line, item } = position;
     const where = `line ${line}${item === undefined ? '' : `, item ${item}`}`;
     await this.#say(`${where}: ${detail} (${code})`, { line, item, code, detail });
     if (this.#reportedCount < FAILURES_SHOWN_MAX || this.#file) return;

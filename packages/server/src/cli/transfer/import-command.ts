@@ -22,12 +22,12 @@ const FLAGS_FOR_SAME_FILE = ['encoding', 'separator', 'detectTypes', 'errors'];
  * therefore become flags, because they may have been set for one command only.
  */
 export function flagsText(flags: object, env: ValuesByName, file: 'same file' | 'another file'): string {
-  const given = flags as ValuesByName;
+  const flagValues = flags as ValuesByName;
   const destinationFlags = Object.entries(DESTINATION_FLAGS).map(([name, variable]) =>
-    flagText(name, given[name] ?? (env[variable] || undefined)),
+    flagText(name, flagValues[name] ?? (env[variable] || undefined)),
   );
   const others = [...FLAGS_FOR_ANY_FILE, ...(file === 'same file' ? FLAGS_FOR_SAME_FILE : [])];
-  return [...destinationFlags, ...others.map((name) => flagText(name, given[name]))].join('');
+  return [...destinationFlags, ...others.map((name) => flagText(name, flagValues[name]))].join('');
 }
 
 /** Formats a flag for a command line, with a leading space. `name` is in camel case. Empty if the flag is not set. */

@@ -48,8 +48,8 @@ export async function importServer(
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const [, misplaced] = Object.entries(FILE_ONLY_FLAGS).find(([name]) => name in flags) ?? [];
-  if (misplaced) throw new SettingError(misplaced, 'applies only to an import from a file, not from a server');
+  const [, fileOnlyFlag] = Object.entries(FILE_ONLY_FLAGS).find(([name]) => name in flags) ?? [];
+  if (fileOnlyFlag) throw new SettingError(fileOnlyFlag, 'applies only to an import from a file, not from a server');
   const { valueBytesMax, namespace } = settingsFor(['valueBytesMax', 'namespace'], flags, dependencies);
   const rules = { prefix: flags.prefix ?? '', valueBytesMax };
   await withClient({ consistency: 'session', ...flags }, dependencies, async (client) => {
@@ -58,12 +58,14 @@ export async function importServer(
     const source = await open(url, rules, dependencies);
     try {
       const survey = await surveyAndReport(source, flags, dependencies);
+      // The counters and settings shared by all batches. `onLimit` is called when a rate limit rejects a batch.
       const sending = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onLimit: () => {} };
       const bookmark = new Bookmark(dependencies.folder, [source.identity, client.endpoint, namespace, rules.prefix]);
       // All regions read the same data from a strong namespace, so only eventual namespaces are compared per region.
       const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
-      const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
-      const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copying, false) : { keys: [], of: 0 };
+      const copyContext = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
+      // `extra` are the keys that only Meridian has, and `present` counts all its keys in the imported range.
+      const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copyContext, false) : { keys: [], of: 0 };
       if (extra.length > 0)
         await printNotice(
           dependencies.stderr,
@@ -71,7 +73,7 @@ export async function importServer(
           flags,
         );
       if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
-      await migrate(copying, { survey, extra, present, bookmark }, flags, dependencies);
+      await migrate(copyContext, { survey, extra, present, bookmark }, flags, dependencies);
       if (!regions)
         await printNotice(
           dependencies.stderr,
@@ -129,13 +131,13 @@ async function surveyAndReport(
   return survey;
 }
 
-/** Fails if Meridian already has any of the source's keys, because after a cutover Meridian has the newer values. */
-async function ensureNoExistingKeys(copying: CopyContext): Promise<void> {
-  const shared = KeyExamples.of((await keysInMeridian(copying, true)).keys);
-  if (shared.count === 0) return;
+/** Fails if Meridian already has a key of the source. Once clients use Meridian, its values are the newer ones. */
+async function ensureNoExistingKeys(copyContext: CopyContext): Promise<void> {
+  const existingKeys = KeyExamples.of((await keysInMeridian(copyContext, true)).keys);
+  if (existingKeys.count === 0) return;
   const advice =
     'Nothing was written. Use another --namespace, or a --prefix. If Meridian has no newer values of them, add --replace to overwrite them.';
-  throw new CommandFailure(EXIT.failed, `${shared.line('already exist in Meridian')}. ${advice}`);
+  throw new CommandFailure(EXIT.failed, `${existingKeys.line('already exist in Meridian')}. ${advice}`);
 }
 
 interface Plan {
@@ -148,32 +150,33 @@ interface Plan {
 }
 
 async function migrate(
-  copying: CopyContext,
+  copyContext: CopyContext,
   { survey, extra, present, bookmark }: Plan,
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const { sending } = copying;
+  const { sending } = copyContext;
   const say = (line: string) => printNotice(dependencies.stderr, line, flags);
   const [startedMs, total, checkpoint] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (checkpoint)
     await say(`Resuming after ${plural(checkpoint.written, 'key')}. To begin again, delete ${bookmark.name}.`);
-  else if (!flags.replace) await ensureNoExistingKeys(copying);
+  else if (!flags.replace) await ensureNoExistingKeys(copyContext);
   if (extra.length > 0) {
     const question = `Delete ${countText(extra.length)} of ${plural(present, 'key')}?`;
     await confirm(question, flags, dependencies, { loss: { keys: extra.length, of: present } });
-    const deleting = startProgress(dependencies, 'deleted', extra.length, flags);
-    await prune(copying, extra, (done) => deleting.update(done, done)).finally(() => deleting.stop());
+    const deleteProgress = startProgress(dependencies, 'deleted', extra.length, flags);
+    await prune(copyContext, extra, (done) => deleteProgress.update(done, done)).finally(() => deleteProgress.stop());
     await say(`deleted ${plural(extra.length, 'key')}`);
   }
   const writtenBeforeResume = checkpoint?.written ?? 0;
   let progress = startProgress(dependencies, 'import', total, flags);
   let canResume = checkpoint !== undefined;
-  const onPage = (place: string | undefined): void => {
-    if (place !== undefined) canResume = bookmark.write({ place, written: writtenBeforeResume + sending.written });
+  const onPage = (sourceCursor: string | undefined): void => {
+    if (sourceCursor !== undefined)
+      canResume = bookmark.write({ place: sourceCursor, written: writtenBeforeResume + sending.written });
     progress.update(writtenBeforeResume + sending.written, writtenBeforeResume + sending.written);
   };
-  const rejected = await copy(copying, checkpoint?.place, onPage)
+  const rejected = await copy(copyContext, checkpoint?.place, onPage)
     .finally(() => progress.stop())
     .catch(async (error: unknown) => {
       if (canResume) await say('The import stops here. To resume, run the same command in this directory.');
@@ -183,14 +186,14 @@ async function migrate(
   const tookMs = Math.round(performance.now() - startedMs);
   for (const [code, keys] of rejected) await say(keys.line(`were rejected with ${code}`));
   progress = startProgress(dependencies, 'compare', total, flags);
-  const comparison = await compare(copying, (compared) => progress.update(compared, compared)).finally(() =>
+  const comparison = await compare(copyContext, (compared) => progress.update(compared, compared)).finally(() =>
     progress.stop(),
   );
   const { written, expired } = sending;
   const perSecond = Math.round((written * 1_000) / Math.max(1, tookMs));
   const failed = [...rejected.values()].reduce((sum, { count }) => sum + count, 0);
-  const { compared, differing, onlyHere } = comparison;
-  const laggingRegions = copying.regions.filter(({ problem }) => problem !== undefined);
+  const { compared, differing, onlyHere: keysOnlyInMeridian } = comparison;
+  const laggingRegions = copyContext.regions.filter(({ problem }) => problem !== undefined);
   if (flags.json) {
     const summary = {
       written,
@@ -199,7 +202,7 @@ async function migrate(
       failed,
       compared,
       differing: differing.count,
-      onlyInMeridian: onlyHere.length,
+      onlyInMeridian: keysOnlyInMeridian.length,
       pruned: extra.length,
       regionsBehind: laggingRegions.map(({ name }) => name),
       tookMs,
@@ -207,13 +210,13 @@ async function migrate(
     };
     await printLine(dependencies.stdout, JSON.stringify(summary));
   } else await say(`imported ${plural(written, 'key')} in ${durationText(tookMs)}, ${countText(perSecond)}/s`);
-  for (const line of comparisonLines(comparison, copying.regions, bookmark)) await say(line);
-  if (failed + differing.count + laggingRegions.length + (flags.prune ? onlyHere.length : 0) > 0)
+  for (const line of comparisonLines(comparison, copyContext.regions, bookmark)) await say(line);
+  if (failed + differing.count + laggingRegions.length + (flags.prune ? keysOnlyInMeridian.length : 0) > 0)
     throw new CommandFailure(EXIT.failed);
 }
 
 function comparisonLines(
-  { compared, differing, onlyHere }: SourceComparison,
+  { compared, differing, onlyHere: keysOnlyInMeridian }: SourceComparison,
   regions: readonly OtherRegion[],
   bookmark: Bookmark,
 ): readonly string[] {
@@ -221,14 +224,16 @@ function comparisonLines(
     problem === undefined ? [] : `But the region ${name} ${problem}. Send no clients there yet.`,
   );
   const where = laggingRegions.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
-  const same = `Compared ${plural(compared, 'key')}: both sides have the same values and expiry times${where}.`;
+  const allEqualLine = `Compared ${plural(compared, 'key')}: both sides have the same values and expiry times${where}.`;
   const advice =
     'If the source is still being written, stop its writers, and run the command again with --replace, unless clients already write these keys to Meridian.';
   return [
-    ...(differing.count === 0 ? [same] : [differing.line('differ now'), advice]),
+    ...(differing.count === 0 ? [allEqualLine] : [differing.line('differ now'), advice]),
     ...laggingRegions,
-    ...(onlyHere.length === 0
+    ...(keysOnlyInMeridian.length === 0
       ? []
-      : [`${keyListText(onlyHere, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`]),
+      : [
+          `${keyListText(keysOnlyInMeridian, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`,
+        ]),
   ];
 }

@@ -46,14 +46,15 @@ export async function importRows(
   // Reject anything that looks like a server address, because a "no such file" message would echo its password.
   if (file !== undefined && /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file))
     throw new CommandFailure(EXIT.usage, 'Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.');
-  const misplaced =
+  const serverOnlyFlag =
     (flags.skipUnmovable && '--skip-unmovable') || (flags.replace && '--replace') || (flags.prune && '--prune');
   if (flags.dryRun)
     throw new SettingError(
       '--dry-run',
       'applies only to an import from a server, not from a file; to try a file, import it into a new --namespace',
     );
-  if (misplaced) throw new SettingError(misplaced, 'applies only to an import from a server, not from a file');
+  if (serverOnlyFlag)
+    throw new SettingError(serverOnlyFlag, 'applies only to an import from a server, not from a file');
   const source = await sourceOf(file, dependencies);
   try {
     await withClient(flags, dependencies, async (client) => {
@@ -69,8 +70,8 @@ export async function importRows(
       const say: Say = (line, fields) =>
         progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
       const failures = new Failures(errorsFile, () => newFile(source, dependencies), say);
-      const chunks = chunksOf(rows, source.bytesRead, (bad) =>
-        failures.add(bad, INVALID_ROW, withUserFlags(bad.problem), bad.text),
+      const chunks = chunksOf(rows, source.bytesRead, (badRow) =>
+        failures.add(badRow, INVALID_ROW, withUserFlags(badRow.problem), badRow.text),
       );
       await send(
         client,
@@ -101,36 +102,46 @@ function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expir
 async function send(
   client: MeridianClient,
   chunks: AsyncGenerator<ImportChunk, void, void>,
-  sending: SendState,
+  sendState: SendState,
   reports: Reports,
   flags: ImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const { progress, failures } = reports;
   const startedMs = performance.now();
-  const sendOne = async ({ rows, end }: ImportChunk): Promise<void> => {
-    const failed = await sendChunk(client, rows, sending);
+  const sendOne = async ({ rows, end: inputBytesRead }: ImportChunk): Promise<void> => {
+    const failed = await sendChunk(client, rows, sendState);
     if (failed.some(({ isTemporary }) => isTemporary)) await failures.ensureFile();
     for (const { row, code, detail } of failed) await failures.add(row, code, detail, rowText(row));
-    progress.update(end, sending.written);
+    progress.update(inputBytesRead, sendState.written);
   };
-  let stop: SendFailure<ImportChunk> | undefined;
+  let fatalFailure: SendFailure<ImportChunk> | undefined;
   let isComplete = false;
   try {
-    stop = await sendChunks(chunks, { send: sendOne, inFlightMax: () => sending.inFlightMax, mustFollow: sharesKey });
-    isComplete = !stop;
+    fatalFailure = await sendChunks(chunks, {
+      send: sendOne,
+      inFlightMax: () => sendState.inFlightMax,
+      mustFollow: sharesKey,
+    });
+    isComplete = !fatalFailure;
     // After a fatal error, save the remaining rows to a file. If nothing was written, only `--errors` asks for that,
     // because the input can be imported again as it is.
-    if (stop && (sending.written > 0 || flags.errors !== undefined))
-      await saveUnwrittenRows(stop, chunks, sending, reports, flagsText(flags, dependencies.env, 'another file'));
+    if (fatalFailure && (sendState.written > 0 || flags.errors !== undefined))
+      await saveUnwrittenRows(
+        fatalFailure,
+        chunks,
+        sendState,
+        reports,
+        flagsText(flags, dependencies.env, 'another file'),
+      );
   } finally {
     progress.stop();
     await failures.close();
     // An import that failed halfway prints the summary too, because the rows it wrote stay.
-    if (isComplete || sending.written > 0)
-      await printSummary(sending, failures, performance.now() - startedMs, flags, dependencies);
+    if (isComplete || sendState.written > 0)
+      await printSummary(sendState, failures, performance.now() - startedMs, flags, dependencies);
   }
-  if (stop) throw stop.error;
+  if (fatalFailure) throw fatalFailure.error;
   if (failures.count > 0) throw new CommandFailure(EXIT.failed);
 }
 

@@ -14,7 +14,7 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Li
   let fragments: string[] = [];
   let length = 0;
   let number = 0;
-  let isAfterReturn = false;
+  let isAfterCarriageReturn = false;
   const append = (text: string) => {
     length += text.length;
     // Drop the rest of a line that is too long.
@@ -26,15 +26,15 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Li
     return { number: ++number, text };
   };
   for await (const piece of pieces) {
-    const ends = /\r\n?|\n/g;
-    let from = isAfterReturn && piece.startsWith('\n') ? 1 : 0;
-    ends.lastIndex = from;
-    for (let end = ends.exec(piece); end; end = ends.exec(piece)) {
+    const lineBreaks = /\r\n?|\n/g;
+    let from = isAfterCarriageReturn && piece.startsWith('\n') ? 1 : 0;
+    lineBreaks.lastIndex = from;
+    for (let end = lineBreaks.exec(piece); end; end = lineBreaks.exec(piece)) {
       append(piece.slice(from, end.index));
       yield finishLine();
-      from = ends.lastIndex;
+      from = lineBreaks.lastIndex;
     }
-    if (piece !== '') isAfterReturn = piece.endsWith('\r');
+    if (piece !== '') isAfterCarriageReturn = piece.endsWith('\r');
     if (from < piece.length) append(piece.slice(from));
   }
   if (length > 0) yield finishLine();
@@ -46,9 +46,9 @@ export function lineEndsIn(text: string): number {
 
 /** The index where line `number` starts. */
 export function startOfLine(text: string, number: number): number {
-  const ends = /\r\n?|\n/g;
-  for (let line = 1; line < number; line++) if (!ends.test(text)) return text.length;
-  return ends.lastIndex;
+  const lineBreaks = /\r\n?|\n/g;
+  for (let line = 1; line < number; line++) if (!lineBreaks.test(text)) return text.length;
+  return lineBreaks.lastIndex;
 }
 
 /** The text without its first `count` characters. */
@@ -56,9 +56,9 @@ export async function* withoutStart(
   pieces: AsyncIterable<string> | Iterable<string>,
   count: number,
 ): AsyncGenerator<string, void, void> {
-  let left = count;
+  let charactersToSkip = count;
   for await (const piece of pieces) {
-    yield piece.slice(left);
-    left = Math.max(0, left - piece.length);
+    yield piece.slice(charactersToSkip);
+    charactersToSkip = Math.max(0, charactersToSkip - piece.length);
   }
 }

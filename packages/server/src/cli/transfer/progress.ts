@@ -18,23 +18,23 @@ const LINE_EVERY_MS = 5_000;
 
 /**
  * Shows the progress of a transfer: a bar on a terminal, and otherwise a line every five seconds.
- * `what` is the label, such as "import". `total` can be bytes or keys, and is `undefined` if the size is unknown.
+ * `label` is a word such as "import". `total` can be bytes or keys, and is `undefined` if the size is unknown.
  */
 export function startProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,
-  what: string,
+  label: string,
   total: number | undefined,
   flags: { readonly json?: boolean } = {},
 ): TransferProgress {
-  return stderr.isTTY ? bar(stderr, signals, what, total) : lines(stderr, what, total, flags);
+  return stderr.isTTY ? bar(stderr, signals, label, total) : lines(stderr, label, total, flags);
 }
 
-function bar(output: Output, signals: SignalSource, what: string, total: number | undefined): TransferProgress {
+function bar(output: Output, signals: SignalSource, label: string, total: number | undefined): TransferProgress {
   const startedMs = performance.now();
   const format =
     total === undefined
-      ? `${what} {rows} rows · {rate}/s · {elapsed}`
-      : `${what} {bar} {percentage}% · {rows} rows · {rate}/s · {left} left`;
+      ? `${label} {rows} rows · {rate}/s · {elapsed}`
+      : `${label} {bar} {percentage}% · {rows} rows · {rate}/s · {left} left`;
   const { single, release } = progressBar(output, signals, format);
   const payload = (done: number, rows: number) => {
     const elapsedMs = performance.now() - startedMs;
@@ -49,15 +49,15 @@ function bar(output: Output, signals: SignalSource, what: string, total: number 
     };
   };
   // Batches finish in any order. The bar must not move backwards when an earlier batch finishes late.
-  let furthest = 0;
-  let shown = payload(0, 0);
-  const start = () => single.start(total ?? 1, total === undefined ? 0 : furthest, shown);
+  let maxDone = 0;
+  let barFields = payload(0, 0);
+  const start = () => single.start(total ?? 1, total === undefined ? 0 : maxDone, barFields);
   start();
   return {
     update: (done, rows) => {
-      furthest = Math.max(furthest, done);
-      shown = payload(furthest, rows);
-      single.update(total === undefined ? 0 : furthest, shown);
+      maxDone = Math.max(maxDone, done);
+      barFields = payload(maxDone, rows);
+      single.update(total === undefined ? 0 : maxDone, barFields);
     },
     // `stop` clears the bar, so that `write` prints in its place.
     whileHidden: (write) => {
@@ -77,22 +77,22 @@ function bar(output: Output, signals: SignalSource, what: string, total: number 
 
 function lines(
   output: Output,
-  what: string,
+  label: string,
   total: number | undefined,
   flags: { readonly json?: boolean },
 ): TransferProgress {
   const startedMs = performance.now();
   let lastMs = startedMs;
-  let furthest = 0;
+  let maxDone = 0;
   return {
     update: (done, rows) => {
-      furthest = Math.max(furthest, done);
+      maxDone = Math.max(maxDone, done);
       const nowMs = performance.now();
       if (nowMs - lastMs < LINE_EVERY_MS) return;
       lastMs = nowMs;
-      const share = total && furthest < total ? ` (${Math.floor((furthest * 100) / total)}%)` : '';
+      const percentText = total && maxDone < total ? ` (${Math.floor((maxDone * 100) / total)}%)` : '';
       const rate = countText((rows * 1_000) / (nowMs - startedMs));
-      void printNotice(output, `${what} ${countText(rows)} rows${share}, ${rate}/s`, flags);
+      void printNotice(output, `${label} ${countText(rows)} rows${percentText}, ${rate}/s`, flags);
     },
     whileHidden: (write) => write(),
     stop: () => {},

@@ -7,13 +7,13 @@ export interface RowTtl {
 }
 
 /**
- * The TTL of a row, from its cells or fields. `given` is seconds, or a text such as `12h`, and `end` is a timestamp.
- * An empty string counts as unset. Timestamps and non-string values are validated by the node.
+ * The TTL of a row, from its cells or fields. `ttlCell` is seconds, or a text such as `12h`. `expiryCell` is a
+ * timestamp. An empty string counts as unset. Timestamps and non-string values are validated by the node.
  */
-export function rowTtl(given: unknown, end?: unknown): RowTtl | { readonly problem: string } {
-  const expiresAt = typeof end === 'string' ? normalizeTime(end.trim()) : end;
-  if (typeof given !== 'string') return { ttl: given, expiresAt };
-  const text = given.trim();
+export function rowTtl(ttlCell: unknown, expiryCell?: unknown): RowTtl | { readonly problem: string } {
+  const expiresAt = typeof expiryCell === 'string' ? normalizeTime(expiryCell.trim()) : expiryCell;
+  if (typeof ttlCell !== 'string') return { ttl: ttlCell, expiresAt };
+  const text = ttlCell.trim();
   if (text === '') return { expiresAt };
   // Some programs write whole numbers as 60.0 if the column has empty cells.
   const ttl = secondsOf(text.replace(/\.0+$/, ''));

@@ -62,7 +62,7 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   if (typeof row !== 'object' || row === null || Array.isArray(row))
     return { problem: 'The row is not a JSON object such as {"key":"a","value":1}.' };
   if (isFailedRow(row, flags)) {
-    // The saved row's key already includes the prefix.
+    // The input is an earlier import's file of failed rows. A row that was valid then already includes the prefix.
     if (row.code !== INVALID_ROW) return parseRow(row.row, '');
     return row.row.startsWith('{') ? parseRow(row.row, prefix, flags) : { problem: row.detail };
   }
@@ -76,8 +76,8 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   const { ttl, expiresAt } = row as RowTtl;
   const ttlFields = rowTtl(ttl, expiresAt);
   if ('problem' in ttlFields) return ttlFields;
-  const isPlain = others.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
-  return { key: prefix + key, operation: operationFor(row as Record<string, unknown>, isPlain, text, prefix) };
+  const isAcceptedAsIs = others.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
+  return { key: prefix + key, operation: operationFor(row as Record<string, unknown>, isAcceptedAsIs, text, prefix) };
 }
 
 function jsonProblem(text: string, { message }: Error): string {
@@ -119,23 +119,30 @@ function textContent(text: string, contentType: string): object {
 }
 
 /**
- * Converts a JSON row to a batch operation, reusing the row's text where possible. `isPlain` means that the node
+ * Converts a JSON row to a batch operation, reusing the row's text where possible. `isAcceptedAsIs` means that the node
  * accepts the row's fields unchanged.
  */
-function operationFor(row: Readonly<Record<string, unknown>>, isPlain: boolean, text: string, prefix: string): string {
-  if (!isPlain || textOf(row) !== undefined) return rebuiltOperation(row, text, prefix);
+function operationFor(
+  row: Readonly<Record<string, unknown>>,
+  isAcceptedAsIs: boolean,
+  text: string,
+  prefix: string,
+): string {
+  if (!isAcceptedAsIs || textOf(row) !== undefined) return rebuiltOperation(row, text, prefix);
   return prefix === '' ? operationOf(text) : operationWithPrefix(row, text, prefix);
 }
 
 /**
- * Rebuilds the operation, for text rows and rows that `get` or `list` printed. The context is omitted,
- * because an import replaces any existing value.
+ * Rebuilds the operation, for text rows and rows that `get` or `list` printed. The causal context is
+ * omitted, because an import replaces any existing value.
  */
 function rebuiltOperation(row: Readonly<Record<string, unknown>>, text: string, prefix: string): string {
   const { value, encoding, contentType, expiresAt, ...rest } = parseExact(text) as Record<string, unknown>;
-  const plain = textOf(row);
+  const textValue = textOf(row);
   // Text with an unpaired surrogate is sent unchanged, so that the node rejects it. Encoding it as base64 would alter it.
-  const content = plain?.isWellFormed() ? textContent(plain, String(contentType)) : { value, encoding, contentType };
+  const content = textValue?.isWellFormed()
+    ? textContent(textValue, String(contentType))
+    : { value, encoding, contentType };
   return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...rowTtl(rest.ttl, expiresAt) });
 }
 

@@ -51,31 +51,32 @@ export interface SendState {
 export async function sendChunk(
   client: MeridianClient,
   rows: readonly PlacedRow[],
-  sending: SendState,
+  sendState: SendState,
 ): Promise<readonly FailedRow[]> {
   const retryPolicy = new RetryPolicy();
   const failed: FailedRow[] = [];
-  let isRepeated = false;
-  for (let left = rows; ; ) {
-    const { error, again, ...outcome } = await attemptRows(client, left);
+  let isRetry = false;
+  for (let pendingRows = rows; ; ) {
+    const { error, again: rowsToRetry, ...outcome } = await attemptRows(client, pendingRows);
     // Replacements are not counted on a retry, where a row may just have replaced what its own earlier attempt wrote.
     // An attempt that a rate limit rejected wrote nothing, so the next one still counts as the first.
-    if (!isRepeated) sending.replaced += outcome.replaced;
-    isRepeated ||= !isRateLimited(error);
-    sending.written += left.length - outcome.failed.length - again.length;
+    if (!isRetry) sendState.replaced += outcome.replaced;
+    isRetry ||= !isRateLimited(error);
+    sendState.written += pendingRows.length - outcome.failed.length - rowsToRetry.length;
     const rejected = outcome.failed.filter((one) => !hasExpired(one));
-    sending.expired += outcome.failed.length - rejected.length;
+    sendState.expired += outcome.failed.length - rejected.length;
     failed.push(...rejected);
-    if (again.length === 0) return failed;
-    const pauseMs = retryPolicy.after(error, again.length, sending.written);
+    if (rowsToRetry.length === 0) return failed;
+    // `undefined` means that the policy gives up.
+    const pauseMs = retryPolicy.after(error, rowsToRetry.length, sendState.written);
     if (pauseMs === undefined && error !== undefined) throw error;
-    if (pauseMs === undefined) return [...failed, ...again];
+    if (pauseMs === undefined) return [...failed, ...rowsToRetry];
     if (isRateLimited(error)) {
-      sending.inFlightMax = Math.max(1, Math.floor(sending.inFlightMax / 2));
-      sending.onLimit(error);
+      sendState.inFlightMax = Math.max(1, Math.floor(sendState.inFlightMax / 2));
+      sendState.onLimit(error);
     }
-    await sending.pause(pauseMs);
-    left = again.map(({ row }) => row);
+    await sendState.pause(pauseMs);
+    pendingRows = rowsToRetry.map(({ row }) => row);
   }
 }
 
@@ -93,8 +94,8 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
     throw error;
   });
   if ('error' in results) {
-    const why = { code: NOT_SENT, detail: errorLine(results.error), isTemporary: true };
-    return { replaced: 0, failed: [], again: rows.map((row) => ({ row, ...why })), ...results };
+    const failure = { code: NOT_SENT, detail: errorLine(results.error), isTemporary: true };
+    return { replaced: 0, failed: [], again: rows.map((row) => ({ row, ...failure })), ...results };
   }
   if (results instanceof MeridianRequestError) return bisectRejectedBatch(client, rows, results);
   if (results.length !== rows.length)

@@ -27,17 +27,17 @@ export async function sourceOf(
 ): Promise<ImportSource> {
   if (file === undefined || file === '-') return { name: 'stdin', ...read(() => stdin), bytes: undefined };
   const path = resolve(directory, file);
-  const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
+  const stats = await stat(path).catch((error: NodeJS.ErrnoException) => {
     throw new SettingError(file, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
   });
-  if (found.isDirectory()) throw new SettingError(file, 'expected a file, found a directory');
+  if (stats.isDirectory()) throw new SettingError(file, 'expected a file, found a directory');
   const open = () => createReadStream(path, { highWaterMark: 256 * 1024 });
   return {
     name: file,
     ...read(open),
-    ...(found.isFile() ? { again: open } : {}),
-    bytes: found.isFile() ? found.size : undefined,
-    file: found,
+    ...(stats.isFile() ? { again: open } : {}),
+    bytes: stats.isFile() ? stats.size : undefined,
+    file: stats,
   };
 }
 

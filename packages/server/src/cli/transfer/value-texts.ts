@@ -28,29 +28,29 @@ function valueTexts(page: string, itemDepth: number): (string | undefined)[] {
   let depth = 0;
   let name = '';
   let value: string | undefined;
-  let start: number | undefined;
-  const end = (at: number) => {
-    if (start !== undefined) value = page.slice(start, at);
-    start = undefined;
+  let valueStart: number | undefined;
+  const finishValue = (at: number) => {
+    if (valueStart !== undefined) value = page.slice(valueStart, at);
+    valueStart = undefined;
   };
   for (let at = 0; at < page.length; at++) {
     const code = page.charCodeAt(at);
     if (code === QUOTE) {
-      const close = endOfString(page, at + 1) - 1;
-      if (depth === itemDepth && start === undefined) name = page.slice(at + 1, close);
-      at = close;
+      const closingQuoteAt = endOfString(page, at + 1) - 1;
+      if (depth === itemDepth && valueStart === undefined) name = page.slice(at + 1, closingQuoteAt);
+      at = closingQuoteAt;
     } else if (code === COLON) {
-      if (depth === itemDepth && name === 'value') start ??= at + 1;
+      if (depth === itemDepth && name === 'value') valueStart ??= at + 1;
     } else if (code === COMMA) {
       if (depth === itemDepth) {
-        end(at);
+        finishValue(at);
         name = '';
       }
     } else if (code === BRACE_OPEN || code === BRACKET_OPEN) {
       depth += 1;
     } else if (code === BRACE_CLOSE || code === BRACKET_CLOSE) {
       if (depth === itemDepth) {
-        end(at);
+        finishValue(at);
         texts.push(value);
         [name, value] = ['', undefined];
       }

@@ -17,8 +17,8 @@ interface Share {
 
 /**
  * A memory budget shared by all clients. A client may allocate more only if the allocation and its current usage
- * together fit into the memory that is free. With many small allocations, a single client thus gets about half of the
- * budget, and leaves the rest for the others.
+ * together fit into the memory that is free. If it alone uses 40 MB of 100 MB, 60 are free, so it may take 20 more.
+ * With many small allocations, a single client thus gets about half of the budget, and leaves the rest for the others.
  */
 export class SharedBudget {
   readonly bytesMax: number;
@@ -44,9 +44,9 @@ export class SharedBudget {
 
   take(client: string, bytes: number): void {
     this.#bytes += bytes;
-    const used = this.#usedBy(client) + bytes;
-    if (used === 0) this.#byClient.delete(client);
-    else this.#byClient.set(client, used);
+    const usedBytes = this.#usedBy(client) + bytes;
+    if (usedBytes === 0) this.#byClient.delete(client);
+    else this.#byClient.set(client, usedBytes);
   }
 
   release(client: string, bytes: number): void {
@@ -131,14 +131,17 @@ export class UnsentResponses {
    * Accounts for a read's response at a total of at least `bytes`. If it is the only response, any size is allowed.
    * @throws RATE_LIMITED
    */
-  admit(raw: ServerResponse, bytes: number): void {
+  admit(response: ServerResponse, bytes: number): void {
     if (bytes < COUNTED_BYTES_MIN) return;
-    const { socket } = raw.req;
-    const counted = this.#bySocket.get(socket)?.get(raw)?.bytes ?? 0;
-    if (bytes <= counted) return;
+    const { socket } = response.req;
+    const countedBytes = this.#bySocket.get(socket)?.get(response)?.bytes ?? 0;
+    if (bytes <= countedBytes) return;
     const budget = this.#budget;
     // On a closed connection, the response would never be released or received.
-    if (socket.destroyed || (budget.bytes > counted && !budget.hasRoomFor(this.#clientOf(raw.req), bytes - counted))) {
+    if (
+      socket.destroyed ||
+      (budget.bytes > countedBytes && !budget.hasRoomFor(this.#clientOf(response.req), bytes - countedBytes))
+    ) {
       const { bytesMax } = budget;
       throw new MeridianError(
         'RATE_LIMITED',
@@ -146,46 +149,46 @@ export class UnsentResponses {
         { bytes, bytesMax },
       );
     }
-    this.count(raw, bytes);
+    this.count(response, bytes);
   }
 
   /** Accounts for a response at a total of `bytes`, regardless of the limit. */
-  count(raw: ServerResponse, bytes: number): void {
-    const { socket } = raw.req;
+  count(response: ServerResponse, bytes: number): void {
+    const { socket } = response.req;
     if (bytes < COUNTED_BYTES_MIN || socket.destroyed) return;
     const unsent = this.#unsentOn(socket);
-    let share = unsent.get(raw);
+    let share = unsent.get(response);
     if (!share) {
-      share = { client: this.#clientOf(raw.req), bytes: 0 };
-      unsent.set(raw, share);
-      raw.once('finish', () => this.#release(unsent, raw));
+      share = { client: this.#clientOf(response.req), bytes: 0 };
+      unsent.set(response, share);
+      response.once('finish', () => this.#release(unsent, response));
     }
     this.#budget.take(share.client, bytes - share.bytes);
     share.bytes = bytes;
   }
 
   /** Releases a streamed response's bytes, once the client has received everything that was counted. */
-  release(raw: ServerResponse): void {
-    const share = this.#bySocket.get(raw.req.socket)?.get(raw);
+  release(response: ServerResponse): void {
+    const share = this.#bySocket.get(response.req.socket)?.get(response);
     if (!share) return;
     this.#budget.release(share.client, share.bytes);
     share.bytes = 0;
   }
 
   #unsentOn(socket: Socket): Map<ServerResponse, Share> {
-    const known = this.#bySocket.get(socket);
-    if (known) return known;
+    const existingShares = this.#bySocket.get(socket);
+    if (existingShares) return existingShares;
     const unsent = new Map<ServerResponse, Share>();
     this.#bySocket.set(socket, unsent);
     socket.once('close', () => {
-      for (const raw of unsent.keys()) this.#release(unsent, raw);
+      for (const response of unsent.keys()) this.#release(unsent, response);
     });
     return unsent;
   }
 
-  #release(unsent: Map<ServerResponse, Share>, raw: ServerResponse): void {
-    const share = unsent.get(raw);
-    unsent.delete(raw);
+  #release(unsent: Map<ServerResponse, Share>, response: ServerResponse): void {
+    const share = unsent.get(response);
+    unsent.delete(response);
     if (share) this.#budget.release(share.client, share.bytes);
   }
 }

@@ -4,10 +4,11 @@ import type { Socket } from 'node:net';
 import { currentResponse, incompleteRequest, replaceClose } from './node-internals.ts';
 
 /**
- * Delays the close after the last response until the rest of the current request has arrived, for at most `forMs`. If a server
- * closes while the client is still sending, the client's operating system resets the connection and drops the response.
+ * Delays the close after the last response until the rest of the current request has arrived, for at most
+ * `timeoutMs`. If a server closes while the client is still sending, the client's operating system resets the
+ * connection and drops the response.
  */
-export function closeWhenSent(socket: Socket, forMs: number): void {
+export function closeWhenSent(socket: Socket, timeoutMs: number): void {
   replaceClose(socket, (close) => {
     const request = socket.readableEnded ? undefined : incompleteRequest(socket);
     if (!request) {
@@ -17,17 +18,17 @@ export function closeWhenSent(socket: Socket, forMs: number): void {
     socket.end();
     request.once('end', close);
     request.resume();
-    closeWithin(socket, forMs);
+    closeWithin(socket, timeoutMs);
   });
 }
 
 /**
  * For a connection whose sending side is closed: discards incoming data until the client closes its side too, for at
- * most `forMs`. Otherwise a client that keeps sending would keep the connection open forever.
+ * most `timeoutMs`. Otherwise a client that keeps sending would keep the connection open forever.
  */
-export function closeWithin(socket: Socket, forMs: number): void {
+export function closeWithin(socket: Socket, timeoutMs: number): void {
   socket.resume();
-  const timer = setTimeout(() => socket.destroy(), forMs);
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.once('close', () => clearTimeout(timer));
 }
 
@@ -39,11 +40,11 @@ export function hasClientClosed(socket: Socket): boolean {
 }
 
 /**
- * For a connection whose client has closed its side: closes it unless the current response starts within `forMs`.
+ * For a connection whose client has closed its side: closes it unless the current response starts within `timeoutMs`.
  * Some clients half-close after the request and wait for the response, but most have given up, and their
  * connections must not exhaust the connection limit while a slow operation continues.
  */
-export function closeUnlessResponding(socket: Socket, forMs: number): void {
+export function closeUnlessResponding(socket: Socket, timeoutMs: number): void {
   closedByClient.add(socket);
   const response = currentResponse(socket);
   if (!response) return;
@@ -57,7 +58,7 @@ export function closeUnlessResponding(socket: Socket, forMs: number): void {
   const timer = setTimeout(() => {
     socket.off('close', cancel);
     if (currentResponse(socket) === response && !response.headersSent) socket.destroy();
-    else closeUnlessResponding(socket, forMs);
-  }, forMs);
+    else closeUnlessResponding(socket, timeoutMs);
+  }, timeoutMs);
   socket.once('close', cancel);
 }

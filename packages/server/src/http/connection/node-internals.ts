@@ -59,16 +59,16 @@ export function replaceClose(socket: Socket, close: (original: () => void) => vo
 }
 
 /**
- * Passes incoming bytes to `take`, without the overhead of the socket's readable stream. `null` marks the
- * end. When `take` returns `false`, the socket stops reading until `readMore` is called.
+ * Passes incoming bytes to `onInput`, without the overhead of the socket's readable stream. `null` marks the
+ * end. When `onInput` returns `false`, the socket stops reading until `readMore` is called.
  */
-export function interceptInput(socket: Socket, take: (part: Buffer | null) => boolean): void {
-  socket.push = take;
+export function interceptInput(socket: Socket, onInput: (part: Buffer | null) => boolean): void {
+  socket.push = onInput;
   // The first bytes were already read if the port had to detect whether the client uses TLS.
-  const first = socket.readableLength > 0 ? (socket.read() as Buffer | null) : null;
-  if (first)
+  const bufferedInput = socket.readableLength > 0 ? (socket.read() as Buffer | null) : null;
+  if (bufferedInput)
     process.nextTick(() => {
-      if (!socket.destroyed) take(first);
+      if (!socket.destroyed) onInput(bufferedInput);
     });
 }
 

@@ -24,7 +24,7 @@ export function enqueuePipelined(begin: RequestListener, request: IncomingMessag
 }
 
 /** The last pipelined request in a connection's queue. */
-export function lastPipelined(socket: Socket): Pipelined | undefined {
+export function lastPipelined(socket: Socket): PipelinedRequest | undefined {
   return queues.get(socket)?.last;
 }
 
@@ -35,7 +35,7 @@ export function isFollowed(response: ServerResponse): boolean {
   return last !== undefined && last.response !== response;
 }
 
-interface Pipelined {
+interface PipelinedRequest {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   hasBegun: boolean;
@@ -43,13 +43,13 @@ interface Pipelined {
 
 /**
  * The requests of one connection that are queued behind the current request, in order. Read-only requests at the
- * front may have started already. Node.js stops reading a socket when the queued responses are too large. Requests
- * that have not started have no responses yet, so this class limits their number.
+ * front may have started already. Node.js applies backpressure only when queued responses grow large. Requests that
+ * have not started have produced no response, so this class itself pauses the socket when too many are queued.
  */
 class PipelineQueue {
   readonly #socket: Socket;
   readonly #begin: RequestListener;
-  readonly #waiting: Pipelined[] = [];
+  readonly #waiting: PipelinedRequest[] = [];
   #isPaused = false;
 
   constructor(socket: Socket, begin: RequestListener) {
@@ -61,17 +61,17 @@ class PipelineQueue {
     });
   }
 
-  get last(): Pipelined | undefined {
+  get last(): PipelinedRequest | undefined {
     return this.#waiting.at(-1);
   }
 
   enqueue(request: IncomingMessage, response: ServerResponse): void {
     const { last } = this;
-    const mayBegin = last ? last.hasBegun : isRead(currentResponse(this.#socket)?.req);
+    const haveEarlierReadsBegun = last ? last.hasBegun : isRead(currentResponse(this.#socket)?.req);
     const pipelined = {
       request,
       response,
-      hasBegun: mayBegin && isRead(request) && this.#waiting.length < READ_AHEAD_MAX,
+      hasBegun: haveEarlierReadsBegun && isRead(request) && this.#waiting.length < READ_AHEAD_MAX,
     };
     this.#waiting.push(pipelined);
     if (this.#waiting.length === PIPELINED_MAX) this.#pause();
@@ -81,7 +81,7 @@ class PipelineQueue {
 
   /** Called when the first queued request becomes the current request. */
   #advance(): void {
-    const current = this.#waiting.shift() as Pipelined;
+    const current = this.#waiting.shift() as PipelinedRequest;
     if (this.#isPaused && this.#waiting.length < PIPELINED_MAX / 2) this.#resume();
     if (!isRead(current.request)) {
       if (this.#socket.readableEnded) this.#socket.destroySoon();
@@ -98,7 +98,7 @@ class PipelineQueue {
    * Starts the request in the next tick. Right now, Node.js is still assigning the socket to the current response, and
    * would finish that response twice if it were sent immediately.
    */
-  #start(pipelined: Pipelined): void {
+  #start(pipelined: PipelinedRequest): void {
     pipelined.hasBegun = true;
     process.nextTick(() => {
       if (!this.#socket.destroyed) this.#begin(pipelined.request, pipelined.response);

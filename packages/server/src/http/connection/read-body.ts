@@ -13,8 +13,8 @@ const awaitingContinue = new WeakMap<
 
 /** Records that the client waits for `100 Continue`. `readBody` sends it, and then restores keep-alive. */
 export function markAwaitingContinue(request: IncomingMessage, response: ServerResponse): void {
-  // If the request is rejected before that, the client may send either the body or its next request. The server
-  // cannot distinguish them, so keep-alive is off until the body has been requested.
+  // If the request is rejected without `100 Continue`, the client may send either the body or its next request.
+  // The server cannot distinguish them, so keep-alive is off until the body has been requested.
   awaitingContinue.set(request, { response, keepsAlive: response.shouldKeepAlive });
   response.shouldKeepAlive = false;
 }
@@ -24,22 +24,22 @@ export function markAwaitingContinue(request: IncomingMessage, response: ServerR
  * and without `100 Continue`. A body without a length is rejected when it exceeds the limit. The remainder is discarded as
  * it arrives, until the request's timeout, so that the client can read the response.
  */
-export function readBody(request: IncomingMessage, bytesMax: number, arriving: ArrivingBodies, done: BodyDone): void {
-  const announced = request.headers['content-length'];
-  if (announced !== undefined && Number(announced) > bytesMax) {
-    done(tooLarge(bytesMax, Number(announced)));
+export function readBody(request: IncomingMessage, bytesMax: number, bodyBudget: ArrivingBodies, done: BodyDone): void {
+  const contentLength = request.headers['content-length'];
+  if (contentLength !== undefined && Number(contentLength) > bytesMax) {
+    done(tooLarge(bytesMax, Number(contentLength)));
     return;
   }
   if (request instanceof PlainRequest) {
     done(null, request.body);
     return;
   }
-  const waiting = awaitingContinue.get(request);
-  if (waiting) {
-    waiting.response.shouldKeepAlive = waiting.keepsAlive;
-    waiting.response.writeContinue();
+  const pendingContinue = awaitingContinue.get(request);
+  if (pendingContinue) {
+    pendingContinue.response.shouldKeepAlive = pendingContinue.keepsAlive;
+    pendingContinue.response.writeContinue();
   }
-  const body = new IncomingBody(bytesMax, arriving, request, done);
+  const body = new IncomingBody(bytesMax, bodyBudget, request, done);
   request.on('data', (part: Buffer) => body.part(part));
   request.on('end', () => body.end());
   // Node emits `close` after an error too, so `error` needs no listener.
@@ -49,16 +49,16 @@ export function readBody(request: IncomingMessage, bytesMax: number, arriving: A
 /** A body that is still arriving. */
 class IncomingBody {
   readonly #bytesMax: number;
-  readonly #arriving: ArrivingBodies;
+  readonly #bodyBudget: ArrivingBodies;
   readonly #request: IncomingMessage;
   readonly #done: BodyDone;
   #chunks: Buffer[] = [];
   #bytes = 0;
   #isDone = false;
 
-  constructor(bytesMax: number, arriving: ArrivingBodies, request: IncomingMessage, done: BodyDone) {
+  constructor(bytesMax: number, bodyBudget: ArrivingBodies, request: IncomingMessage, done: BodyDone) {
     this.#bytesMax = bytesMax;
-    this.#arriving = arriving;
+    this.#bodyBudget = bodyBudget;
     this.#request = request;
     this.#done = done;
   }
@@ -70,7 +70,7 @@ class IncomingBody {
       return;
     }
     try {
-      this.#arriving.admit(this.#request, this.#bytes + part.length);
+      this.#bodyBudget.admit(this.#request, this.#bytes + part.length);
       this.#bytes += part.length;
       this.#chunks.push(part);
     } catch (error) {
@@ -91,7 +91,7 @@ class IncomingBody {
   #finish(error: Error | null, body?: Buffer): void {
     if (this.#isDone) return;
     this.#isDone = true;
-    if (error) this.#arriving.release(this.#request);
+    if (error) this.#bodyBudget.release(this.#request);
     // The request's listeners keep this object in memory. Without this line they would keep a second copy of a large body.
     this.#chunks = [];
     this.#done(error, body);

@@ -28,11 +28,11 @@ export interface ContainerShape {
   readonly isFirstOnly?: boolean;
 }
 
-const all: { items?: JsonShape; others?: JsonShape } = {};
-all.items = all;
-all.others = all;
+const recursiveShape: { items?: JsonShape; others?: JsonShape } = {};
+recursiveShape.items = recursiveShape;
+recursiveShape.others = recursiveShape;
 /** Builds everything. */
-export const ALL: JsonShape = all;
+export const ALL: JsonShape = recursiveShape;
 
 const VALUE_FIELD_PREFIX = Buffer.from('{"value":');
 /** What may follow the value on the fast path, as `JSON.stringify` and Python's `json.dumps` write it. */
@@ -145,14 +145,14 @@ function readContainer(
 ): Generator<void, object> {
   if (depth === JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
   const { partsMax } = shape;
-  const inside = { depth: depth + 1, limited: partsMax === undefined ? limited : { parts: 0, partsMax } };
-  if (scanner.takeIf(0x7b)) return readObject(scanner, shape, inside);
+  const innerContext = { depth: depth + 1, limited: partsMax === undefined ? limited : { parts: 0, partsMax } };
+  if (scanner.takeIf(0x7b)) return readObject(scanner, shape, innerContext);
   scanner.take(0x5b, 'an array');
-  return readArray(scanner, shape, inside);
+  return readArray(scanner, shape, innerContext);
 }
 
 /** Enforces `partsMax`. Called before each member or item. */
-function count({ limited }: ReadContext): void {
+function countPart({ limited }: ReadContext): void {
   if (++limited.parts > limited.partsMax)
     throw new PartError(
       `exceeds the ${limited.partsMax} fields and items that are allowed in total, including nested ones`,
@@ -161,22 +161,23 @@ function count({ limited }: ReadContext): void {
 
 function* readObject(
   scanner: Scanner,
-  { members: known, others, max = Infinity }: ContainerShape,
+  { members: memberShapes, others, max = Infinity }: ContainerShape,
   context: ReadContext,
 ): Generator<void, object> {
   // Without a prototype, `__proto__` is a name like any other.
   const object = (others === undefined ? {} : Object.create(null)) as Record<string, unknown>;
   if (scanner.takeIf(0x7d)) return object;
   for (let members = 1; ; members++) {
+    // `isDue` is true once enough bytes have been scanned since the last pause.
     if (scanner.isDue()) yield;
-    count(context);
+    countPart(context);
     if (scanner.peek() !== 0x22) scanner.take(0x22, 'a member name');
     const nameFrom = scanner.at;
     while (!scanner.skip()) yield;
     const name = simpleValue(scanner, nameFrom, 'plain') as string;
-    const shape = known?.get(name) ?? others;
+    const shape = memberShapes?.get(name) ?? others;
     if (shape === undefined)
-      throw new PartError(`has the unknown field "${shortened(name)}"`, shortened(name), known?.keys());
+      throw new PartError(`has the unknown field "${shortened(name)}"`, shortened(name), memberShapes?.keys());
     if (members > max) throw new PartError(`must not have more than ${max} fields`);
     if (name in object) throw new JsonError(`has the name ${JSON.stringify(shortened(name))} twice in one object`);
     scanner.take(0x3a, 'a colon');
@@ -201,7 +202,7 @@ function* readArray(
   if (scanner.takeIf(0x5d)) return array;
   for (let index = 0; ; index++) {
     if (scanner.isDue()) yield;
-    count(context);
+    countPart(context);
     if (index === max) throw new PartError(`must not have more than ${max} items`);
     if (index > 0 && isFirstOnly) while (!scanner.skip()) yield;
     else array.push(yield* withErrorPath(index, readValue(scanner, items, context)));
@@ -210,9 +211,9 @@ function* readArray(
   }
 }
 
-function* withErrorPath<Value>(name: string | number, reading: Generator<void, Value>): Generator<void, Value> {
+function* withErrorPath<Value>(name: string | number, reader: Generator<void, Value>): Generator<void, Value> {
   try {
-    return yield* reading;
+    return yield* reader;
   } catch (error) {
     if (error instanceof PartError) error.path.unshift(name);
     throw error;

@@ -7,7 +7,7 @@ const BACKSLASH = 0x5c;
 const LETTER_U = 0x75;
 const ZERO = 0x30;
 /** The length of an escape such as `\u00e9`. */
-const UNIT_BYTES = 6;
+const UNICODE_ESCAPE_BYTES = 6;
 
 /**
  * For each byte that a JSON string must escape, the character after the backslash, and 0 for other bytes. `u`
@@ -22,7 +22,9 @@ for (let byte = 0; byte < 128; byte++) {
   ESCAPE_LETTERS[byte] = escaped.charCodeAt(1);
   if (escaped.length === 2) UNESCAPED_BYTES[escaped.charCodeAt(1)] = byte;
 }
-const ESCAPED_LENGTHS = ESCAPE_LETTERS.map((letter) => (letter === 0 ? 1 : letter === LETTER_U ? UNIT_BYTES : 2));
+const ESCAPED_LENGTHS = ESCAPE_LETTERS.map((letter) =>
+  letter === 0 ? 1 : letter === LETTER_U ? UNICODE_ESCAPE_BYTES : 2,
+);
 const DIGITS = Buffer.from('0123456789abcdef');
 /** For each hexadecimal digit, its value. */
 const HEX_VALUES = Uint8Array.from({ length: 256 }, (_, byte) => Number.parseInt(String.fromCharCode(byte), 16) || 0);
@@ -47,24 +49,24 @@ export function* escapeText(text: Uint8Array): Generator<void, readonly Uint8Arr
 function escapePart(text: Uint8Array): Uint8Array {
   const length = jsonStringLength(text) - 2;
   if (length === text.length) return text;
-  const written = Buffer.allocUnsafe(length);
+  const output = Buffer.allocUnsafe(length);
   let end = 0;
   for (let at = 0; at < text.length; at++) {
     const byte = text[at] as number;
     const letter = ESCAPE_LETTERS[byte] as number;
     if (letter === 0) {
-      written[end++] = byte;
+      output[end++] = byte;
       continue;
     }
-    written[end++] = BACKSLASH;
-    written[end++] = letter;
+    output[end++] = BACKSLASH;
+    output[end++] = letter;
     if (letter !== LETTER_U) continue;
-    written[end++] = ZERO;
-    written[end++] = ZERO;
-    written[end++] = DIGITS[byte >> 4] as number;
-    written[end++] = DIGITS[byte & 15] as number;
+    output[end++] = ZERO;
+    output[end++] = ZERO;
+    output[end++] = DIGITS[byte >> 4] as number;
+    output[end++] = DIGITS[byte & 15] as number;
   }
-  return written;
+  return output;
 }
 
 /**
@@ -102,7 +104,7 @@ function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; a
       if (!character.isWellFormed()) return false;
       if (character < '\x80') text[length++] = character.charCodeAt(0);
       else length += text.write(character, length);
-      at += character.length * UNIT_BYTES;
+      at += character.length * UNICODE_ESCAPE_BYTES;
     }
   }
   unescaped.length = length;
@@ -113,14 +115,17 @@ function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; a
 /** The character of an escape such as `\u00e9`. A character beyond 16 bits takes two consecutive escapes. */
 function characterAt(json: Buffer, at: number): string {
   const unit = unitAt(json, at);
-  const isFollowed = json[at + UNIT_BYTES] === BACKSLASH && json[at + UNIT_BYTES + 1] === LETTER_U;
-  const isFirstOfTwo = unit >= 0xd800 && unit < 0xdc00 && isFollowed;
-  return isFirstOfTwo ? String.fromCharCode(unit, unitAt(json, at + UNIT_BYTES)) : String.fromCharCode(unit);
+  const isFollowedByEscape =
+    json[at + UNICODE_ESCAPE_BYTES] === BACKSLASH && json[at + UNICODE_ESCAPE_BYTES + 1] === LETTER_U;
+  const startsSurrogatePair = unit >= 0xd800 && unit < 0xdc00 && isFollowedByEscape;
+  return startsSurrogatePair
+    ? String.fromCharCode(unit, unitAt(json, at + UNICODE_ESCAPE_BYTES))
+    : String.fromCharCode(unit);
 }
 
 function unitAt(json: Buffer, at: number): number {
   let unit = 0;
-  for (let digit = at + 2; digit < at + UNIT_BYTES; digit++)
+  for (let digit = at + 2; digit < at + UNICODE_ESCAPE_BYTES; digit++)
     unit = unit * 16 + (HEX_VALUES[json[digit] as number] as number);
   return unit;
 }

@@ -17,7 +17,10 @@ const MULTIPART = 'multipart/form-data';
 const DEFAULT_STRING_TYPES = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8'];
 
 const ENVELOPE_FIELD_NAMES: ReadonlySet<string> = new Set(ENVELOPE_FIELDS);
-/** Response fields that are also common in other data. A body with any of them counts as an envelope only if it also has `context`. */
+/**
+ * A client may send a read's response back as an envelope, with these fields. They are also common in ordinary data,
+ * such as `{"value":1,"time":2}`, so a body with any of them counts as an envelope only if it also has `context`.
+ */
 const RESPONSE_FIELDS = [
   'time',
   'region',
@@ -53,22 +56,22 @@ const MULTIPART_FIELD_NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/i
  */
 export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
   if (!(yield* isBareEnvelope(body, type))) return body;
-  const found = type === undefined ? 'the request has no "Content-Type"' : `its type is "${type}"`;
+  const typeDescription = type === undefined ? 'the request has no "Content-Type"' : `its type is "${type}"`;
   throw new MeridianError(
     'UNSUPPORTED_MEDIA_TYPE',
-    `The body is an envelope, but ${found}. Nothing was written. Send JSON with the header "Content-Type: application/json". To keep these bytes as they are, name ${type === undefined ? 'their' : 'another'} type, for example "text/plain".`,
+    `The body is an envelope, but ${typeDescription}. Nothing was written. Send JSON with the header "Content-Type: application/json". To keep these bytes as they are, name ${type === undefined ? 'their' : 'another'} type, for example "text/plain".`,
   );
 }
 
 function* isBareEnvelope(body: Buffer, type: string | undefined): Generator<void, boolean> {
   if (type === undefined || DEFAULT_STRING_TYPES.includes(type)) return yield* isEnvelope(body);
-  const essence = essenceOf(type);
-  if (essence === URLENCODED)
+  const mediaType = essenceOf(type);
+  if (mediaType === URLENCODED)
     return (yield* isEnvelope(body)) || UNQUOTED.test(body.toString('latin1', 0, 40)) || isEnvelopeForm(body);
-  return essence === MULTIPART && (yield* isMultipartEnvelope(body));
+  return mediaType === MULTIPART && (yield* isMultipartEnvelope(body));
 }
 
-/** Whether a URL-encoded form is an envelope. `value=5` alone counts as a value, because no field would be ignored. */
+/** Whether a URL-encoded form is an envelope. `value=5&ttl=60` is one. `value=5` alone is not: it loses no option. */
 function isEnvelopeForm(body: Buffer): boolean {
   const names = new Set<string>();
   for (const name of urlencodedNames(body)) {

@@ -8,8 +8,8 @@ import { connectionLost } from '../connection/read-body.ts';
 const SHORT_BYTES = 256 * 1024;
 
 /**
- * Decompresses request bodies, and counts the decompressed size toward the limit on bodies. That size is unknown in advance,
- * so large bodies are decompressed one at a time, and only up to their client's remaining allowance.
+ * Decompresses request bodies, and counts the decompressed size toward the memory budget for bodies. That size is
+ * unknown in advance, so large bodies are decompressed one at a time, up to their client's share of the budget.
  */
 export class BodyDecompressor {
   readonly #compressor: Compressor;
@@ -31,10 +31,10 @@ export class BodyDecompressor {
     };
     bodies.admit(request, bytes.length);
     if (bytes.length <= SHORT_BYTES) {
-      const short = await compressor.expand(bytes, coding, Math.min(bytesMax, SHORT_BYTES));
-      if (short !== 'too-large') return admitContent(short);
+      const shortContent = await compressor.expand(bytes, coding, Math.min(bytesMax, SHORT_BYTES));
+      if (shortContent !== 'too-large') return admitContent(shortContent);
     }
-    const expanding = this.#queueTail.then(async () => {
+    const decompression = this.#queueTail.then(async () => {
       if (request.socket.destroyed) throw connectionLost();
       const roomBytes = Math.max(1, Math.min(bytesMax, bodies.roomFor(request)));
       const content = await compressor.expand(bytes, coding, roomBytes);
@@ -42,8 +42,8 @@ export class BodyDecompressor {
       return admitContent(content);
     });
     // Discard the result, which would otherwise stay in memory until the next large body.
-    this.#queueTail = expanding.then(ignore, ignore);
-    return expanding;
+    this.#queueTail = decompression.then(ignore, ignore);
+    return decompression;
   }
 }
 

@@ -21,10 +21,13 @@ import { checkPermissionToSend } from './permission-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
 
 /**
- * The body that a route expects. An envelope is the JSON object that wraps a value and its options. `value` is a raw
- * value or an envelope, `edit` a partial update or a merge, and `json` any other JSON. `context` is the optional body
- * of a DELETE. It is used only if it is a JSON object, regardless of its content type. Routes without a kind read no
- * body.
+ * The body that a route expects. Routes without a kind read no body.
+ * - `envelope`: a JSON object that wraps a value and its options, such as `{"value":1,"ttl":60}`.
+ * - `value`: a raw value, or an envelope.
+ * - `edit`: a partial update, or a JSON merge patch.
+ * - `context`: the optional body of a DELETE, with a context token. It is used only if it is a JSON object, regardless
+ *   of its content type.
+ * - `json`: any JSON that has no kind of its own.
  */
 export type BodyKind =
   'value' | 'envelope' | 'edit' | 'batch' | 'transaction' | 'records' | 'restore' | 'access' | 'context' | 'json';
@@ -44,7 +47,7 @@ const ACCESS_BYTES_MAX = 2 * 1024 * 1024;
  */
 const SHORT_BYTES = 16 * 1024;
 
-/** Fastify finds the parser for these content types directly. Any other content type is parsed on every request. */
+/** Fastify finds the parser for these content types directly. For others, it must first parse the header. */
 const COMMON_TYPES = [JSON_MEDIA, BYTES_MEDIA, 'text/plain'];
 
 type BodyDone = (error: Error | null, body?: unknown) => void;
@@ -66,6 +69,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     json: { shape: ALL, bytesMax: OTHER_JSON_BYTES_MAX },
   };
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };
+  // The shape `sent` validates the JSON, and keeps its raw bytes.
   const merge = { shape: 'sent', bytesMax: valueBytesMax } as const;
   const decompressor = new BodyDecompressor(http.compressor, http.arriving);
   app.decorateRequest('bodyFingerprint', 0);
@@ -117,16 +121,16 @@ export function allowNoBody(request: FastifyRequest, _reply: FastifyReply, done:
 function checkType(request: FastifyRequest, kind: BodyKind): boolean {
   const { 'content-type': type } = request.headers;
   if (type === JSON_MEDIA || kind === 'context') return true;
-  const essence = type === undefined ? undefined : essenceOf(type);
-  const isJson = essence === JSON_MEDIA;
-  const isMerge = kind === 'edit' && essence === MERGE_PATCH_MEDIA;
+  const mediaType = type === undefined ? undefined : essenceOf(type);
+  const isJson = mediaType === JSON_MEDIA;
+  const isMerge = kind === 'edit' && mediaType === MERGE_PATCH_MEDIA;
   if ((isJson || isMerge) && !isInUtf8(type as string))
     throw new MeridianError('UNSUPPORTED_MEDIA_TYPE', 'JSON must be encoded as UTF-8.');
   if (kind === 'value') {
     if (!isJson) storedType(type);
   } else if (!isJson && !isMerge) {
     const detail =
-      kind === 'edit' && essence === JSON_PATCH_MEDIA
+      kind === 'edit' && mediaType === JSON_PATCH_MEDIA
         ? `JSON Patch is not supported. Send an object with the changed fields, as "Content-Type: ${MERGE_PATCH_MEDIA}".`
         : 'This call needs JSON. Send the header "Content-Type: application/json".';
     throw new MeridianError('UNSUPPORTED_MEDIA_TYPE', detail);
@@ -162,7 +166,7 @@ function decode(
     return;
   }
   body.then(
-    (later: unknown) => process.nextTick(done, null, later),
+    (parsedBody: unknown) => process.nextTick(done, null, parsedBody),
     (error: unknown) => process.nextTick(fail, error),
   );
 }

@@ -1,4 +1,5 @@
-// The JSON shapes of request bodies: which members are parsed, which stay raw bytes (`'sent'`), and their limits.
+// The JSON shapes of request bodies, which tell the parser what to build, and within which limits. `'plain'` parses a
+// scalar, and `'sent'` keeps the raw bytes. `others` is the shape of unlisted members. Without it, they are rejected.
 
 import { TRANSACTION_OPERATIONS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
@@ -7,24 +8,24 @@ import { BATCH_OPERATIONS_MAX, RECORD_PARTS_MAX, RECORDS_MAX } from '../limits.t
 import { ENVELOPE_FIELDS } from './envelope.ts';
 
 /**
- * The maximum number of stores in a version vector, and of siblings, for a record in a request. The latter is above the
- * limit for writes, because records from earlier versions can have more siblings.
+ * The maximum number of stores in a version vector, and of siblings, for a record in a request. `SIBLINGS_MAX` is
+ * above the limit for writes, because records from earlier releases can have more siblings.
  */
 export const STORES_MAX = 1000;
 export const SIBLINGS_MAX = 1000;
 
-const plain = (...names: readonly string[]): readonly (readonly [string, JsonShape])[] =>
+const scalarFields = (...names: readonly string[]): readonly (readonly [string, JsonShape])[] =>
   names.map((name) => [name, 'plain']);
 
 /** A write uses only the first sibling's context, so no objects are built for the other siblings, however many there are. */
 const SIBLINGS: ContainerShape = {
-  items: { members: new Map(plain('valueContext')), others: 'sent' },
+  items: { members: new Map(scalarFields('valueContext')), others: 'sent' },
   isFirstOnly: true,
 };
 /** The value is kept as raw bytes, and so are the fields that a write ignores. */
 const ENVELOPE_MEMBERS = new Map<string, JsonShape>([
   ...ENVELOPE_FIELDS.map((name) => [name, 'sent'] as const),
-  ...plain('key', 'context', 'valueContext', 'ttl', 'encoding', 'contentType', 'expiresAt'),
+  ...scalarFields('key', 'context', 'valueContext', 'ttl', 'encoding', 'contentType', 'expiresAt'),
   ['siblings', SIBLINGS],
 ]);
 /** An envelope: the JSON object that wraps a value and its options. A read's response can be sent back as one. */
@@ -36,62 +37,62 @@ export const ENVELOPE: ContainerShape = { members: ENVELOPE_MEMBERS };
 export const DRY_RUN_FIELDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun'];
 /** The body of a `DELETE`, such as a read response or one of its siblings. */
 export const CONTEXT: ContainerShape = {
-  members: new Map([...plain('context', 'valueContext', 'limit', ...DRY_RUN_FIELDS), ['siblings', SIBLINGS]]),
+  members: new Map([...scalarFields('context', 'valueContext', 'limit', ...DRY_RUN_FIELDS), ['siblings', SIBLINGS]]),
   others: 'sent',
 };
 
 /** The increment and the merge are kept as raw bytes, so that numbers keep their precision. */
 const EDIT_MEMBERS = new Map<string, JsonShape>([
-  ...plain('min', 'max', 'ttl', 'create', 'removeWith'),
+  ...scalarFields('min', 'max', 'ttl', 'create', 'removeWith'),
   ['increment', 'sent'],
   ['merge', 'sent'],
 ]);
 /** The body of `PATCH /kv/{key}`. */
 export const EDIT: ContainerShape = { members: EDIT_MEMBERS };
 
-const OPERATION: ContainerShape = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op')]) };
+const OPERATION: ContainerShape = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...scalarFields('op')]) };
 export const BATCH: ContainerShape = {
   members: new Map<string, JsonShape>([
-    ...plain('automatic'),
+    ...scalarFields('automatic'),
     ['operations', { items: OPERATION, max: BATCH_OPERATIONS_MAX }],
   ]),
 };
 
 const TRANSACTION_OPERATION: ContainerShape = {
-  members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op', 'ifMatch', 'ifNoneMatch')]),
+  members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...scalarFields('op', 'ifMatch', 'ifNoneMatch')]),
 };
 export const TRANSACTION: ContainerShape = {
   members: new Map<string, JsonShape>([
-    ...plain('forUpdate'),
+    ...scalarFields('forUpdate'),
     ['operations', { items: TRANSACTION_OPERATION, max: TRANSACTION_OPERATIONS_MAX }],
   ]),
 };
 
 const VECTOR: ContainerShape = { others: 'plain', max: STORES_MAX };
 const VALUE_MEMBERS = new Map<string, JsonShape>([
-  ...plain('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
-  ...plain('hiddenAtMs', 'keepUntilMs'),
+  ...scalarFields('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
+  ...scalarFields('hiddenAtMs', 'keepUntilMs'),
   ['session', VECTOR],
 ]);
 const RECORD = new Map<string, JsonShape>([
-  ...plain('namespace', 'key', 'stored'),
+  ...scalarFields('namespace', 'key', 'stored'),
   ['vector', VECTOR],
   ['siblings', { items: { members: VALUE_MEMBERS }, max: SIBLINGS_MAX }],
   ['ledger', { items: { members: VALUE_MEMBERS }, max: LEDGER_ENTRIES_MAX }],
 ]);
 const RESTORED_VALUES: ContainerShape = {
-  items: { members: new Map(plain('body', 'contentType', 'expiresAtMs')) },
+  items: { members: new Map(scalarFields('body', 'contentType', 'expiresAtMs')) },
   max: SIBLINGS_MAX,
 };
 const RESTORED_KEY_MEMBERS = new Map<string, JsonShape>([
-  ...plain('key', 'past'),
+  ...scalarFields('key', 'past'),
   ['includes', VECTOR],
   ['values', RESTORED_VALUES],
 ]);
 /** The body of `POST /admin/restore`. */
 export const RESTORE: ContainerShape = {
   members: new Map<string, JsonShape>([
-    ...plain('into', 'replace', 'repeated'),
+    ...scalarFields('into', 'replace', 'repeated'),
     ['records', { items: { members: RESTORED_KEY_MEMBERS }, max: RECORDS_MAX }],
   ]),
 };

@@ -21,7 +21,7 @@ export interface Dialect {
   readonly isPadded: boolean;
 }
 
-interface Parsed {
+interface ParserOutput {
   readonly record: readonly string[];
   readonly raw: string;
   readonly error?: string | undefined;
@@ -54,7 +54,7 @@ export async function* csvRecordsOf(
   // The pipeline's errors can be ignored here, because the loop below throws them too.
   pipeline(Readable.from(pieces), parser).catch(() => {});
   let line = firstLine;
-  for await (const { record, raw, error } of parser as AsyncIterable<Parsed>) {
+  for await (const { record, raw, error } of parser as AsyncIterable<ParserOutput>) {
     const cells = record.map((cell) => (/^\s*"/.test(cell) ? stripPaddedQuotes(cell, raw) : cell));
     // Concatenated files can have byte-order marks in the middle.
     if (cells[0]?.startsWith('\ufeff')) cells[0] = cells[0].slice(1);

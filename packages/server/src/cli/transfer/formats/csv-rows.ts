@@ -35,8 +35,8 @@ export async function* csvRowsOf(
 
 /** The line of dashes that Markdown and psql put below a header also counts as blank. */
 function isBlank({ line, cells }: CsvRecord, table: Table): boolean {
-  const isRule = line === table.line + 1 && cells.every((cell) => /^\s*([-:+]{3,}\s*)?$/.test(cell));
-  return isRule || cells.every((cell) => cell.trim() === '');
+  const isLineOfDashes = line === table.line + 1 && cells.every((cell) => /^\s*([-:+]{3,}\s*)?$/.test(cell));
+  return isLineOfDashes || cells.every((cell) => cell.trim() === '');
 }
 
 function rowIn(record: CsvRecord, table: Table, prefix: string, numbers: NumericColumns): ParsedRow {
@@ -61,10 +61,10 @@ function problemOfCells(cells: readonly string[], { names, separator }: Table): 
   if (unreadable !== undefined) return unreadable;
   if (cells.length < names.length)
     return `The row has ${plural(cells.length, 'cell')}, but the header has ${names.length}. Does a text without quotes contain a line end?`;
-  const extra = cells.findIndex((cell, at) => !names[at] && cell.trim() !== '');
-  return extra < 0
+  const extraCellIndex = cells.findIndex((cell, at) => !names[at] && cell.trim() !== '');
+  return extraCellIndex < 0
     ? undefined
-    : `The header has no column for cell ${extra + 1}. If a text contains ${JSON.stringify(separator)}, put it in quotes.`;
+    : `The header has no column for cell ${extraCellIndex + 1}. If a text contains ${JSON.stringify(separator)}, put it in quotes.`;
 }
 
 /** A JSON object of all cells except the key. */

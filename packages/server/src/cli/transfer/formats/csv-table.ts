@@ -61,8 +61,8 @@ export async function tableOf(
     return { problem: best.hasKey ? columns.problem : `${header} ${columns.problem}` };
   }
   const { key, value, ttl, expiresAt } = columns;
-  const used = value === undefined ? names.filter(Boolean) : [key, value, ttl, expiresAt];
-  const duplicateName = used.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
+  const usedNames = value === undefined ? names.filter(Boolean) : [key, value, ttl, expiresAt];
+  const duplicateName = usedNames.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
   if (duplicateName !== undefined)
     return { problem: `There are two columns ${quoted([duplicateName])}. Rename one of them.` };
   const { line } = best.header;
@@ -90,8 +90,8 @@ async function trySeparator(
   if (!header) return undefined;
   const { line, cells } = header;
   const below = rows.filter((row) => row.line > line && nonEmptyCount(row.cells) > 0);
-  const even = below.filter((row) => row.cells.length === cells.length);
-  const evenness = even.length / Math.max(1, below.length);
+  const rowsOfHeaderWidth = below.filter((row) => row.cells.length === cells.length);
+  const evenness = rowsOfHeaderWidth.length / Math.max(1, below.length);
   return { separator, isPadded, header, below, hasKey: hasKeyColumn(cells, key), evenness };
 }
 
@@ -107,15 +107,15 @@ async function rowsIn(head: string, isWhole: boolean, dialect: Dialect): Promise
  * name, if only titles, notes and comments precede it.
  */
 function headerOf(rows: readonly CsvRecord[], key: string): CsvRecord | undefined {
-  const first = rows
+  const candidateRows = rows
     .slice(0, HEADER_ROW_MAX)
     .filter(({ cells }) => nonEmptyCount(cells) > 1 || isDataFrameHeader(cells));
-  const rowWithKeyColumn = first.find(({ cells }, at) => {
-    const isAbove = (above: CsvRecord) =>
-      above.cells[0]?.startsWith('#') || nonEmptyCount(above.cells) < nonEmptyCount(cells);
-    return hasKeyColumn(cells, key) && first.slice(0, at).every(isAbove);
+  const rowWithKeyColumn = candidateRows.find(({ cells }, at) => {
+    const isTitleOrComment = (earlierRow: CsvRecord) =>
+      earlierRow.cells[0]?.startsWith('#') || nonEmptyCount(earlierRow.cells) < nonEmptyCount(cells);
+    return hasKeyColumn(cells, key) && candidateRows.slice(0, at).every(isTitleOrComment);
   });
-  return rowWithKeyColumn ?? first[0];
+  return rowWithKeyColumn ?? candidateRows[0];
 }
 
 function nonEmptyCount(cells: readonly string[]): number {
@@ -137,7 +137,7 @@ function hasSpacesAfterSeparators(cells: readonly string[]): boolean {
 
 /**
  * The trimmed column names. An unnamed column gets a generated name if it has data. Otherwise its name
- * is '', and trailing such columns are dropped.
+ * is '', and it is dropped if no named column follows it.
  */
 function namesOf({ header, below }: DialectCandidate): readonly string[] {
   const names = header.cells.map((cell, at) => {

@@ -5,6 +5,7 @@ import { UNREADABLE } from './text-encoding.ts';
 
 /** A file format that `import` does not support, because it is neither JSON nor CSV. */
 interface UnsupportedFormat {
+  /** Completes the sentence "The file is ...". */
   readonly what: string;
   /** `FILE` is replaced with the file's name. */
   readonly advice: string;
@@ -12,7 +13,7 @@ interface UnsupportedFormat {
 
 const AS_CSV = 'Save it as "CSV UTF-8" in its program, and import that file.';
 const CONVERT = 'Convert it to CSV or newline-delimited JSON first.';
-const piped = (command: string): string => `Unpack it: ${command} ${INTO_IMPORT}`;
+const unpackAdvice = (command: string): string => `Unpack it: ${command} ${INTO_IMPORT}`;
 
 /** The first bytes of a file, and other bytes that occur near its start. Each character is one byte. */
 type Signature = readonly [start: string, inside: string];
@@ -22,7 +23,7 @@ const BY_BYTES: readonly (readonly [Signature, UnsupportedFormat])[] = [
   [['PK\x03\x04', '[Content_Types].xml'], { what: 'an Excel workbook, or another Office file', advice: AS_CSV }],
   [['PK\x03\x04', 'application/vnd.oasis.opendocument'], { what: 'an OpenDocument file', advice: AS_CSV }],
   [['PK\x03\x04', '.iwa'], { what: 'an Apple Numbers file', advice: AS_CSV }],
-  [['PK\x03\x04', ''], { what: 'a zip archive', advice: piped('unzip -p FILE') }],
+  [['PK\x03\x04', ''], { what: 'a zip archive', advice: unpackAdvice('unzip -p FILE') }],
   [['\xd0\xcf\x11\xe0', ''], { what: 'an old Excel workbook (.xls), or another Office file', advice: AS_CSV }],
   [['%PDF-', ''], { what: 'a PDF', advice: 'Import the data that it was made from.' }],
   [['PAR1', '\0'], { what: 'a Parquet file', advice: CONVERT }],
@@ -38,15 +39,15 @@ const BY_BYTES: readonly (readonly [Signature, UnsupportedFormat])[] = [
     { what: 'a PostgreSQL dump', advice: 'Restore it, and export a table: copy NAME to stdout (format csv, header)' },
   ],
   [['REDIS0', '\xfa'], { what: 'a Redis dump', advice: CONVERT }],
-  [['BZh', '1AY&SY'], { what: 'compressed with bzip2', advice: piped('bzcat FILE') }],
-  [['\xfd7zXZ\0', ''], { what: 'compressed with xz', advice: piped('xzcat FILE') }],
+  [['BZh', '1AY&SY'], { what: 'compressed with bzip2', advice: unpackAdvice('bzcat FILE') }],
+  [['\xfd7zXZ\0', ''], { what: 'compressed with xz', advice: unpackAdvice('xzcat FILE') }],
   [
     ['\x28\xb5\x2f\xfd', ''],
-    { what: 'compressed with zstd, which this version of Node cannot unpack', advice: piped('zstdcat FILE') },
+    { what: 'compressed with zstd, which this version of Node cannot unpack', advice: unpackAdvice('zstdcat FILE') },
   ],
-  [['\x04\x22\x4d\x18', ''], { what: 'compressed with lz4', advice: piped('lz4cat FILE') }],
-  [['7z\xbc\xaf', ''], { what: 'a 7-Zip archive', advice: piped('7z x -so FILE') }],
-  [['', '\0ustar'], { what: 'a tar archive', advice: piped('tar -xOf FILE') }],
+  [['\x04\x22\x4d\x18', ''], { what: 'compressed with lz4', advice: unpackAdvice('lz4cat FILE') }],
+  [['7z\xbc\xaf', ''], { what: 'a 7-Zip archive', advice: unpackAdvice('7z x -so FILE') }],
+  [['', '\0ustar'], { what: 'a tar archive', advice: unpackAdvice('tar -xOf FILE') }],
 ];
 
 const BY_TEXT: readonly (readonly [RegExp, UnsupportedFormat])[] = [
@@ -66,15 +67,15 @@ const BY_TEXT: readonly (readonly [RegExp, UnsupportedFormat])[] = [
 /** Rejects known binary formats, with advice on how to convert them. */
 export function rejectForeignBytes(head: Buffer, name: string): void {
   const bytes = head.toString('latin1');
-  const found = BY_BYTES.find(([[start, inside]]) => bytes.startsWith(start) && bytes.includes(inside));
-  if (found) throw rejection(name, found[1]);
+  const match = BY_BYTES.find(([[start, inside]]) => bytes.startsWith(start) && bytes.includes(inside));
+  if (match) throw rejection(name, match[1]);
 }
 
 /** Rejects unsupported text formats, and unknown binary files. */
 export function rejectForeignText(text: string, name: string): void {
   const trimmed = text.trimStart();
-  const found = BY_TEXT.find(([beginning]) => beginning.test(trimmed));
-  if (found) throw rejection(name, found[1]);
+  const match = BY_TEXT.find(([beginning]) => beginning.test(trimmed));
+  if (match) throw rejection(name, match[1]);
   if (isBinary(text.slice(0, 4_096))) throw rejection(name, { what: 'a binary file', advice: CONVERT });
 }
 

@@ -14,12 +14,12 @@ const LINES_CHECKED = 5;
 export function formatOf(text: string): Format | { readonly problem: string } {
   if (/^\s*\[\s*($|[[{"\]\d-]|(true|false|null)\b)/.test(text)) return 'json values';
   const lines = text.split(/[\r\n]+/, LINES_CHECKED).map((line) => line.trim());
-  const [first = '', ...below] = lines.filter((line) => line !== '');
-  const isNextAnObject = below[0]?.startsWith('{') ?? true;
+  const [first = '', ...laterLines] = lines.filter((line) => line !== '');
+  const isNextAnObject = laterLines[0]?.startsWith('{') ?? true;
   if (first.startsWith('{')) return isNextAnObject || objectIn(first) ? 'json lines' : 'json values';
   // If the following lines are JSON objects, the first line is an invalid row, not a header.
-  if (first === '' || below.some(objectIn)) return 'json lines';
-  if (!below.some((line) => /^(\[\s*\{|[[{]$)/.test(line))) return 'csv';
+  if (first === '' || laterLines.some(objectIn)) return 'json lines';
+  if (!laterLines.some((line) => /^(\[\s*\{|[[{]$)/.test(line))) return 'csv';
   return {
     problem: `The first line, ${JSON.stringify(first.slice(0, 60))}, is not part of the JSON below it. Remove it.`,
   };

@@ -1,7 +1,7 @@
 const [TAB, NEWLINE, RETURN, BLANK, QUOTE, COMMA, BACKSLASH] = [0x09, 0x0a, 0x0d, 0x20, 0x22, 0x2c, 0x5c];
 const [BRACKET_OPEN, BRACKET_CLOSE, BRACE_OPEN, BRACE_CLOSE] = [0x5b, 0x5d, 0x7b, 0x7d];
 /** Characters that are skipped between values. Concatenated files can have byte-order marks there. */
-const BETWEEN = new Set([TAB, BLANK, 0xfeff]);
+const SKIPPED_BETWEEN_VALUES = new Set([TAB, BLANK, 0xfeff]);
 
 /** Whether a character is the first of a value, the last of a value, the delimiter after a value, or none of these. */
 export type Bound = 'first' | 'last' | 'after' | undefined;
@@ -35,7 +35,7 @@ export class JsonBounds {
       return this.#end('after');
     }
     const isFirst = !this.#isInValue;
-    if (isFirst && BETWEEN.has(code)) return undefined;
+    if (isFirst && SKIPPED_BETWEEN_VALUES.has(code)) return undefined;
     if (isFirst && code === BRACKET_OPEN && !this.#isInArray) {
       this.#isInArray = true;
       return undefined;

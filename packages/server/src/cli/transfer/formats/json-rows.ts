@@ -38,6 +38,6 @@ function parseText(text: string | undefined, prefix: string, flags: ColumnFlags)
   return problem === undefined ? parseRow(text, prefix, flags) : { problem };
 }
 
-function withPosition(place: { line: number; item?: number }, text: string | undefined, row: ParsedRow): ReadRow {
-  return 'problem' in row ? { ...place, ...row, text } : { ...place, ...row };
+function withPosition(position: { line: number; item?: number }, text: string | undefined, row: ParsedRow): ReadRow {
+  return 'problem' in row ? { ...position, ...row, text } : { ...position, ...row };
 }

@@ -1,7 +1,7 @@
 import { ROW_LENGTH_MAX } from '../lines.ts';
 import { JsonBounds } from './json-bounds.ts';
 
-/** The text of one value in multi-value JSON. */
+/** The text of one value in an input that has several, such as `[{...}, {...}]` or `{...} {...}`. */
 export interface JsonText {
   /** `undefined` if it is longer than `ROW_LENGTH_MAX`. */
   readonly text: string | undefined;

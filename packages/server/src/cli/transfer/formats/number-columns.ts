@@ -21,9 +21,9 @@ interface Column {
 }
 
 /**
- * Determines for each column of a table whether its numeric-looking cells are numbers. `1.234` may mean 1234 in a
- * file that uses decimal commas, as semicolon-separated files do. In such a file, a column with such a cell stays
- * text, unless another of its cells has an unambiguous decimal point, such as `1.5`.
+ * Determines for each column of a table whether its numeric-looking cells are numbers. In a file that uses decimal
+ * commas, as semicolon-separated files do, `1.234` may mean 1234. Its column then stays text, unless another cell of
+ * the column has an unambiguous decimal point, such as `1.5`.
  */
 export async function numberColumns(
   records: AsyncIterable<CsvRecord> | Iterable<CsvRecord>,

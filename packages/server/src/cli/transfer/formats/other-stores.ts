@@ -67,8 +67,8 @@ const EXPORTS: readonly StoreExport[] = [
 
 /** Explains how to convert another store's export, or returns `undefined` if the text is not such an export. */
 export function problemOfExport(text: string, file: InputFile, { key: keyFlag }: ColumnFlags): string | undefined {
-  const found = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (keyFlag ?? ID) === ID));
-  if (!found) return undefined;
-  const flags = found.key === undefined || keyFlag !== undefined ? '' : ` --key ${found.key}`;
-  return `The file is an export of ${found.store}. ${found.ends} Convert it: ${jqCommand(found.jq, file, flags)}`;
+  const storeExport = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (keyFlag ?? ID) === ID));
+  if (!storeExport) return undefined;
+  const flags = storeExport.key === undefined || keyFlag !== undefined ? '' : ` --key ${storeExport.key}`;
+  return `The file is an export of ${storeExport.store}. ${storeExport.ends} Convert it: ${jqCommand(storeExport.jq, file, flags)}`;
 }

@@ -33,7 +33,7 @@ interface Rows {
  * @throws CommandFailure before the first row, if the file has another format or its columns are ambiguous
  */
 export async function readRows(
-  { content, name, again }: Pick<ImportSource, 'content' | 'name' | 'again'>,
+  { content, name, again: reopen }: Pick<ImportSource, 'content' | 'name' | 'again'>,
   flags: FormatFlags,
 ): Promise<Rows> {
   const { head, isWhole, bytes, unpack } = await decompressed(content, name);
@@ -47,26 +47,26 @@ export async function readRows(
   // A failed export can leave an empty file.
   if (isWhole && text.trim() === '') notes.push(`${name} is empty.`);
   const file = { name, unpack };
-  const oneObject = isWhole && flags.key === undefined ? problemOfOneObject(text, file) : undefined;
-  const conversionAdvice = problemOfExport(text, file, flags) ?? oneObject;
-  if (conversionAdvice !== undefined) throw rejected(name, conversionAdvice);
+  const singleObjectAdvice = isWhole && flags.key === undefined ? problemOfOneObject(text, file) : undefined;
+  const conversionAdvice = problemOfExport(text, file, flags) ?? singleObjectAdvice;
+  if (conversionAdvice !== undefined) throw usageError(name, conversionAdvice);
   const format = formatOf(text);
   if (format === 'json lines') return { rows: rowsOfLines(pieces, prefix, flags), notes };
   const problem = wrongEncoding(head, text, encoding);
-  if (problem !== undefined) throw rejected(name, problem);
+  if (problem !== undefined) throw usageError(name, problem);
   if (format === 'json values') return { rows: rowsOfTexts(pieces, prefix, flags), notes };
   const table = format === 'csv' ? await tableOf(text, isWhole, flags) : format;
-  if ('problem' in table) throw rejected(name, table.problem);
-  // Type detection scans the whole input in a separate pass, if `again` can reopen it. A pipe cannot be reopened, so
+  if ('problem' in table) throw usageError(name, table.problem);
+  // Type detection scans the whole input in a separate pass, if it can be reopened. A pipe cannot be reopened, so
   // only its beginning is scanned.
   const findKinds = async (): Promise<readonly ColumnKind[]> => {
-    const whole = again ? decoded((await decompressed(again(), name)).bytes, encoding) : [text];
-    return numberColumns(csvRecordsOf(withoutStart(whole, table.start), table), table.separator);
+    const textToScan = reopen ? decoded((await decompressed(reopen(), name)).bytes, encoding) : [text];
+    return numberColumns(csvRecordsOf(withoutStart(textToScan, table.start), table), table.separator);
   };
   const kinds = flags.detectTypes ? await findKinds() : undefined;
   const numbers = kinds?.map((kind) => kind === 'numbers');
   const rows = csvRowsOf(pieces, table, prefix, numbers);
-  if (flags.detectTypes && !again && !isWhole) notes.push(SAMPLED_TYPES_WARNING);
+  if (flags.detectTypes && !reopen && !isWhole) notes.push(SAMPLED_TYPES_WARNING);
   return { rows, notes: [...notes, describeTable(table, encoding, flags, name), ...commaWarnings(table, kinds)] };
 }
 
@@ -80,7 +80,7 @@ async function textOf(head: Buffer, isWhole: boolean, encoding: string): Promise
   return isWhole ? pieces.join('') : (pieces[0] ?? '');
 }
 
-function rejected(name: string, problem: string): CommandFailure {
+function usageError(name: string, problem: string): CommandFailure {
   return new CommandFailure(EXIT.usage, `${name}: ${problem}`);
 }
 

@@ -29,15 +29,16 @@ const READ_AS_WINDOWS_1252 = /^(ascii|us-ascii|ansi|latin-?1|iso-?8859-?1)$/i;
  * @throws SettingError if `requested` is unknown
  */
 export function encodingOf(head: Buffer, requested: string | undefined): string {
-  const wanted = requested !== undefined && READ_AS_WINDOWS_1252.test(requested) ? 'windows-1252' : requested;
-  const isKnown: boolean = wanted === undefined || iconv.encodingExists(wanted);
+  const requestedEncoding =
+    requested !== undefined && READ_AS_WINDOWS_1252.test(requested) ? 'windows-1252' : requested;
+  const isKnown: boolean = requestedEncoding === undefined || iconv.encodingExists(requestedEncoding);
   if (!isKnown)
     throw new SettingError(
       '--encoding',
       `unknown encoding '${requested}'; known ones are ${SOME_ENCODINGS} and others`,
     );
-  const marked = BYTE_ORDER_MARKS.find(([, mark]) => mark.every((byte, at) => head[at] === byte));
-  return marked?.[0] ?? wanted ?? utf16WithoutMark(head) ?? 'utf-8';
+  const byteOrderMark = BYTE_ORDER_MARKS.find(([, mark]) => mark.every((byte, at) => head[at] === byte));
+  return byteOrderMark?.[0] ?? requestedEncoding ?? utf16WithoutMark(head) ?? 'utf-8';
 }
 
 /**
@@ -86,12 +87,12 @@ async function* utf8Text(stream: AsyncIterable<Uint8Array> | Iterable<Uint8Array
 
 /** The end of the last complete character. */
 function endOfCharacters(bytes: Buffer): number {
-  for (let back = 1; back <= Math.min(3, bytes.length); back++) {
-    const byte = bytes[bytes.length - back] ?? 0;
+  for (let distanceFromEnd = 1; distanceFromEnd <= Math.min(3, bytes.length); distanceFromEnd++) {
+    const byte = bytes[bytes.length - distanceFromEnd] ?? 0;
     if (byte < 0x80) break;
     if (byte < 0xc0) continue;
     const length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2;
-    return length > back ? bytes.length - back : bytes.length;
+    return length > distanceFromEnd ? bytes.length - distanceFromEnd : bytes.length;
   }
   return bytes.length;
 }

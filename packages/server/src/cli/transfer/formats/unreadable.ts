@@ -23,16 +23,16 @@ export function unreadableText(text: string): string | undefined {
  * lines are valid, or if most non-ASCII characters are valid, in which case only individual rows are corrupt.
  */
 export function wrongEncoding(head: Buffer, text: string, encoding: string): string | undefined {
-  const unreadable = text.split(UNREADABLE).length - 1;
-  const others = (text.match(/\P{ASCII}/gu)?.length ?? 0) - unreadable;
-  if (unreadable === 0 || others > 2 * unreadable) return undefined;
-  const before = text.slice(0, text.indexOf(UNREADABLE));
-  const line = lineEndsIn(before);
-  const start = Math.max(0, before.length - before.search(/[^\r\n]*$/) - SHOWN_LENGTH / 2);
-  const western = iconv.decode(head, WESTERN).split(/\r\n?|\n/)[line] ?? '';
+  const invalidCount = text.split(UNREADABLE).length - 1;
+  const validNonAsciiCount = (text.match(/\P{ASCII}/gu)?.length ?? 0) - invalidCount;
+  if (invalidCount === 0 || validNonAsciiCount > 2 * invalidCount) return undefined;
+  const validStart = text.slice(0, text.indexOf(UNREADABLE));
+  const line = lineEndsIn(validStart);
+  const start = Math.max(0, validStart.length - validStart.search(/[^\r\n]*$/) - SHOWN_LENGTH / 2);
+  const lineAsWestern = iconv.decode(head, WESTERN).split(/\r\n?|\n/)[line] ?? '';
   return (
     `Line ${line + 1} is not in ${encoding}. Name the encoding with --encoding. In ${WESTERN}, which Excel uses in ` +
-    `Western Europe and America, it reads ${JSON.stringify(western.slice(start, start + SHOWN_LENGTH))}. ` +
+    `Western Europe and America, it reads ${JSON.stringify(lineAsWestern.slice(start, start + SHOWN_LENGTH))}. ` +
     `Some others: ${SOME_ENCODINGS}.`
   );
 }

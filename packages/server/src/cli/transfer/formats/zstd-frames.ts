@@ -12,9 +12,9 @@ export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGe
   const frames = new FrameEnds();
   for await (let piece of pieces)
     while (piece.length > 0) {
-      const taken = frames.take(piece);
-      yield piece.subarray(0, taken);
-      piece = piece.subarray(taken);
+      const consumedBytes = frames.take(piece);
+      yield piece.subarray(0, consumedBytes);
+      piece = piece.subarray(consumedBytes);
     }
   if (frames.isInFrame) throw errorWith('Z_BUF_ERROR');
 }
@@ -23,8 +23,8 @@ export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGe
 class FrameEnds {
   #fields: Generator<number, void, number> | undefined;
   /** How many bytes of the current field remain, and the first four bytes of the field that were read. */
-  #left = 0;
-  #head: number[] = [];
+  #fieldBytesLeft = 0;
+  #firstFieldBytes: number[] = [];
 
   get isInFrame(): boolean {
     return this.#fields !== undefined;
@@ -34,18 +34,18 @@ class FrameEnds {
   take(piece: Uint8Array): number {
     this.#fields ??= fieldsOfFrame();
     for (let at = 0; ; ) {
-      const bytes = piece.subarray(at, at + this.#left);
-      this.#head.push(...bytes.subarray(0, 4 - this.#head.length));
+      const bytes = piece.subarray(at, at + this.#fieldBytesLeft);
+      this.#firstFieldBytes.push(...bytes.subarray(0, 4 - this.#firstFieldBytes.length));
       at += bytes.length;
-      this.#left -= bytes.length;
-      if (this.#left > 0) return at;
-      const next = this.#fields.next(this.#head.reduceRight((value, byte) => 256 * value + byte, 0));
-      this.#head = [];
+      this.#fieldBytesLeft -= bytes.length;
+      if (this.#fieldBytesLeft > 0) return at;
+      const next = this.#fields.next(this.#firstFieldBytes.reduceRight((value, byte) => 256 * value + byte, 0));
+      this.#firstFieldBytes = [];
       if (next.done) {
         this.#fields = undefined;
         return at;
       }
-      this.#left = next.value;
+      this.#fieldBytesLeft = next.value;
     }
   }
 }

@@ -17,9 +17,9 @@ export class Bookmark {
   readonly name: string;
   readonly #path: string;
 
-  /** `what` identifies the source and the target. */
-  constructor(directory: string, what: readonly string[]) {
-    this.name = `meridian-import-${createHash('sha256').update(JSON.stringify(what)).digest('hex').slice(0, 12)}.json`;
+  /** `importIdentity` identifies the source and the target. */
+  constructor(directory: string, importIdentity: readonly string[]) {
+    this.name = `meridian-import-${createHash('sha256').update(JSON.stringify(importIdentity)).digest('hex').slice(0, 12)}.json`;
     this.#path = join(directory, this.name);
   }
 

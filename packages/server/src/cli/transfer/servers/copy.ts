@@ -16,7 +16,7 @@ import { KeyExamples } from './survey.ts';
 
 /** How many parts of pages may still be in flight while the next part is read. */
 const PARTS_AHEAD = 2;
-const LISTED_AT_ONCE = 1_000;
+const LIST_PAGE_SIZE = 1_000;
 
 export interface CopyContext {
   readonly source: ServerSource;
@@ -31,11 +31,11 @@ export interface CopyContext {
  * it are written. Returns the keys that nodes rejected, grouped by error code.
  */
 export async function copy(
-  copying: CopyContext,
+  copyContext: CopyContext,
   from: string | undefined,
   onPage: (next: string | undefined) => void,
 ): Promise<ReadonlyMap<string, KeyExamples>> {
-  const { source, client, prefix, sending } = copying;
+  const { source, client, prefix, sending } = copyContext;
   const rejected = new Map<string, KeyExamples>();
   const send = async ({ rows }: ImportChunk): Promise<void> => {
     for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
@@ -68,8 +68,11 @@ export interface SourceComparison {
  * Re-reads the source, and compares each key with its value in this region. Then waits until the other regions have
  * the keys that match.
  */
-export async function compare(copying: CopyContext, onProgress: (compared: number) => void): Promise<SourceComparison> {
-  const { source, client, regions, prefix, sending } = copying;
+export async function compare(
+  copyContext: CopyContext,
+  onProgress: (compared: number) => void,
+): Promise<SourceComparison> {
+  const { source, client, regions, prefix, sending } = copyContext;
   const differing = new KeyExamples();
   let compared = 0;
   const pipeline = new TaskPipeline();
@@ -88,9 +91,9 @@ export async function compare(copying: CopyContext, onProgress: (compared: numbe
           return rows.filter(({ line }, at) => !isSame(items[line] as SourceItem, results[at] as BatchResult));
         };
         const check = async ({ rows }: ImportChunk): Promise<void> => {
-          const wrong = new Set(await findMismatches(client, rows));
-          for (const { key } of wrong) differing.add(key);
-          const matching = rows.filter((row) => !wrong.has(row));
+          const mismatchedRows = new Set(await findMismatches(client, rows));
+          for (const { key } of mismatchedRows) differing.add(key);
+          const matching = rows.filter((row) => !mismatchedRows.has(row));
           await Promise.all(regions.map((region) => region.waitUntilReplicated(matching, findMismatches)));
           compared += rows.length;
           onProgress(compared);
@@ -100,32 +103,33 @@ export async function compare(copying: CopyContext, onProgress: (compared: numbe
   } finally {
     await pipeline.end();
   }
-  return { compared, differing, onlyHere: (await keysInMeridian(copying, false)).keys };
+  return { compared, differing, onlyHere: (await keysInMeridian(copyContext, false)).keys };
 }
 
 /**
  * Lists Meridian's keys under the prefix. Returns in `keys` those that the source also has if `isInSource` is true,
- * and otherwise those that it lacks. `of` is the number of keys of both kinds.
+ * and otherwise those that it lacks. `of` is the total of both kinds, as in "3 of 100 keys".
  */
 export async function keysInMeridian(
   { source, client, prefix, sending }: CopyContext,
   isInSource: boolean,
 ): Promise<{ readonly keys: readonly string[]; readonly of: number }> {
   const keys: string[] = [];
-  let of = 0;
+  let total = 0;
   let cursor: string | undefined;
   do {
-    const after = cursor;
+    const pageCursor = cursor;
     const page = await withRetries(
-      () => client.listPage({ prefix, values: false, limit: LISTED_AT_ONCE }, after),
+      () => client.listPage({ prefix, values: false, limit: LIST_PAGE_SIZE }, pageCursor),
       sending.pause,
     );
     const existsInSource = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
     for (const [at, { key }] of page.items.entries()) if (existsInSource[at] === isInSource) keys.push(key);
-    of += existsInSource.filter((has) => has !== undefined).length;
+    // `undefined` marks a key outside the range that is copied from this source.
+    total += existsInSource.filter((has) => has !== undefined).length;
     ({ cursor } = page);
   } while (cursor !== undefined);
-  return { keys, of };
+  return { keys, of: total };
 }
 
 /** Converts the items to rows, and passes them to `send` in chunks. A row's `line` is its index in `items`. */
@@ -143,8 +147,12 @@ async function inChunks(
     () => 0,
     () => undefined,
   );
-  const stop = await sendChunks(chunks, { send, inFlightMax: () => sending.inFlightMax, mustFollow: () => false });
-  if (stop) throw stop.error;
+  const fatalFailure = await sendChunks(chunks, {
+    send,
+    inFlightMax: () => sending.inFlightMax,
+    mustFollow: () => false,
+  });
+  if (fatalFailure) throw fatalFailure.error;
 }
 
 /** A pipeline that keeps a few tasks in flight while the next task is prepared. */

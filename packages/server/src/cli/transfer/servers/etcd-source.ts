@@ -50,8 +50,8 @@ export class EtcdSource implements ServerSource {
   #leasedKeyCount = 0;
 
   /** @throws CommandFailure */
-  constructor(given: string, rules: ImportRules, { folder: directory }: Pick<Dependencies, 'folder'>) {
-    const url = URL.canParse(given) ? new URL(given) : undefined;
+  constructor(urlText: string, rules: ImportRules, { folder: directory }: Pick<Dependencies, 'folder'>) {
+    const url = URL.canParse(urlText) ? new URL(urlText) : undefined;
     if (
       !url?.hostname ||
       url.pathname.length > 1 ||
@@ -89,10 +89,11 @@ export class EtcdSource implements ServerSource {
   }
 
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
-    for await (const [all, next] of this.#pages(from)) {
-      const pairs = all.filter((pair) => !this.#obstacleOf(pair));
+    for await (const [allPairs, next] of this.#pages(from)) {
+      const pairs = allPairs.filter((pair) => !this.#obstacleOf(pair));
       const expiries = await this.#leaseExpiries([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
       const items = pairs.flatMap(({ key, value = '', lease }): SourceItem | [] => {
+        // Null if the key never expires. `undefined` if its lease has already expired, and the key is then skipped.
         const expiresAtMs = lease === undefined ? null : expiries.get(lease);
         const content = { type: 'string', bytes: Buffer.from(value, 'base64') } as const;
         return expiresAtMs === undefined ? [] : { name: Buffer.from(key, 'base64'), content, expiresAtMs };
@@ -101,6 +102,7 @@ export class EtcdSource implements ServerSource {
     }
   }
 
+  /** Whether etcd has each of these sorted keys. `undefined` for a key outside the prefix. */
   async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     const isUnderPrefix = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
     const namesUnderPrefix = names.filter(isUnderPrefix);
@@ -116,7 +118,7 @@ export class EtcdSource implements ServerSource {
     this.#agent.destroy();
   }
 
-  /** Why the key cannot be imported, worded to follow "Keys that". `undefined` if it can be imported. */
+  /** Why the key cannot be imported, to complete the message "Keys that ...". `undefined` if it can be imported. */
   #obstacleOf({ key, value = '' }: Pair): string | undefined {
     const { valueBytesMax } = this.#rules;
     const isLarge = Buffer.byteLength(value, 'base64') > valueBytesMax;
@@ -175,9 +177,9 @@ export class EtcdSource implements ServerSource {
   #parseResponse<Result>({ status, body }: { readonly status: number; readonly body: string }): Result {
     const json: unknown = body.startsWith('{') ? JSON.parse(body) : undefined;
     if (status === 200 && json) return json as Result;
-    const why = (json as { message?: string } | undefined)?.message ?? explainResponse(status, body);
-    const advice = /user name is empty/.test(why) ? ' Log in with etcd://user:password@HOST:PORT.' : '';
-    throw new CommandFailure(EXIT.failed, `Cannot read from ${this.name}: ${why}.${advice}`);
+    const reason = (json as { message?: string } | undefined)?.message ?? explainResponse(status, body);
+    const advice = /user name is empty/.test(reason) ? ' Log in with etcd://user:password@HOST:PORT.' : '';
+    throw new CommandFailure(EXIT.failed, `Cannot read from ${this.name}: ${reason}.${advice}`);
   }
 
   #post(path: string, body: object): Promise<{ readonly status: number; readonly body: string }> {

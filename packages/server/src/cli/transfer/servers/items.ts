@@ -50,15 +50,16 @@ export function isSame(
   { status, value, encoding, contentType, expiresAt }: BatchResult,
 ): boolean {
   if (status !== 200) return status === 404 && expiresAtMs !== null && expiresAtMs < Date.now() + EXPIRY_TOLERANCE_MS;
-  const [wanted, found] = [
+  const [sourceExpiryMs, storedExpiryMs] = [
     expiresAtMs && Math.min(expiresAtMs, latestExpiryMs()),
     expiresAt ? Date.parse(expiresAt) : null,
   ];
   // An expiry time that was capped at the longest TTL depends on when it was computed, so it gets a day of tolerance.
   const hasSameExpiry =
-    wanted === null || found === null
-      ? wanted === found
-      : Math.abs(wanted - found) < EXPIRY_TOLERANCE_MS || Math.min(wanted, found) > latestExpiryMs() - 86_400_000;
+    sourceExpiryMs === null || storedExpiryMs === null
+      ? sourceExpiryMs === storedExpiryMs
+      : Math.abs(sourceExpiryMs - storedExpiryMs) < EXPIRY_TOLERANCE_MS ||
+        Math.min(sourceExpiryMs, storedExpiryMs) > latestExpiryMs() - 86_400_000;
   if (!hasSameExpiry) return false;
   if (content.type === 'string')
     return typeof value === 'string' && content.bytes.equals(Buffer.from(value, encoding ?? 'utf8'));

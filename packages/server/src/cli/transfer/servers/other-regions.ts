@@ -20,22 +20,22 @@ export class OtherRegion {
     this.#pause = pause;
   }
 
-  /** Waits for the items to be replicated, as long as there is progress. `missing` returns the items that the region lacks. */
+  /** Waits for the items to be replicated, while there is progress. `findMissing` returns those the region lacks. */
   async waitUntilReplicated<Item>(
-    all: readonly Item[],
-    missing: (client: MeridianClient, some: readonly Item[]) => Promise<readonly Item[]>,
+    items: readonly Item[],
+    findMissing: (client: MeridianClient, candidates: readonly Item[]) => Promise<readonly Item[]>,
   ): Promise<void> {
     const beganAtMs = performance.now();
-    for (let left = all; left.length > 0 && this.problem === undefined; ) {
-      const stillMissing = await missing(this.#client, left).catch((error: unknown) => {
+    for (let pendingItems = items; pendingItems.length > 0 && this.problem === undefined; ) {
+      const stillMissing = await findMissing(this.#client, pendingItems).catch((error: unknown) => {
         this.problem ??= `could not be asked: ${errorLine(error)}`;
         return [];
       });
-      if (stillMissing.length < left.length) this.#lastProgressAtMs = performance.now();
+      if (stillMissing.length < pendingItems.length) this.#lastProgressAtMs = performance.now();
       if (performance.now() - Math.max(beganAtMs, this.#lastProgressAtMs) > STALL_TIMEOUT_MS)
         this.problem ??= 'lacks some of the import, and does not catch up';
-      left = stillMissing;
-      if (left.length > 0) await this.#pause(POLL_MS);
+      pendingItems = stillMissing;
+      if (pendingItems.length > 0) await this.#pause(POLL_MS);
     }
   }
 }

@@ -11,22 +11,25 @@ export async function prune(
   keys: readonly string[],
   onProgress: (deleted: number) => void,
 ): Promise<void> {
-  const findUndeleted = async (regionClient: MeridianClient, some: readonly string[]): Promise<readonly string[]> => {
-    const reads = some.map((key) => ({ op: 'get', key }) as const);
+  const findUndeleted = async (
+    regionClient: MeridianClient,
+    batchKeys: readonly string[],
+  ): Promise<readonly string[]> => {
+    const reads = batchKeys.map((key) => ({ op: 'get', key }) as const);
     const results = await sendSplittingIfTooLarge(reads, (part) =>
       withRetries(() => regionClient.batch(part, { consistency: 'eventual' }), sending.pause),
     );
-    return some.filter((_key, at) => results[at]?.status !== 404);
+    return batchKeys.filter((_key, at) => results[at]?.status !== 404);
   };
   for (let from = 0; from < keys.length; from += BATCH_SIZE) {
-    const some = keys.slice(from, from + BATCH_SIZE);
-    const deletes = some.map((key) => ({ op: 'delete', key }) as const);
+    const batchKeys = keys.slice(from, from + BATCH_SIZE);
+    const deletes = batchKeys.map((key) => ({ op: 'delete', key }) as const);
     const results = await sendSplittingIfTooLarge(deletes, (part) =>
       withRetries(() => client.batch(part), sending.pause),
     );
     const failed = results.find(({ status }) => Number(status) >= 300 && status !== 404);
     if (failed) throw new Error(`${JSON.stringify(failed.key)} could not be deleted (status ${failed.status}).`);
-    await Promise.all(regions.map((region) => region.waitUntilReplicated(some, findUndeleted)));
-    onProgress(from + some.length);
+    await Promise.all(regions.map((region) => region.waitUntilReplicated(batchKeys, findUndeleted)));
+    onProgress(from + batchKeys.length);
   }
 }

@@ -169,12 +169,12 @@ export class RedisSource implements ServerSource {
     if (!this.#mayHaveFieldTtls) return false;
     const fields = await this.#redis.send<Buffer[]>('HKEYS', name).catch(fallbackOnError(CHANGED_TYPE, []));
     if (fields.length === 0) return false;
-    const left = await this.#redis
+    const fieldTtlsMs = await this.#redis
       .send<number[]>('HPTTL', name, 'FIELDS', String(fields.length), ...fields)
       .catch(fallbackOnError(CHANGED_TYPE, []))
       .catch(fallbackOnError(/: ERR unknown command/, undefined));
-    this.#mayHaveFieldTtls &&= left !== undefined;
-    return left?.some((ms) => ms >= 0) ?? false;
+    this.#mayHaveFieldTtls &&= fieldTtlsMs !== undefined;
+    return fieldTtlsMs?.some((ms) => ms >= 0) ?? false;
   }
 
   async #memoryOf(name: Buffer): Promise<number | null> {
@@ -191,26 +191,27 @@ export class RedisSource implements ServerSource {
    * individually. So are all keys in a cluster, which rejects an `MGET` across slots.
    */
   async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly SourceItem[]> {
-    let rest = names;
+    let unreadNames = names;
     const bytesMax = Math.min(PART_BYTES / names.length, this.#rules.valueBytesMax);
-    const isSmall = names.length > 0 && this.#stringBytesMax <= bytesMax && !this.#isCluster;
-    const values = isSmall
+    const canUseMget = names.length > 0 && this.#stringBytesMax <= bytesMax && !this.#isCluster;
+    const values = canUseMget
       ? await this.#redis.send<(Buffer | null)[]>('MGET', ...names).catch(fallbackOnError(/: CROSSSLOT /, undefined))
       : undefined;
-    this.#isCluster ||= isSmall && !values;
+    this.#isCluster ||= canUseMget && !values;
     if (values) {
-      const plain = values.map((value) => (value && beginsAsHyperLogLog(value) ? null : value));
-      rest = names.filter((_name, at) => plain[at] === null);
+      const ordinaryStrings = values.map((value) => (value && beginsAsHyperLogLog(value) ? null : value));
+      unreadNames = names.filter((_name, at) => ordinaryStrings[at] === null);
       const items = names.flatMap((name, at) =>
-        plain[at] ? this.#itemOf(name, { type: 'string', bytes: plain[at] }) : [],
+        ordinaryStrings[at] ? this.#itemOf(name, { type: 'string', bytes: ordinaryStrings[at] }) : [],
       );
       yield (await Promise.all(items)).flat();
     }
-    const movable = (await this.#measure(rest)).filter(({ obstacle }) => obstacle === undefined);
-    for (let from = 0; from < movable.length; ) {
+    const importableKeys = (await this.#measure(unreadNames)).filter(({ obstacle }) => obstacle === undefined);
+    for (let from = 0; from < importableKeys.length; ) {
       let to = from;
-      for (let bytes = 0; to < movable.length && bytes < PART_BYTES; to++) bytes += movable[to]?.bytes ?? 0;
-      yield (await Promise.all(movable.slice(from, to).map((key) => this.#readOne(key)))).flat();
+      for (let bytes = 0; to < importableKeys.length && bytes < PART_BYTES; to++)
+        bytes += importableKeys[to]?.bytes ?? 0;
+      yield (await Promise.all(importableKeys.slice(from, to).map((key) => this.#readOne(key)))).flat();
       from = to;
     }
   }
@@ -241,9 +242,9 @@ function beginsAsHyperLogLog(value: Buffer): boolean {
   return HYPERLOGLOG_STARTS.includes(value.toString('latin1', 0, 8));
 }
 
-function fallbackOnError<Value>(reply: RegExp, instead: Value): (error: Error) => Value {
+function fallbackOnError<Value>(reply: RegExp, fallback: Value): (error: Error) => Value {
   return (error) => {
-    if (reply.test(error.message)) return instead;
+    if (reply.test(error.message)) return fallback;
     throw error;
   };
 }

@@ -5,7 +5,7 @@ import { checkKey } from '../../../admission/check-key.ts';
 /** A key of the source, and the reason why it cannot be migrated, if any. */
 export interface ScannedKey {
   readonly name: Buffer;
-  /** Worded to follow "Keys that", such as "are lists". */
+  /** Completes the message "Keys that ...", for example with "are lists". */
   readonly obstacle: string | undefined;
 }
 
@@ -18,6 +18,7 @@ export type Content =
 export interface SourceItem {
   readonly name: Buffer;
   readonly content: Content;
+  /** Null if the key never expires. */
   readonly expiresAtMs: number | null;
 }
 

@@ -77,8 +77,8 @@ export function plainRequestFilter(server: {
 export class PlainConnection {
   readonly #socket: Socket;
   readonly #handling: PlainHandling;
-  readonly #toNode: (socket: Socket) => void;
-  readonly #requests: PlainRequestParser;
+  readonly #passToNodeServer: (socket: Socket) => void;
+  readonly #parser: PlainRequestParser;
   /** Input after the last complete request. */
   #input: Buffer[] = [];
   #inputBytes = 0;
@@ -88,18 +88,18 @@ export class PlainConnection {
   #response: PlainResponse | undefined;
   #hasHadRequest = false;
   /** The value of `bytesTransferred` at the last `watch`. */
-  #bytesMoved = 0;
+  #lastBytesTransferred = 0;
   /** How long that value has been unchanged. */
   #inactiveMs = 0;
   /** The client has closed its side. */
   #isHalfClosed = false;
   #isHandedOver = false;
 
-  constructor(socket: Socket, handling: PlainHandling, toNode: (socket: Socket) => void) {
+  constructor(socket: Socket, handling: PlainHandling, passToNodeServer: (socket: Socket) => void) {
     this.#socket = socket;
     this.#handling = handling;
-    this.#toNode = toNode;
-    this.#requests = new PlainRequestParser(socket);
+    this.#passToNodeServer = passToNodeServer;
+    this.#parser = new PlainRequestParser(socket);
     // For a small request, a socket's readable stream takes more time than everything else together, so it is bypassed.
     interceptInput(socket, this.#onData);
     socket.setTimeout(handling.headersTimeoutMs);
@@ -120,7 +120,7 @@ export class PlainConnection {
   get idleMs(): number {
     const socket = this.#socket;
     const isUsed = currentResponse(socket) !== undefined || this.#inputBytes > 0 || socket.writableLength > 0;
-    return isUsed || bytesTransferred(socket) !== this.#bytesMoved ? 0 : this.#inactiveMs;
+    return isUsed || bytesTransferred(socket) !== this.#lastBytesTransferred ? 0 : this.#inactiveMs;
   }
 
   onClose(listener: () => void): void {
@@ -133,15 +133,15 @@ export class PlainConnection {
 
   /**
    * Closes the connection if it has been idle for too long, or if the client has stopped reading a response. Must be called every
-   * `intervalMs`, even after Node's server has taken over. This polling replaces a socket timeout, which
-   * would restart with every read and write, at 2 % of the cost of a small read. It would also detect a stalled
-   * client only after twice the timeout.
+   * `intervalMs`, even after Node's server has taken over. Polling is used instead of a socket timeout,
+   * whose restart at every read and write would add 2% to the cost of a small GET. A socket timeout would also detect
+   * a stalled client only after twice the configured time.
    */
   watch(intervalMs: number): void {
     const socket = this.#socket;
     const bytes = bytesTransferred(socket);
-    this.#inactiveMs = bytes === this.#bytesMoved ? this.#inactiveMs + intervalMs : 0;
-    this.#bytesMoved = bytes;
+    this.#inactiveMs = bytes === this.#lastBytesTransferred ? this.#inactiveMs + intervalMs : 0;
+    this.#lastBytesTransferred = bytes;
     const { idleTimeoutMs, stallTimeoutMs } = this.#handling;
     if (socket.writableLength > 0) {
       if (this.#inactiveMs >= stallTimeoutMs) socket.destroy();
@@ -156,6 +156,7 @@ export class PlainConnection {
     this.#input.push(part);
     this.#inputBytes += part.length;
     if (this.#response) {
+      // The client has pipelined another request behind the one in progress.
       this.#response.isFollowed = true;
       return this.#inputBytes < AHEAD_BYTES_MAX;
     }
@@ -167,7 +168,8 @@ export class PlainConnection {
     clearTimeout(this.#bodyTimer);
     this.#awaitedBytes = 0;
     const input = this.#joinInput();
-    const request = this.#requests.read(input);
+    // A request, or the input length to wait for if the body is incomplete, or `undefined` if the input is not plain.
+    const request = this.#parser.read(input);
     if (this.#isHalfClosed && !READS.test(input.toString('latin1', 0, 5))) {
       // The client may have given up and sent this write to another node. Reads are still served.
       this.#socket.destroySoon();
@@ -230,7 +232,7 @@ export class PlainConnection {
     this.#socket.unshift(this.#joinInput());
     this.#input = [];
     this.#inputBytes = 0;
-    this.#toNode(this.#socket);
+    this.#passToNodeServer(this.#socket);
     if (this.#isHalfClosed) this.#socket.push(null);
   };
 

@@ -10,7 +10,7 @@ const WATCH_MS = 250;
  * the CPU time (docs/decisions/own-http-reader.md), and Node's server gets only the connections with other requests.
  */
 export class PlainFirstServer extends Server {
-  readonly #plain = new Set<PlainConnection>();
+  readonly #connections = new Set<PlainConnection>();
 
   /**
    * Must be called once, before the server listens and after all `connection` listeners have been added.
@@ -19,28 +19,28 @@ export class PlainFirstServer extends Server {
   handlePlainRequests(handling: PlainHandling): void {
     const listeners = this.listeners('connection');
     this.removeAllListeners('connection');
-    const toNode = (socket: Socket): void => {
+    const passToNodeServer = (socket: Socket): void => {
       for (const listener of listeners) listener.call(this, socket);
     };
     this.on('connection', (socket: Socket) => {
-      const connection = new PlainConnection(socket, handling, toNode);
-      this.#plain.add(connection);
-      socket.once('close', () => this.#plain.delete(connection));
+      const connection = new PlainConnection(socket, handling, passToNodeServer);
+      this.#connections.add(connection);
+      socket.once('close', () => this.#connections.delete(connection));
       handling.admit(connection, socket);
     });
-    const watching = setInterval(() => {
-      for (const connection of this.#plain) connection.watch(WATCH_MS);
+    const idleCheckTimer = setInterval(() => {
+      for (const connection of this.#connections) connection.watch(WATCH_MS);
     }, WATCH_MS).unref();
-    this.once('close', () => clearInterval(watching));
+    this.once('close', () => clearInterval(idleCheckTimer));
   }
 
   override closeIdleConnections(): void {
     super.closeIdleConnections();
-    for (const connection of this.#plain) if (connection.isIdle) connection.destroy();
+    for (const connection of this.#connections) if (connection.isIdle) connection.destroy();
   }
 
   override closeAllConnections(): void {
     super.closeAllConnections();
-    for (const connection of this.#plain) connection.destroy();
+    for (const connection of this.#connections) connection.destroy();
   }
 }

@@ -91,10 +91,10 @@ export class PlainResponse extends EventEmitter {
     return `${STATUS_LINES.get(status)}${lines}Date: ${date}\r\nConnection: ${connection}\r\n\r\n`;
   }
 
-  #end(last: string | Buffer, encoding: BufferEncoding = 'latin1'): void {
+  #end(lastPart: string | Buffer, encoding: BufferEncoding = 'latin1'): void {
     this.writableEnded = true;
     const onFinish = this.listenerCount('finish') === 0 ? undefined : () => this.emit('finish');
-    this.req.socket.write(last as string, encoding, onFinish);
+    this.req.socket.write(lastPart as string, encoding, onFinish);
     this.#onEnd();
   }
 }
