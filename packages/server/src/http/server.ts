@@ -79,7 +79,7 @@ export class HttpServer {
   readonly #http: HttpContext;
   readonly #sockets: ListeningSockets;
   /** Set when the server stops listening. Resolves when no connection is left. */
-  #closed: Promise<unknown> | undefined;
+  #allConnectionsClosed: Promise<unknown> | undefined;
 
   constructor(app: App, http: HttpContext) {
     this.app = app;
@@ -101,22 +101,23 @@ export class HttpServer {
   }
 
   /**
-   * Keeps serving for `forMs`, or until `hurry` aborts, so that load balancers can notice that this node is not ready.
-   * In the second half, each response closes its connection, which moves the remaining clients to
-   * another node. If this started earlier, a load balancer might send them back here.
-   * Then stops accepting connections and closes idle ones. A client that cannot connect knows that nothing was done, and
-   * tries another node. Many load balancers would pass an error response on to the user instead.
+   * Moves clients to other nodes before a shutdown. Aborting `skipWaiting` cuts the waits short.
+   * 1. For the first half of `forMs`, keeps serving, so that load balancers can notice that this node is not ready.
+   * 2. For the second half, closes each connection after its response, so that its client reconnects elsewhere. Any
+   *    earlier, a load balancer might send the client back here.
+   * 3. Stops accepting connections, and closes idle ones. A client that cannot connect knows that nothing was done, and
+   *    tries another node. An error response would be worse: many load balancers pass it on to the user.
    */
-  async drainClients(forMs: number, hurry: AbortSignal): Promise<void> {
+  async drainClients(forMs: number, skipWaiting: AbortSignal): Promise<void> {
     const { server } = this.app;
     if (forMs === 0 || !server.listening) return;
-    await pause(forMs / 2, hurry);
+    await pause(forMs / 2, skipWaiting);
     this.#http.closesConnections = true;
     this.#http.longRequests.endAll();
-    await pause(forMs / 2, hurry);
-    if (hurry.aborted) return;
+    await pause(forMs / 2, skipWaiting);
+    if (skipWaiting.aborted) return;
     this.#stopListening();
-    await pause(this.#http.limits.lingerMs, hurry);
+    await pause(this.#http.limits.lingerMs, skipWaiting);
     server.closeIdleConnections();
   }
 
@@ -130,7 +131,8 @@ export class HttpServer {
       this.#http.closesConnections = true;
       this.#http.longRequests.endAll();
       this.#stopListening();
-      if (this.#closed) await drain(this.app.server, this.#closed, this.#http.limits.lingerMs, graceMs);
+      if (this.#allConnectionsClosed)
+        await drain(this.app.server, this.#allConnectionsClosed, this.#http.limits.lingerMs, graceMs);
     }
     await this.app.close();
     this.#http.pauses.close();
@@ -138,14 +140,14 @@ export class HttpServer {
 
   #stopListening(): void {
     if (!this.app.server.listening) return;
-    this.#closed = this.#sockets.close();
+    this.#allConnectionsClosed = this.#sockets.close();
     this.#http.tls?.closeUnfinished();
   }
 }
 
-/** Resolves after `forMs`, or immediately when `hurry` aborts. */
-async function pause(forMs: number, hurry: AbortSignal): Promise<void> {
-  await sleep(forMs, undefined, { signal: hurry }).catch(() => undefined);
+/** Resolves after `forMs`, or immediately when `skipWaiting` aborts. */
+async function pause(forMs: number, skipWaiting: AbortSignal): Promise<void> {
+  await sleep(forMs, undefined, { signal: skipWaiting }).catch(() => undefined);
 }
 
 /** Closes idle connections after `lingerMs`, and all others after `graceMs`. Resolves when `closed` does. */
@@ -178,6 +180,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   } = options;
   const limits = { ...HTTP_LIMITS, ...options.limits };
   const addresses = new ClientAddresses(options.trustedProxies ?? []);
+  // The memory budgets below are shared among clients, which are told apart by their IP address or IPv6 subnet.
   const clientOf = (request: IncomingMessage): string => addressBlock(addresses.of(request) ?? '');
   const http: HttpContext = {
     access,
@@ -222,10 +225,10 @@ function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides 
     // A request passes through these stages in order: the cross-site guard, the queue, the rate limit of its
     // address, authentication, and the rate limit of its token. Then it reaches its route.
     serverFactory: (handle) => {
-      const authentic = authenticated(http, limitedByToken(http, handle));
-      const { onConnection, onRequest } = queued(http, limitedByAddress(http, authentic));
-      const guarded = guardedFromOtherSites(http, allowedHosts, onRequest);
-      const listener = allowsQueryOverrides ? fromProxySafeForm(guarded) : guarded;
+      const authenticatingHandler = authenticated(http, limitedByToken(http, handle));
+      const { onConnection, onRequest } = queued(http, limitedByAddress(http, authenticatingHandler));
+      const guardedHandler = guardedFromOtherSites(http, allowedHosts, onRequest);
+      const listener = allowsQueryOverrides ? fromProxySafeForm(guardedHandler) : guardedHandler;
       return createListener(http, withOptionsAsHealthCheck(listener)).on('connection', onConnection);
     },
     // Fastify would create a logger per request. `response/` logs slow and failed requests itself.

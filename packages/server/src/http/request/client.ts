@@ -7,7 +7,7 @@ import type { Service } from '../../node/service/service.ts';
 
 const SERVICE = Symbol('service');
 
-interface Identified {
+interface RequestWithService {
   [SERVICE]?: Service;
 }
 
@@ -16,11 +16,11 @@ interface Identified {
  * client is then authenticated only once.
  */
 export function cacheService(request: object, service: Service): void {
-  (request as Identified)[SERVICE] = service;
+  (request as RequestWithService)[SERVICE] = service;
 }
 
 export function cachedService(request: object): Service | undefined {
-  return (request as Identified)[SERVICE];
+  return (request as RequestWithService)[SERVICE];
 }
 
 /** Matches a client-supplied request id that is short, and safe to put in logs and headers. */
@@ -33,8 +33,8 @@ export class RequestIds {
 
   /** `request` is omitted for input that could not be parsed as a request. */
   readonly of = (request?: IncomingMessage): string => {
-    const sent = request?.headers['x-request-id'];
-    if (typeof sent === 'string' && SAFE_ID.test(sent)) return sent;
+    const sentId = request?.headers['x-request-id'];
+    if (typeof sentId === 'string' && SAFE_ID.test(sentId)) return sentId;
     this.#count++;
     return this.#prefix + this.#count.toString(36);
   };
@@ -65,9 +65,9 @@ export class ClientAddresses {
     const hops = String(forwarded).split(',');
     let address = remoteAddress;
     while (hops.length > 0 && isIn(this.#proxies, address)) {
-      const before = (hops.pop() as string).trim();
-      const [, ipv6, ipv4] = WITH_PORT.exec(before) ?? [];
-      const next = ipv6 ?? ipv4 ?? before;
+      const hop = (hops.pop() as string).trim();
+      const [, ipv6, ipv4] = WITH_PORT.exec(hop) ?? [];
+      const next = ipv6 ?? ipv4 ?? hop;
       if (isIP(next) === 0) break;
       address = next;
     }

@@ -34,14 +34,15 @@ export function* checkCollection(body: Buffer, collection: Collection): Generato
   if (!scanner.takeIf(BRACE_OPEN)) throw invalidBody(`${rule}.`);
   if (scanner.takeIf(BRACE_CLOSE)) throw invalidBody(`A ${collection} cannot be empty. Delete the key instead.`);
   do {
+    // `isDue` says that it is time to pause. `skip` passes one JSON value, and returns false if it paused within it.
     if (scanner.isDue()) yield;
     scanner.peek();
-    const nameFrom = scanner.at;
+    const nameStart = scanner.at;
     while (!scanner.skip()) yield;
-    const nameTo = Math.min(scanner.at, nameFrom + NAME_BYTES_SHOWN);
+    const shownNameEnd = Math.min(scanner.at, nameStart + NAME_BYTES_SHOWN);
     scanner.take(COLON, 'a colon');
     if (scanner.peek() !== memberStart)
-      throw invalidBody(`${rule}. Change ${body.toString('utf8', nameFrom, nameTo)}.`);
+      throw invalidBody(`${rule}. Change ${body.toString('utf8', nameStart, shownNameEnd)}.`);
     while (!scanner.skip()) yield;
   } while (scanner.takeIf(COMMA));
 }

@@ -13,7 +13,7 @@ export interface CheckedEdit {
   readonly increment?: Buffer;
   readonly min?: number;
   readonly max?: number;
-  /** In seconds. */
+  /** In seconds. `null` removes the expiry. */
   readonly ttl?: number | null | undefined;
   /** The raw JSON. */
   readonly merge?: Buffer;
@@ -27,9 +27,9 @@ export interface CheckedEdit {
  * The single change that a request specifies. Increments of many fields are validated in time slices, interleaved with other requests.
  * @throws INVALID_BODY, VALUE_TOO_LARGE
  */
-export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
-  const { increment, min, max, merge, create } = sent;
-  if (sent.removeWith !== undefined && merge === undefined)
+export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
+  const { increment, min, max, merge, create } = body;
+  if (body.removeWith !== undefined && merge === undefined)
     throw invalidBody('"removeWith" can only be used with a "merge".');
   if (increment !== undefined) {
     if (merge !== undefined)
@@ -40,39 +40,41 @@ export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise
       throw invalidBody(
         'An "increment" always creates a key that has no value. To increment only an existing value, use "If-Match: *" in a strong namespace.',
       );
-    if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, sent, valueBytesMax));
+    if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, body, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
-    return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(sent) };
+    return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(body) };
   }
   if (min !== undefined || max !== undefined)
     throw invalidBody('"min" and "max" can only be used with an "increment".');
-  if (merge !== undefined) return mergeOf(merge, sent, valueBytesMax);
+  if (merge !== undefined) return mergeOf(merge, body, valueBytesMax);
   if (create !== undefined)
     throw invalidBody(
       '"create" can only be used with a "merge". A "ttl" alone changes the TTL of a value that exists.',
     );
-  const ttlMs = ttlMsOf(sent);
+  const ttlMs = ttlMsOf(body);
   if (ttlMs === undefined) throw invalidBody('The body must have an "increment", a "ttl" or a "merge".');
+  // A touch changes only the TTL.
   return { kind: 'touch', ttlMs };
 }
 
 /** `steps` is a JSON object with the amount to add to each field. */
-function* fieldIncrementOf(steps: Buffer, sent: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
-  if (sent.min !== undefined || sent.max !== undefined)
+function* fieldIncrementOf(steps: Buffer, body: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
+  if (body.min !== undefined || body.max !== undefined)
     throw invalidBody(
       '"min" and "max" apply only to a key whose value is a number, not to fields. Keep a number with bounds in a key of its own.',
     );
   checkSize('increment', steps, valueBytesMax);
   yield* checkSteps(steps);
-  return { kind: 'increment-fields', steps, ttlMs: ttlMsOf(sent) };
+  return { kind: 'increment-fields', steps, ttlMs: ttlMsOf(body) };
 }
 
-function mergeOf(patch: Buffer, sent: CheckedEdit, valueBytesMax: number): Edit {
+function mergeOf(patch: Buffer, body: CheckedEdit, valueBytesMax: number): Edit {
   if (patch[0] !== BRACE_OPEN)
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
-  // `"create": false` must be equivalent to omitting the option, both for idempotency keys and for nodes that do not support the option.
-  return { kind: 'merge', patch, removeWith: sent.removeWith, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
+  // `"create": false` becomes `undefined`. A retry that omits the option then counts as the same request under its
+  // idempotency key, and older nodes that do not know the option still accept the merge.
+  return { kind: 'merge', patch, removeWith: body.removeWith, create: body.create || undefined, ttlMs: ttlMsOf(body) };
 }
 
 function ttlMsOf({ ttl }: CheckedEdit): number | null | undefined {

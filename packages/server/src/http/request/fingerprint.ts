@@ -23,12 +23,12 @@ const HEADERS = ['meridian-context', 'meridian-overlap', 'if-match', 'if-none-ma
 /** Sets `request.bodyFingerprint`. Large JSON is hashed in time slices, interleaved with other requests. */
 export function fingerprintBody(request: FastifyRequest, bytes: Buffer): void | Promise<void> {
   const type = essenceOf(request.headers['content-type'] ?? '');
-  const set = (hash: number): void => {
+  const setFingerprint = (hash: number): void => {
     request.bodyFingerprint = hashOfKey(type, hash);
   };
   const isJson = type === JSON_MEDIA || type.endsWith('+json');
   const hash = isJson ? inTimeSlices(jsonFingerprint(withoutByteOrderMark(bytes))) : crc32(bytes);
-  return hash instanceof Promise ? hash.then(set) : set(hash);
+  return hash instanceof Promise ? hash.then(setFingerprint) : setFingerprint(hash);
 }
 
 /** A hash of the method, query, conditions and body. The node compares the namespace and key separately. */

@@ -12,8 +12,8 @@ export const MERGE_PATCH_MEDIA = 'application/merge-patch+json';
 export const JSON_PATCH_MEDIA = 'application/json-patch+json';
 
 /**
- * `ACCEPT_TICKET` is the `Accept` header with which the TypeScript client requests JSON and a *ticket*: a node's
- * permission to retry later writes. The 0.9.0 client sends this header instead.
+ * The TypeScript client's `Accept` header asks for JSON and for a *ticket*: a node's permission to retry later writes.
+ * Current clients send the value `ACCEPT_TICKET`, and the 0.9.0 client sends the value below.
  */
 const OLDER_ACCEPT_TICKET = 'application/json;write-id=0';
 

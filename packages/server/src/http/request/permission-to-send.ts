@@ -13,7 +13,7 @@ export function checkPermissionToSend(http: HttpContext, request: FastifyRequest
   if (http.access.isOpen) return;
   const service = serviceOf(http, request);
   const caller = { requestId: request.id, traceId: traceIdOf(request), address: http.addresses.of(request.raw) };
-  for (const wanted of permissionsFor(request)) service.checkAhead(wanted, caller);
+  for (const permission of permissionsFor(request)) service.checkAhead(permission, caller);
 }
 
 /** The least that the route requires. `somewhereIn` is satisfied by a permission on any key of that namespace. */

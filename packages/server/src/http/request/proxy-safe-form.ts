@@ -28,8 +28,8 @@ export function toStandardForm(request: Pick<IncomingMessage, 'method' | 'url'>)
   const queryAt = url.indexOf('?');
   let path = url.slice(0, queryAt);
   const parameters = url.slice(queryAt + 1).split('&');
-  const extractParameter = (fits: (parameter: string) => boolean): string | undefined => {
-    const at = parameters.findIndex(fits);
+  const extractParameter = (matches: (parameter: string) => boolean): string | undefined => {
+    const at = parameters.findIndex(matches);
     return at < 0 ? undefined : parameters.splice(at, 1)[0];
   };
   const method = request.method === 'POST' ? extractParameter((one) => METHOD.test(one)) : undefined;

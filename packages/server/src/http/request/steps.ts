@@ -10,8 +10,8 @@ const STEP_LENGTH_MAX = 100;
 const NAME_LENGTH_SHOWN = 120;
 const EXAMPLE = '{"items":{"tea":2}}';
 
-// Tells the JSON reader to accept objects with any member names, nested to any depth. `partsMax` limits the total
-// number of members, and the reader throws `PartError` above it.
+// Tells the JSON reader to accept objects with any member names, nested to any depth: `others` is the shape of every
+// member that a shape does not list by name. The reader throws `PartError` above `partsMax` members in total.
 const nestedObjects: { others?: JsonShape } = {};
 nestedObjects.others = nestedObjects;
 const STEPS: JsonShape = { others: nestedObjects, partsMax: PATCH_FIELDS_MAX };

@@ -11,9 +11,9 @@ type WithHeaders = Pick<IncomingMessage, 'headers'>;
 
 /** Parses the `traceparent` header. An invalid header is treated as absent, and never fails the request. */
 export function traceParentOf({ headers: { traceparent } }: WithHeaders): TraceParent | undefined {
-  const found = typeof traceparent === 'string' && TRACE_PARENT.exec(traceparent);
-  if (!found) return undefined;
-  const [, version, traceId = '', spanId = '', flags = '', furtherFields] = found;
+  const match = typeof traceparent === 'string' && TRACE_PARENT.exec(traceparent);
+  if (!match) return undefined;
+  const [, version, traceId = '', spanId = '', flags = '', furtherFields] = match;
   // Only later versions may have further fields.
   if (version === '00' && furtherFields !== undefined) return undefined;
   return { traceId, spanId, isSampled: (Number.parseInt(flags, 16) & SAMPLED) !== 0 };

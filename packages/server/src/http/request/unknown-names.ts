@@ -5,14 +5,14 @@ import { nearest } from '@meridian/core/base/nearest';
 import type { FastifySchema } from 'fastify';
 
 /** The names allowed in one part of a request: its query, headers or body. */
-interface Place {
+interface RequestPart {
   readonly names: readonly string[];
   /** The sentence that tells the client to use this name in this part. */
   readonly advice: (name: string) => string;
 }
 
 /** A concept for which other stores and clients use different names. */
-interface Meaning {
+interface Concept {
   /** Those other names, as normalized by `normalizeName`. */
   readonly words: RegExp;
   /** The concept's names in the Meridian calls that support it. */
@@ -23,7 +23,7 @@ interface Meaning {
   readonly otherwise?: string;
 }
 
-const MEANINGS: readonly Meaning[] = [
+const CONCEPTS: readonly Concept[] = [
   {
     words: /^(?:dry|dryrun|preview|simulate|noop|whatif|validateonly)$/,
     names: ['dryRun'],
@@ -67,39 +67,46 @@ function normalizeName(name: string): string {
   return name.toLowerCase().replaceAll(/^meridian|[-_ ]/g, '');
 }
 
-const inSamePlace = (names: readonly string[]): Place => ({ names, advice: (name) => `It is called "${name}" here.` });
-export const inQuery = (names: readonly string[]): Place => ({
+const inSamePart = (names: readonly string[]): RequestPart => ({
+  names,
+  advice: (name) => `It is called "${name}" here.`,
+});
+export const inQuery = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `Send it as "${name}" in the query.`,
 });
-export const inHeaders = (names: readonly string[]): Place => ({
+export const inHeaders = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `Send it as the header "${name}".`,
 });
-const inBody = (names: readonly string[]): Place => ({ names, advice: (name) => `Send it as "${name}" in the body.` });
+const inBody = (names: readonly string[]): RequestPart => ({
+  names,
+  advice: (name) => `Send it as "${name}" in the body.`,
+});
 
 /**
- * Advice on how to spell an unknown name, or where to send it. Earlier places are preferred. `undefined` if no place has a similar name.
+ * Advice on how to spell an unknown name, or where to send it: for `dry_run`, `Send it as "dryRun" in the query.`
+ * Request parts that are listed first are preferred. `undefined` if no part has a similar name.
  */
-export function spellingOf(unknown: string, places: readonly Place[]): string | undefined {
+export function spellingOf(unknown: string, parts: readonly RequestPart[]): string | undefined {
   const word = normalizeName(unknown);
-  const known = places.flatMap(({ names, advice }) =>
+  const known = parts.flatMap(({ names, advice }) =>
     names.map((name) => ({ name, word: normalizeName(name), advice })),
   );
-  const same = known.find((one) => one.word === word);
-  if (same) return same.advice(same.name);
-  const meaning = MEANINGS.find(({ words }) => words.test(word));
-  const synonym = known.find(({ name }) => meaning?.names?.includes(name));
-  if (synonym) return sentences(synonym.advice(synonym.name), meaning?.remark);
-  if (meaning) return undefined;
+  const exactMatch = known.find((one) => one.word === word);
+  if (exactMatch) return exactMatch.advice(exactMatch.name);
+  const concept = CONCEPTS.find(({ words }) => words.test(word));
+  const synonym = known.find(({ name }) => concept?.names?.includes(name));
+  if (synonym) return sentences(synonym.advice(synonym.name), concept?.remark);
+  if (concept) return undefined;
   // Allow only one edit in a short word, because two can make a different word, such as "purge" from "prune".
-  const similar = nearest(
+  const nearestWord = nearest(
     word,
     known.map((one) => one.word),
     word.length > 5 ? 2 : 1,
   );
-  const misspelt = known.find((one) => one.word === similar);
-  return misspelt?.advice(misspelt.name);
+  const intendedName = known.find((one) => one.word === nearestWord);
+  return intendedName?.advice(intendedName.name);
 }
 
 interface UnknownName {
@@ -117,12 +124,12 @@ interface UnknownName {
 export class UnknownNameError extends MeridianError {
   readonly #unknown: UnknownName;
 
-  constructor(unknown: UnknownName, elsewhere: readonly Place[] = []) {
+  constructor(unknown: UnknownName, otherParts: readonly RequestPart[] = []) {
     const { kind, name, problem, hint } = unknown;
     const known = withoutIgnored(unknown.known);
     const advice =
-      spellingOf(name, [inSamePlace(known), ...elsewhere]) ??
-      MEANINGS.find(({ words }) => words.test(normalizeName(name)))?.otherwise ??
+      spellingOf(name, [inSamePart(known), ...otherParts]) ??
+      CONCEPTS.find(({ words }) => words.test(normalizeName(name)))?.otherwise ??
       (known.length === 0 ? `It takes no ${kind}s.` : `Its ${kind}s are: ${known.join(', ')}.`);
     super(kind === 'field' ? 'INVALID_BODY' : 'INVALID_PARAMETER', sentences(problem, advice, hint), { [kind]: name });
     this.#unknown = unknown;
@@ -130,9 +137,9 @@ export class UnknownNameError extends MeridianError {
 
   /** The same error, with advice that also considers the route's other request parts. */
   atRoute({ querystring, body, headers }: FastifySchema = {}): UnknownNameError {
-    const other =
+    const otherPart =
       this.#unknown.kind === 'field' ? inQuery(namesIn(querystring)) : inBody(withoutIgnored(namesIn(body)));
-    return new UnknownNameError(this.#unknown, [inHeaders(namesIn(headers)), other]);
+    return new UnknownNameError(this.#unknown, [inHeaders(namesIn(headers)), otherPart]);
   }
 }
 

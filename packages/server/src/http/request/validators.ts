@@ -13,10 +13,10 @@ type Check = (data: unknown) => true | { error: MeridianError };
  * The schemas are part of the program, and `openapi.test.ts` validates them. Validating them again would
  * delay every startup. `verbose` attaches the schema to each error, for `messageOf`.
  */
-const COMMON = { meta: false, validateSchema: false, verbose: true } as const;
+const AJV_OPTIONS = { meta: false, validateSchema: false, verbose: true } as const;
 /** For bodies. JSON has types, so `"1"` is not a number. Unknown fields are rejected, not dropped. */
-const strict = new Ajv({
-  ...COMMON,
+const bodyAjv = new Ajv({
+  ...AJV_OPTIONS,
   coerceTypes: false,
   removeAdditional: false,
   useDefaults: false,
@@ -24,8 +24,8 @@ const strict = new Ajv({
   allowUnionTypes: true,
 });
 /** For queries and headers, which are text: numbers and booleans are converted. */
-const coercing = new Ajv({ ...COMMON, coerceTypes: true, removeAdditional: false, useDefaults: false });
-for (const ajv of [strict, coercing]) ajv.addFormat('binary', true);
+const parameterAjv = new Ajv({ ...AJV_OPTIONS, coerceTypes: true, removeAdditional: false, useDefaults: false });
+for (const ajv of [bodyAjv, parameterAjv]) ajv.addFormat('binary', true);
 
 const CODES: Readonly<Record<HttpPart, ErrorCode>> = {
   body: 'INVALID_BODY',
@@ -34,6 +34,7 @@ const CODES: Readonly<Record<HttpPart, ErrorCode>> = {
   params: 'INVALID_REQUEST',
 };
 
+/** What Fastify asks to compile: the schema of one part of a route's requests, such as the body or the query. */
 export interface CompiledPart {
   readonly schema: unknown;
   readonly httpPart?: string | undefined;
@@ -41,24 +42,24 @@ export interface CompiledPart {
 }
 
 /**
- * The parameter name that marks a query as undecodable. The router does not allow a parser to throw,
- * so validation rejects this name instead. No client can send it.
+ * The router does not allow a query parser to throw. So for a malformed query such as `?a=%zz`, `parseQuery` adds a
+ * parameter with this name, and validation then rejects the request. No client can send the name.
  */
 export const UNDECODABLE = '\u0000undecodable';
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
-const EMPTY: Record<string, string | string[]> = Object.freeze(Object.create(null) as Record<string, string>);
+const EMPTY_QUERY: Record<string, string | string[]> = Object.freeze(Object.create(null) as Record<string, string>);
 
 /** A cache of compiled schemas. Many routes share a schema, and each compilation costs memory and startup time. */
-const compiled = new Map<string, Check>();
+const checksBySchema = new Map<string, Check>();
 
 /** Compiles a schema for Fastify. `/openapi.json` shows the same schemas. */
 export function compileValidator(part: CompiledPart): Check {
   const key = `${part.httpPart} ${part.contentType} ${JSON.stringify(part.schema)}`;
-  const known = compiled.get(key);
-  if (known) return known;
+  const cachedCheck = checksBySchema.get(key);
+  if (cachedCheck) return cachedCheck;
   const check = compile(part);
-  compiled.set(key, check);
+  checksBySchema.set(key, check);
   return check;
 }
 
@@ -73,16 +74,16 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
   const integerParameters = part === 'body' ? [] : wholeNumbersOf(effectiveSchema);
   const booleans = part === 'querystring' ? booleansOf(effectiveSchema) : [];
   /** The last valid input, which is not validated again. Requests often share one headers or query object. */
-  let valid: unknown = {};
+  let lastValidInput: unknown = {};
   return (data) => {
-    if (data === valid) return true;
+    if (data === lastValidInput) return true;
     const invalidName = integerParameters.length === 0 ? undefined : findNonInteger(data, integerParameters);
     if (invalidName !== undefined)
       return {
         error: new MeridianError(CODES[part], `"${invalidName}" must be a whole number.`, { parameter: invalidName }),
       };
     for (const name of booleans) lowerBoolean(data as Record<string, unknown>, name);
-    validate ??= (part === 'body' ? strict : coercing).compile(effectiveSchema);
+    validate ??= (part === 'body' ? bodyAjv : parameterAjv).compile(effectiveSchema);
     if (!validate(data)) {
       const error = errorOf(part, validate, data);
       // The errors reference the body, which must not stay in memory.
@@ -90,7 +91,7 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
       return { error };
     }
     // Bodies are not cached, because a large body must not stay in memory.
-    if (part !== 'body') valid = data;
+    if (part !== 'body') lastValidInput = data;
     return true;
   };
 }
@@ -113,8 +114,8 @@ interface WithProperties {
 
 /** Converts header names such as `Meridian-Timeout` to lower case, as Node does. */
 function inLowerCase(schema: WithProperties): WithProperties {
-  const named = Object.entries(schema.properties ?? {}).map(([name, of]) => [name.toLowerCase(), of]);
-  return { ...schema, properties: Object.fromEntries(named) };
+  const entries = Object.entries(schema.properties ?? {}).map(([name, of]) => [name.toLowerCase(), of]);
+  return { ...schema, properties: Object.fromEntries(entries) };
 }
 
 function booleansOf({ properties = {} }: WithProperties): readonly string[] {
@@ -162,17 +163,17 @@ function errorOf(part: HttpPart, validate: ValidateFunction, data: unknown): Mer
   const unknown =
     error.keyword === 'additionalProperties' ? shortened(String(error.params.additionalProperty)) : undefined;
   if (part !== 'body') return parameterError(part, error, unknown);
-  const at =
+  const location =
     error.instancePath === '' ? 'The body' : `"${shortened(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
   if (unknown !== undefined)
     return new UnknownNameError({
       kind: 'field',
       name: unknown,
       known: namesIn(error.parentSchema),
-      problem: `${at} has the unknown field "${unknown}".`,
+      problem: `${location} has the unknown field "${unknown}".`,
     });
   const hint = error.instancePath === '' && isEnvelope(validate) ? ENVELOPE_HINT : '';
-  return invalidBody(`${at} ${messageOf(error)}.${hint}`);
+  return invalidBody(`${location} ${messageOf(error)}.${hint}`);
 }
 
 const ENVELOPE_HINT = ' Send the value in an envelope: {"value": ...}.';
@@ -230,18 +231,18 @@ function messageOf(error: ErrorObject): string {
  * percent-encoding as literal text. A repeated name becomes an array, which every schema rejects.
  */
 export function parseQuery(text: string): Record<string, string | string[]> {
-  return text.length === 0 ? EMPTY : (COMMON_QUERIES.get(text) ?? parsed(text));
+  return text.length === 0 ? EMPTY_QUERY : (COMMON_QUERIES.get(text) ?? parseUncached(text));
 }
 
 /** Pre-parsed common queries. Validation converts nothing in them, so requests can share them. */
 const COMMON_QUERIES = new Map(
   ['raw', ...['eventual', 'session', 'quorum', 'strong'].map((level) => `consistency=${level}`)].map((text) => [
     text,
-    Object.freeze(parsed(text)),
+    Object.freeze(parseUncached(text)),
   ]),
 );
 
-function parsed(text: string): Record<string, string | string[]> {
+function parseUncached(text: string): Record<string, string | string[]> {
   const query = Object.create(null) as Record<string, string | string[]>;
   for (const pair of text.split('&')) {
     if (pair === '') continue;
@@ -252,8 +253,8 @@ function parsed(text: string): Record<string, string | string[]> {
       query[UNDECODABLE] = '';
       return query;
     }
-    const before = query[name];
-    query[name] = before === undefined ? value : [before, value].flat();
+    const earlierValue = query[name];
+    query[name] = earlierValue === undefined ? value : [earlierValue, value].flat();
   }
   return query;
 }

@@ -24,19 +24,19 @@ export class EventStream implements WatchSink {
   /** Authenticates the client again, because its token may expire or be revoked during the watch. */
   readonly reidentify: Reidentify;
   readonly #http: HttpContext;
-  readonly #raw: ServerResponse;
+  readonly #response: ServerResponse;
   readonly #socket: Socket;
   readonly #requestId: string;
   readonly #withValues: boolean;
   /** Removes this stream from the server's long-running requests, which are ended when the node stops. */
   readonly #unregister: () => void;
   #watch: Watch | undefined;
-  #isOver = false;
+  #hasEnded = false;
 
   constructor(http: HttpContext, raw: ServerResponse, requestId: string, withValues: boolean, reidentify: Reidentify) {
     this.reidentify = reidentify;
     this.#http = http;
-    this.#raw = raw;
+    this.#response = raw;
     this.#socket = raw.req.socket;
     this.#requestId = requestId;
     this.#withValues = withValues;
@@ -53,21 +53,21 @@ export class EventStream implements WatchSink {
   /** Attaches the opened watch, so that it is closed when this stream ends. */
   follow(watch: Watch): void {
     this.#watch = watch;
-    if (this.#isOver) watch.close();
+    if (this.#hasEnded) watch.close();
   }
 
   hasRoom(): boolean {
     return this.#socket.writableLength < ('encrypted' in this.#socket ? UNSENT_BYTES_MAX.tls : UNSENT_BYTES_MAX.plain);
   }
 
-  /** Calls `then` once the buffered bytes have been flushed, unless the stream has ended. */
-  onRoom(then: () => void): void {
-    this.#socket.write('', () => this.#isOver || then());
+  /** Calls `callback` once the buffered bytes have been flushed, unless the stream has ended. */
+  onRoom(callback: () => void): void {
+    this.#socket.write('', () => this.#hasEnded || callback());
   }
 
   send(events: readonly WatchEvent[], cursor: string | undefined): void {
-    if (this.#isOver) return;
-    if (!this.#raw.headersSent) this.#begin();
+    if (this.#hasEnded) return;
+    if (!this.#response.headersSent) this.#begin();
     let text = '';
     for (const [at, event] of events.entries()) {
       const lines = eventText(event, this.#withValues);
@@ -80,7 +80,7 @@ export class EventStream implements WatchSink {
   }
 
   #begin(): void {
-    const raw = this.#raw;
+    const raw = this.#response;
     raw.shouldKeepAlive = false;
     raw.writeHead(
       200,
@@ -93,7 +93,7 @@ export class EventStream implements WatchSink {
 
   /** nginx uses HTTP/1.0 by default, which has no chunked encoding. */
   get #isChunked(): boolean {
-    return this.#raw.req.httpVersion === '1.1';
+    return this.#response.req.httpVersion === '1.1';
   }
 
   /** Writes directly to the socket. Node's response would use four writes per chunk, and hide whether the kernel has accepted the data. */
@@ -103,27 +103,27 @@ export class EventStream implements WatchSink {
   }
 
   /** Returns `false` if the node has no memory left for unsent responses. In that case the watch has been ended. */
-  #writeLarge(before: string, lines: Buffer): boolean {
+  #writeLarge(precedingText: string, lines: Buffer): boolean {
     const { unsent } = this.#http;
-    this.#write(before);
+    this.#write(precedingText);
     try {
-      unsent.admit(this.#raw, lines.length);
+      unsent.admit(this.#response, lines.length);
     } catch (error) {
       this.fail(error);
       return false;
     }
     if (this.#isChunked) this.#socket.write(`${lines.length.toString(16)}\r\n`);
-    this.#socket.write(lines, () => unsent.release(this.#raw));
+    this.#socket.write(lines, () => unsent.release(this.#response));
     if (this.#isChunked) this.#socket.write('\r\n');
     return true;
   }
 
   fail(thrown: unknown): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#watch?.close();
     this.#unregister();
-    const [http, raw, requestId] = [this.#http, this.#raw, this.#requestId];
+    const [http, raw, requestId] = [this.#http, this.#response, this.#requestId];
     if (this.#socket.destroyed) return;
     if (!raw.headersSent) {
       sendFailure(http, raw, requestId, thrown);

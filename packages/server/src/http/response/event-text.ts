@@ -32,6 +32,7 @@ export function linesOf(type: string, data: string): string {
 }
 
 function dataOf(event: Extract<WatchEvent, { readonly key: string }>, withValues: boolean): string {
+  // A full context can reveal the values of counters. `bareContext` omits them.
   const context = withValues ? event.context : event.bareContext;
   if (event.type === 'delete')
     return `{"key":${jsonString(event.key)},"context":"${context}","expired":${event.isExpired}${versionText(event.version)}}`;

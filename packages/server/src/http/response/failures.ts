@@ -9,15 +9,16 @@ export function installFailures(app: App, http: HttpContext, paths: PathMethods)
   app.setErrorHandler((error: FastifyError, request, reply) => {
     // Fastify's error for the method QUERY at a path without a route for it.
     if (error.code === 'FST_ERR_ROUTE_MISSING_CONTENT_TYPE') {
-      sendMissing(http, request, reply, paths);
+      sendNoRoute(http, request, reply, paths);
       return;
     }
     http.spans?.of(request.raw)?.onRoute(request);
-    const failure = error instanceof UnknownNameError ? error.atRoute(request.routeOptions.schema) : translated(error);
+    const failure =
+      error instanceof UnknownNameError ? error.atRoute(request.routeOptions.schema) : toMeridianError(error);
     sendFailure(http, reply.raw, request.id, failure);
   });
   app.setNotFoundHandler((request, reply) => {
-    sendMissing(http, request, reply, paths);
+    sendNoRoute(http, request, reply, paths);
   });
 }
 
@@ -32,7 +33,7 @@ export function failBeforeRoute(
     http,
     reply.raw,
     request.id,
-    error.code === 'FST_ERR_BAD_URL' ? badPath(request.raw.url ?? '') : translated(error),
+    error.code === 'FST_ERR_BAD_URL' ? badPath(request.raw.url ?? '') : toMeridianError(error),
   );
 }
 
@@ -43,7 +44,7 @@ function badPath(url: string): MeridianError {
   return new MeridianError('INVALID_REQUEST', 'The path must be percent-encoded UTF-8.');
 }
 
-function translated(error: FastifyError): unknown {
+function toMeridianError(error: FastifyError): unknown {
   if (error instanceof MeridianError) return error;
   switch (error.code) {
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
@@ -59,7 +60,7 @@ function noSuchPath(): MeridianError {
   return new MeridianError('NO_SUCH_PATH', 'There is nothing at this path. See /docs or /openapi.json for all paths.');
 }
 
-function sendMissing(http: HttpContext, request: FastifyRequest, reply: FastifyReply, paths: PathMethods): void {
+function sendNoRoute(http: HttpContext, request: FastifyRequest, reply: FastifyReply, paths: PathMethods): void {
   const path = (request.raw.url ?? '').split('?', 1)[0] as string;
   const methods = paths.methodsAt(path);
   if (methods.length === 0) {
@@ -73,8 +74,8 @@ function sendMissing(http: HttpContext, request: FastifyRequest, reply: FastifyR
     ? 'This node does not allow requests from pages of other origins. Add the origin of the page to its setting --cors-origins.'
     : `This path does not support the method. Use ${allow}.`;
   const error = new MeridianError('METHOD_NOT_ALLOWED', detail, { allow: methods });
-  const patches = methods.includes('PATCH') ? ACCEPT_PATCH : '';
-  sendFailure(http, reply.raw, request.id, error, headerLine('Allow', allow) + patches);
+  const acceptPatchHeader = methods.includes('PATCH') ? ACCEPT_PATCH : '';
+  sendFailure(http, reply.raw, request.id, error, headerLine('Allow', allow) + acceptPatchHeader);
 }
 
 /** The methods that each path supports. The router cannot list them, because it looks up the method first. */

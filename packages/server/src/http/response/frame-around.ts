@@ -14,21 +14,21 @@ const LAST_BLOCK = 1;
 const REPEATED_BYTE = 1;
 
 /**
- * Builds a single zstd frame from `before`, the content of a stored frame, and `after`, without decompressing anything. Both
- * strings have one character per byte, and at most 128 KiB.
+ * Builds a single zstd frame from `prefix`, the content of a stored frame, and `suffix`, without decompressing.
+ * Both strings have one character per byte, and at most 128 KiB. `plainBytes` is the content's uncompressed size.
  * The result must be a single frame, because some clients read only the first.
- * The stored blocks expect the decoder's initial state. Raw blocks preserve that state, but another
- * value's stored blocks would not, so this works for only one value.
+ * This works for only one value per frame: its compressed blocks can be decoded only from the decoder's initial state.
+ * A raw block before them leaves that state unchanged, but another value's compressed blocks would change it.
  */
-export function frameAround(before: string, { frame, plainBytes }: Frame, after: string): JsonWriter {
+export function frameAround(prefix: string, { frame, plainBytes }: Frame, suffix: string): JsonWriter {
   const { first, last, end } = blocksOf(asBuffer(frame));
   const output = new JsonWriter();
-  output.ascii(MAGIC + DESCRIPTORS + littleEndian(before.length + plainBytes + after.length, 4));
-  output.ascii(littleEndian(before.length << 3, BLOCK_HEADER_BYTES) + before);
+  output.ascii(MAGIC + DESCRIPTORS + littleEndian(prefix.length + plainBytes + suffix.length, 4));
+  output.ascii(littleEndian(prefix.length << 3, BLOCK_HEADER_BYTES) + prefix);
   output.bytes(frame.subarray(first, last));
   output.ascii(String.fromCharCode((frame[last] as number) & ~LAST_BLOCK));
   output.bytes(frame.subarray(last + 1, end));
-  output.ascii(littleEndian((after.length << 3) | LAST_BLOCK, BLOCK_HEADER_BYTES) + after);
+  output.ascii(littleEndian((suffix.length << 3) | LAST_BLOCK, BLOCK_HEADER_BYTES) + suffix);
   return output;
 }
 

@@ -9,14 +9,14 @@ export const PROBLEM_TYPE = 'application/problem+json';
 export const RETRY_AFTER_SECONDS = 1;
 
 /** The fields of every problem response. An error's details must not overwrite them. */
-const RESERVED = new Set(['type', 'title', 'status', 'code', 'detail', 'requestId']);
+const RESERVED_FIELDS = new Set(['type', 'title', 'status', 'code', 'detail', 'requestId']);
 
 /** The stable identifier of an error type. docs/reference/errors.md explains each type. */
 export function problemTypeOf(code: ErrorCode): string {
   return `urn:meridian:error:${code}`;
 }
 
-/** The body of an error response (RFC 9457) as JSON text. It exposes only the error's message and details. */
+/** The body of an error response (RFC 9457) as JSON text. It exposes only the message and details (`figures`). */
 export function renderProblem(error: MeridianError, requestId: string): string {
   const kind = ERRORS[error.code];
   const problem: Record<string, unknown> = {
@@ -26,7 +26,8 @@ export function renderProblem(error: MeridianError, requestId: string): string {
     code: error.code,
     detail: error.message,
   };
-  for (const [name, value] of Object.entries(error.figures)) if (!RESERVED.has(name)) problem[name] = value;
+  for (const [name, value] of Object.entries(error.figures)) if (!RESERVED_FIELDS.has(name)) problem[name] = value;
+  // `failed` identifies the operation that caused the transaction to be rejected.
   if (error instanceof TransactionFailed) problem.failed = error.failed;
   problem.requestId = requestId;
   return JSON.stringify(problem);

@@ -31,7 +31,7 @@ export const NOT_EMBEDDABLE = 'Cross-Origin-Resource-Policy: same-origin\r\n';
 const BODY_HEADERS = `X-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n${NOT_EMBEDDABLE}`;
 const JSON_HEADERS = `Content-Type: ${JSON_TYPE}\r\n${BODY_HEADERS}`;
 /** Characters that a header value must not have (RFC 9110, 5.5). A line break would start another header. */
-const FORBIDDEN = /[^\t\x20-\x7e\x80-\xff]/;
+const FORBIDDEN_CHARACTERS = /[^\t\x20-\x7e\x80-\xff]/;
 
 interface QueuedResponse {
   readonly http: HttpContext;
@@ -51,7 +51,7 @@ let queue: QueuedResponse[] = [];
  * @throws RangeError if the value is not allowed in a header
  */
 export function headerLine(name: string, value: string): string {
-  if (FORBIDDEN.test(value))
+  if (FORBIDDEN_CHARACTERS.test(value))
     throw new RangeError(`the value of the header "${name}" has characters that are not allowed in headers`);
   return `${name}: ${value}\r\n`;
 }
@@ -156,16 +156,16 @@ export function sendRead(
 ): void | Promise<void> {
   const { byteLength } = body;
   http.unsent.admit(raw, byteLength);
-  const finished = finishInTimeSlices(body);
-  if (!(finished instanceof Promise)) return sendCoded(http, raw, headers, finished, deliver);
-  return finished.then((finishedBody) => {
+  const bodyOrPromise = finishInTimeSlices(body);
+  if (!(bodyOrPromise instanceof Promise)) return sendMaybeCompressed(http, raw, headers, bodyOrPromise, deliver);
+  return bodyOrPromise.then((finishedBody) => {
     http.unsent.count(raw, finishedBody.byteLength);
-    return sendCoded(http, raw, headers, finishedBody, deliver);
+    return sendMaybeCompressed(http, raw, headers, finishedBody, deliver);
   });
 }
 
-/** Compresses the body if the client accepts compression and the saving is worthwhile. */
-function sendCoded(
+/** Compresses the body if the client accepts compression and it saves a tenth, or if the client requires it. */
+function sendMaybeCompressed(
   http: HttpContext,
   raw: ServerResponse,
   headers: string,
@@ -179,7 +179,7 @@ function sendCoded(
   const sendSmaller = (bytes: Uint8Array | undefined): void => {
     if (!bytes || (bytes.length >= 0.9 * byteLength && !wantedCodings(accept ?? '').needsCoding))
       deliver(http, raw, headers, body);
-    else deliver(http, raw, codedHeaders(headers, coding), JsonWriter.of(bytes));
+    else deliver(http, raw, withContentEncoding(headers, coding), JsonWriter.of(bytes));
   };
   const compressed = http.compressor.compress(bytesOf(body), coding);
   return compressed instanceof Promise ? compressed.then(sendSmaller) : sendSmaller(compressed);
@@ -191,11 +191,11 @@ function sendCoded(
  */
 export function sendFrame(http: HttpContext, raw: ServerResponse, headers: string, frame: JsonWriter): void {
   http.unsent.admit(raw, frame.byteLength);
-  sendBody(http, raw, codedHeaders(headers, 'zstd'), frame);
+  sendBody(http, raw, withContentEncoding(headers, 'zstd'), frame);
 }
 
 /** Adds `Content-Encoding`, and appends the encoding to the ETag, because each encoding of a value needs its own. */
-function codedHeaders(headers: string, coding: Coding): string {
+function withContentEncoding(headers: string, coding: Coding): string {
   return `${headers.replace(/^ETag: "(.*)"\r$/m, `ETag: "$1-${coding}"\r`)}Content-Encoding: ${coding}\r\n`;
 }
 
@@ -210,9 +210,9 @@ export function finishInTimeSlices(body: JsonWriter): JsonWriter | Promise<JsonW
 /** Sends a 200 response whose body may consist of large parts. */
 export function sendBody(http: HttpContext, raw: ServerResponse, headers: string, body: JsonWriter): void {
   const parts = body.take();
-  const [only = ''] = parts;
-  if (parts.length <= 1 && typeof only === 'string') {
-    send(http, raw, 200, headers, only);
+  const [firstPart = ''] = parts;
+  if (parts.length <= 1 && typeof firstPart === 'string') {
+    send(http, raw, 200, headers, firstPart);
     return;
   }
   if (http.closesConnections) closeAfterResponse(http, raw);
@@ -261,7 +261,7 @@ export function sendFailure(
     return;
   }
   const delay = String(error.figures.retryAfterSeconds ?? RETRY_AFTER_SECONDS);
-  if ((status >= 500 || retry === 'retry' || retry === 'later') && isOfEventSource(raw.req)) {
+  if ((status >= 500 || retry === 'retry' || retry === 'later') && isFromEventSource(raw.req)) {
     // An `EventSource` gives up permanently on any status other than 200, but reconnects when a stream ends.
     const event = `retry: ${Number(delay) * 1_000}\nevent: error\ndata: ${renderProblem(error, requestId)}\n\n`;
     send(http, raw, 200, commonHeaders(requestId, 'text/event-stream') + extraHeaders, binaryText(event));
@@ -279,7 +279,7 @@ const WATCH_PATH = /^(?:\/namespaces\/[^/?]+)?\/watch\/?(?:\?|$)/;
  * Whether a watch request comes from an `EventSource`. The TypeScript client accepts the same type, but needs the real
  * status to fail over to its next node. It is recognized by the timeout header, which it always sends.
  */
-function isOfEventSource({ method, url = '', headers }: IncomingMessage): boolean {
+function isFromEventSource({ method, url = '', headers }: IncomingMessage): boolean {
   const isEventSource = headers.accept === 'text/event-stream' && headers['meridian-timeout'] === undefined;
   return isEventSource && method === 'GET' && WATCH_PATH.test(url);
 }
@@ -299,19 +299,20 @@ export function reject(
 
 /** Headers that some statuses require, besides those added where the error is thrown. */
 function headersForStatus({ compressor }: HttpContext, status: number, { method, headers }: IncomingMessage): string {
-  const { authorization, ...sent } = headers;
+  const { authorization, ...otherHeaders } = headers;
   // RFC 6750, 3: include an error code only if the request had a token.
   const hasToken = authorization !== undefined && /^bearer /i.test(authorization);
   if (status === 401) return headerLine('WWW-Authenticate', hasToken ? 'Bearer error="invalid_token"' : 'Bearer');
   if (status === 403 && hasToken) return headerLine('WWW-Authenticate', 'Bearer error="insufficient_scope"');
   if (status !== 415) return '';
   // RFC 9110, 15.5.16
-  if (sent['content-encoding'] !== undefined) return headerLine('Accept-Encoding', compressor.codings.join(', '));
+  if (otherHeaders['content-encoding'] !== undefined)
+    return headerLine('Accept-Encoding', compressor.codings.join(', '));
   return method === 'PATCH' ? ACCEPT_PATCH : '';
 }
 
 /** Error codes with a status of 500 or above that do not indicate a problem, and are not logged. */
-const UNLOGGED: ReadonlySet<ErrorCode> = new Set(['NOT_BUILT', 'SHUTTING_DOWN']);
+const UNLOGGED_CODES: ReadonlySet<ErrorCode> = new Set(['NOT_BUILT', 'SHUTTING_DOWN']);
 
 /** A broken link makes thousands of requests fail in the same way. One log line per second per code is enough. */
 const REJECTION_LOG_INTERVAL_MS = 1000;
@@ -332,7 +333,7 @@ function logFailure(
     return;
   }
   // `UnknownWrite` is normal: a client asked for the result of a write that this node never received.
-  if (error.status < 500 || UNLOGGED.has(error.code) || error instanceof UnknownWrite) return;
+  if (error.status < 500 || UNLOGGED_CODES.has(error.code) || error instanceof UnknownWrite) return;
   const nowMs = performance.now();
   if (nowMs - (rejectionLoggedMs.get(error.code) ?? -Infinity) < REJECTION_LOG_INTERVAL_MS) return;
   rejectionLoggedMs.set(error.code, nowMs);

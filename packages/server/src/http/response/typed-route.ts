@@ -33,7 +33,8 @@ type Sendable<Json> = Json extends readonly (infer Item)[]
 /** A value that may be sent in a response that declares this schema. */
 export type JsonOf<Schema extends TSchema> = Sendable<Static<Schema>>;
 
-type Part<Schema, Name extends string> = Schema extends Record<Name, infer Of extends TSchema> ? Static<Of> : unknown;
+type Part<Schema, Name extends string> =
+  Schema extends Record<Name, infer PartSchema extends TSchema> ? Static<PartSchema> : unknown;
 export type RequestOf<Schema> = RequestWith<{
   body: Part<Schema, 'body'>;
   params: Part<Schema, 'params'>;
@@ -76,7 +77,10 @@ export function rawRoute<Schema extends FastifySchema>(
   });
 }
 
-/** Declares a route whose handler returns its response. The handler's `options` are validated only if the schema has `OptionsHeaders`. */
+/**
+ * Declares a route whose handler returns its response. The handler's `options` come from request headers such as
+ * `Meridian-Timeout`, which are validated only if the route's schema declares them (`OptionsHeaders`).
+ */
 export function jsonRoute<Schema extends FastifySchema>(
   app: App,
   http: HttpContext,

@@ -1,4 +1,5 @@
 // The HTTP routes for access control: tokens, roles, and the caller's permissions.
+// A route's `config.body` selects its body parser: `context` is the one for the optional body of a DELETE.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
@@ -110,17 +111,20 @@ function restoreRoute(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { roles, tokens } = request.body;
-      const checked = roles.map(({ name, grants }) => ({ name, grants: grantsOf(grants as readonly SentGrant[]) }));
-      return { body: await service.access.restore({ roles: checked, tokens }, options) };
+      const checkedRoles = roles.map(({ name, grants }) => ({
+        name,
+        grants: grantsOf(grants as readonly SentGrant[]),
+      }));
+      return { body: await service.access.restore({ roles: checkedRoles, tokens }, options) };
     },
   });
 }
 
 type SentGrant = Omit<Grant, 'prefix'> & { readonly prefix?: string };
 
-/** @throws INVALID_BODY */
-function grantsOf(sent: readonly SentGrant[]): readonly Grant[] {
-  const grants = sent.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
+/** Validates the key prefix of each grant. An omitted prefix becomes '', which covers all keys. @throws INVALID_BODY */
+function grantsOf(sentGrants: readonly SentGrant[]): readonly Grant[] {
+  const grants = sentGrants.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
   for (const { prefix } of grants) checkBound('prefix', prefix, 'INVALID_BODY');
   return grants;
 }

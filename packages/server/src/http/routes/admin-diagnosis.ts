@@ -6,7 +6,11 @@ import { jsonRoute } from '../response/typed-route.ts';
 import { jsonResponse, responses } from './responses.ts';
 import { model, NoQuery, NullableNumber, nullable } from './schemas.ts';
 
-const NonAtomic = model('NonAtomicCount', { namespace: Type.String(), command: Type.String(), count: Type.Integer() });
+const NonAtomicCommandCount = model('NonAtomicCount', {
+  namespace: Type.String(),
+  command: Type.String(),
+  count: Type.Integer(),
+});
 const CpuMetrics = model(
   'CpuFigures',
   {
@@ -27,7 +31,7 @@ const MachineMetrics = model('MachineFigures', {
   hasAlertWebhook: Type.Boolean(),
   emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file sets `emptyNodesWait`.' })),
   nonAtomic: Type.Optional(
-    Type.Array(NonAtomic, { description: 'Redis commands that ran non-atomically, in several parts.' }),
+    Type.Array(NonAtomicCommandCount, { description: 'Redis commands that ran non-atomically, in several parts.' }),
   ),
   files: model(
     'FileDigests',
@@ -77,6 +81,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/test-alert',
+    // `context` selects the parser for an optional body.
     config: { body: 'context' },
     schema: {
       tags,

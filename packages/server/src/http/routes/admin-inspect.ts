@@ -71,16 +71,17 @@ export function inspectRoute(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { key, namespace } = request.query;
-      const found = await service.inspection.inspect(namespace ?? DEFAULT_NAMESPACE, checkKey(key), options);
-      const replicas = found.replicas.map(({ copy, ...replica }) => ({
+      const inspection = await service.inspection.inspect(namespace ?? DEFAULT_NAMESPACE, checkKey(key), options);
+      const replicas = inspection.replicas.map(({ copy, ...replica }) => ({
         ...replica,
         copy: copy && { ...copy, values: copy.values.map(renderValue) },
       }));
-      return { body: { ...found, replicas } };
+      return { body: { ...inspection, replicas } };
     },
   });
 }
 
+/** `start` holds the first bytes of the value, and `value.bytes` is its full size. */
 function renderValue({ start, timeMs, expiresAtMs, ...value }: InspectedValue): Static<typeof Value> {
   const isTruncated = start.length < value.bytes;
   // With `stream`, a character that the truncation has split is omitted.

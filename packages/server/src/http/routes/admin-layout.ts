@@ -223,12 +223,12 @@ function changeRoute(app: App, http: HttpContext): void {
       ]),
     },
     respond: async (service, options, request) => {
-      const wanted = versionIn(request.headers['if-match']);
+      const expectedVersion = versionIn(request.headers['if-match']);
       const { version } = await service.layout.agreed(options);
-      if (version !== wanted)
+      if (version !== expectedVersion)
         throw new MeridianError(
           'CONDITION_FAILED',
-          `The layout has version ${version}, not ${wanted}. Read it again before you change it.`,
+          `The layout has version ${version}, not ${expectedVersion}. Read it again before you change it.`,
           { version },
         );
       await service.layout.change(regionsOf(request.body), version, options);

@@ -54,6 +54,7 @@ const Plan = model('LayoutPlan', {
     }),
     { description: 'Partitions that will have fewer replicas.' },
   ),
+  // `before` and `after` refer to the layout change.
   regions: Type.Array(model('PlannedRegion', { name: Type.String(), before: Balance, after: Balance }), {
     description: "How each region's data is distributed over its stores. `null`: the region does not exist.",
   }),
@@ -125,6 +126,7 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
       if (action !== undefined) {
         if (Object.keys(body).length > 1)
           throw invalidBody('Send "action" without other fields: it applies to the layout change in progress.');
+        // `steer` pauses, resumes or cancels the layout change.
         return { body: await service.layout.steer(action, options) };
       }
       if (dryRun) {

@@ -165,8 +165,8 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { into, records, replace = false, repeated } = request.body;
-      const decoded = await inTimeSlices(decode(records, http.limits.valueBytesMax));
-      return { body: await service.backupRestore.write(into, decoded, { replace, repeated }, options) };
+      const decodedRecords = await inTimeSlices(decode(records, http.limits.valueBytesMax));
+      return { body: await service.backupRestore.write(into, decodedRecords, { replace, repeated }, options) };
     },
   });
 }
@@ -175,22 +175,26 @@ function* decode(
   records: Static<typeof RestoreBody>['records'],
   valueBytesMax: number,
 ): Generator<void, readonly RestoredRecord[]> {
-  const decoded: RestoredRecord[] = [];
+  const decodedRecords: RestoredRecord[] = [];
   for (const [at, { key, values, past, includes }] of records.entries()) {
     yield;
-    // A transaction's idempotency record has a reserved key, which `checkKey` would reject. It has only a past.
+    // An idempotency record stores the result of a transaction for its retries. It has a `past` but no values, and a
+    // reserved key that `checkKey` would reject.
     if (past === undefined || values.length > 0 || !isIdempotencyRecord(key)) checkKey(key);
-    const checked: RestoredValue[] = [];
+    const decodedValues: RestoredValue[] = [];
     for (const { body, ...value } of values)
-      checked.push({ ...value, body: yield* decodeValue(body, value.contentType, `"records.${at}"`, valueBytesMax) });
-    decoded.push({
+      decodedValues.push({
+        ...value,
+        body: yield* decodeValue(body, value.contentType, `"records.${at}"`, valueBytesMax),
+      });
+    decodedRecords.push({
       key,
-      values: checked,
+      values: decodedValues,
       past: past === undefined ? undefined : pastIn(past, at),
       includes: includes && vectorOf(Object.entries(includes) as [StoreId, Sequence][]),
     });
   }
-  return decoded;
+  return decodedRecords;
 }
 
 function isIdempotencyRecord(key: string): boolean {

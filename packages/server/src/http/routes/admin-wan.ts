@@ -98,11 +98,11 @@ export function wanRoutes(app: App, http: HttpContext): void {
 }
 
 /**
- * Checks the admin permission and returns the WAN emulator. `act` describes a change, for the log.
+ * Checks the admin permission and returns the WAN emulator. `auditAction` names a change for the audit log.
  * @throws FORBIDDEN, UNAUTHENTICATED, NO_SUCH_PATH
  */
-function wanFor(http: HttpContext, service: Service, caller: Caller, act?: string): WanLab {
-  service.permit('admin', caller, act);
+function wanFor(http: HttpContext, service: Service, caller: Caller, auditAction?: string): WanLab {
+  service.permit('admin', caller, auditAction);
   if (http.wan) return http.wan;
   throw new MeridianError(
     'NO_SUCH_PATH',

@@ -24,6 +24,7 @@ interface Page {
   /** The headers common to the compressed and the uncompressed page. */
   readonly headers: string;
   readonly etag: string;
+  /** The page without and with compression, each as a string with one character per byte. */
   readonly plain: string;
   readonly gzipped: string;
 }
@@ -59,10 +60,10 @@ export function consoleRoute(app: App, http: HttpContext): void {
 
 /** Loads the built page. The page may also connect to other nodes, if the operator has listed them among the trusted `origins`. */
 function readPage(origins: readonly string[]): Page {
-  const built = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
-  if (built === undefined)
+  const builtHtml = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
+  if (builtHtml === undefined)
     throw new MeridianError('NO_SUCH_PATH', 'The console is not built. Run "npm run build" in the Meridian checkout.');
-  const html = built.replace('data-origins=""', `data-origins="${origins.join(' ')}"`);
+  const html = builtHtml.replace('data-origins=""', `data-origins="${origins.join(' ')}"`);
   const etag = hashOf(html).slice(0, 22);
   return {
     headers: [

@@ -24,8 +24,11 @@ const TRANSACTION = {
     { op: 'put', key: 'example:order', value: { item: 'tea' } },
   ],
 };
-/** The record's store belongs to another cluster, because a store in this cluster would reject a write in its name that it did not make. */
-const FOREIGN_RECORD = {
+/**
+ * A record to import. Its writer is an invented store, because an import is rejected if it attributes a write to one
+ * of this cluster's stores that the store never made.
+ */
+const RECORD_FROM_OTHER_CLUSTER = {
   namespace: 'default',
   key: 'example:imported',
   vector: { 'elsewhere.k3j9': 1 },
@@ -49,7 +52,7 @@ const SECURE_DEMO = 'Start the demo with `--secure`, and enter its administrator
 /** Examples for the calls that exist with and without a namespace. Each variant has its own key to create, get, update and delete. */
 function keyExamples(suffix: string, user: string, namespace: { ns?: string }): Record<string, Example> {
   const key = `example:cart:${user}`;
-  const ofKey = { ...namespace, key };
+  const keyParameters = { ...namespace, key };
   const value = { items: { tea: 2 } };
   const examples: Record<string, Example> = {
     createValue: {
@@ -57,14 +60,14 @@ function keyExamples(suffix: string, user: string, namespace: { ns?: string }): 
       body: { key, value: { items: { tea: 1 } } },
       first: 'If the key exists already, remove it with `DELETE` first.',
     },
-    putValue: { parameters: ofKey, body: { value }, otherBodies: { '*/*': 'Any bytes' } },
-    getValue: { parameters: ofKey, first: CREATE_KEY_FIRST },
+    putValue: { parameters: keyParameters, body: { value }, otherBodies: { '*/*': 'Any bytes' } },
+    getValue: { parameters: keyParameters, first: CREATE_KEY_FIRST },
     patchValue: {
-      parameters: ofKey,
+      parameters: keyParameters,
       body: { increment: { items: { tea: 1 } } },
       otherBodies: { [MERGE_PATCH_MEDIA]: { items: { milk: 1 } } },
     },
-    deleteValue: { parameters: ofKey, first: CREATE_KEY_FIRST },
+    deleteValue: { parameters: keyParameters, first: CREATE_KEY_FIRST },
     listKeys: { parameters: namespace },
     deletePrefix: { parameters: { ...namespace, prefix: 'example:', dryRun: true } },
     batch: {
@@ -108,7 +111,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
       'Create the namespace with `"conflict": "lww"`, and write the key in two regions at once. Then fill in an `id` from its ledger.',
   },
 
-  replicate: { body: { records: [FOREIGN_RECORD] } },
+  replicate: { body: { records: [RECORD_FROM_OTHER_CLUSTER] } },
   syncRegions: { body: { namespace: 'default' } },
 
   getMetrics: { parameters: { format: 'summary' } },

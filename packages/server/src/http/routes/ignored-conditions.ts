@@ -30,40 +30,41 @@ declare module 'fastify' {
 /** Whether a route may ignore a header with this value. */
 type IsHarmless = (value: unknown, request: FastifyRequest, config: FastifyContextConfig) => boolean;
 
-const never: IsHarmless = () => false;
+const neverHarmless: IsHarmless = () => false;
 
 /** The headers with which clients make a write conditional. */
 const CONDITIONS: Readonly<Record<string, IsHarmless>> = {
-  'If-Match': never,
-  'If-None-Match': never,
+  'If-Match': neverHarmless,
+  'If-None-Match': neverHarmless,
   // `If-Match` takes precedence over this header (RFC 9110, 13.1.4).
   'If-Unmodified-Since': (_time, { headers }) => headers['if-match'] !== undefined,
-  'Meridian-Context': never,
+  'Meridian-Context': neverHarmless,
   'Meridian-Overlap': (overlap, _request, { keepsUnseenWrites = false }) => overlap === 'keep' || keepsUnseenWrites,
   'Idempotency-Key': (_key, request, { isIdempotent = false }) =>
     typeof isIdempotent === 'boolean' ? isIdempotent : isIdempotent(request),
 };
 const KEY_IGNORED = 'The header "Idempotency-Key" was ignored. If this request is retried, it runs again.';
 const DRY_RUN_HEADERS = ['meridian-dry-run', 'meridian-dryrun', 'dry-run', 'x-dry-run'];
-const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
+const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
  * Makes a write route reject every conditional header that its schema does not declare, and any dry run that it would
  * not notice. Schemas reject unknown parameters and fields, but must allow unknown headers.
  */
 export function rejectIgnoredConditions(route: RouteOptions): void {
-  if ([route.method].flat().every((method) => READING.has(method))) return;
+  if ([route.method].flat().every((method) => READ_METHODS.has(method))) return;
   const { handler, schema, config = {} } = route;
-  const honoured = namesIn(schema?.headers);
-  const ignored = Object.entries(CONDITIONS)
-    .filter(([name]) => !honoured.includes(name))
+  const declaredHeaders = namesIn(schema?.headers);
+  const undeclaredConditions = Object.entries(CONDITIONS)
+    .filter(([name]) => !declaredHeaders.includes(name))
     .map(([name, isHarmless]) => ({ name, header: name.toLowerCase(), isHarmless }));
   const advice = dryRunAdvice(route);
-  // With these kinds of body, the schema may allow unknown fields, so it would not reject a `dryRun` field.
+  // `context` is the optional body of a DELETE, and `json` a general JSON body. Their schemas may allow unknown
+  // fields, and so would not reject a `dryRun` field.
   const mayAllowUnknownFields = config.body === 'context' || config.body === 'json';
   const fields = mayAllowUnknownFields ? DRY_RUN_FIELDS.filter((name) => !namesIn(schema?.body).includes(name)) : [];
   route.handler = function (request, reply) {
-    for (const { name, header, isHarmless } of ignored) {
+    for (const { name, header, isHarmless } of undeclaredConditions) {
       const value = request.headers[header];
       if (value === undefined || isHarmless(value, request, config)) continue;
       if (name !== 'Idempotency-Key' || config.rejectsIdempotencyKey) throw notSupported(name, config);

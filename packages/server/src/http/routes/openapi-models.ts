@@ -41,12 +41,12 @@ const FORMATS: Readonly<Record<string, string>> = { integer: 'int64', number: 'd
 
 /**
  * Replaces each schema in the operations that has a `title` with a `$ref`, and returns the extracted schemas by their titles.
- * @param unreferenced models to publish although no operation refers to them
+ * @param extraModels models to publish although no operation refers to them
  * @throws Error if two different schemas have the same name
  */
 export function extractModels(
   operations: readonly OpenApiOperation[],
-  unreferenced: readonly object[] = [],
+  extraModels: readonly object[] = [],
 ): Record<string, Schema> {
   const models = new Map<string, Model>();
   for (const { parameters = [], requestBody, responses } of operations) {
@@ -54,7 +54,7 @@ export function extractModels(
     for (const body of [requestBody, ...Object.values(responses)])
       for (const media of Object.values(body?.content ?? {})) media.schema = toPublishedSchema(media.schema, models);
   }
-  for (const schema of unreferenced) toPublishedSchema(schema, models);
+  for (const schema of extraModels) toPublishedSchema(schema, models);
   const names = [...models.keys()].sort();
   return Object.fromEntries(names.map((name) => [name, withSharedDescription(models.get(name) as Model)]));
 }
@@ -92,8 +92,9 @@ function mapSubschemas(schema: Schema, change: (part: Schema) => Schema): Schema
 }
 
 /**
- * Builds a discriminator with a mapping, without which a generated client would send the model's name as the discriminating value. Ajv
- * rejects mappings, so the mapping is added here, and not in the schemas of the routes.
+ * Builds a discriminator that maps each value to its model, such as `put` to `BatchPut`. Without the mapping, a
+ * generated client would send `"op": "BatchPut"`. The routes' own schemas cannot have it, because their validator (Ajv)
+ * rejects mappings.
  */
 function withMapping(propertyName: string, choices: readonly Schema[]): { propertyName: string; mapping: object } {
   const paths = choices.map(({ title = '', properties }) => [properties?.[propertyName]?.enum?.[0], pathOf(title)]);

@@ -67,22 +67,22 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
   await installDocsPage(app);
 }
 
-interface Described {
+interface RouteDescription {
   readonly schema: FastifySchema;
   readonly url: string;
 }
 
 /** Gives each operation a unique id. Key routes exist with and without a namespace, and each `GET` is also a `HEAD`. */
-function namedOperation({ schema, url }: Described, isHead: boolean): Described {
+function namedOperation({ schema, url }: RouteDescription, isHead: boolean): RouteDescription {
   const { operationId = '' } = schema;
-  const where = /^\/namespaces\/:ns\/(kv\/|watch|transaction)/.test(url) ? 'InNamespace' : '';
-  return { schema: { ...schema, operationId: `${operationId}${where}${isHead ? 'Head' : ''}` }, url };
+  const namespaceSuffix = /^\/namespaces\/:ns\/(kv\/|watch|transaction)/.test(url) ? 'InNamespace' : '';
+  return { schema: { ...schema, operationId: `${operationId}${namespaceSuffix}${isHead ? 'Head' : ''}` }, url };
 }
 
 /** Renames the router's `*`, the rest of the path, to `key`. */
-function namedKey(schema: FastifySchema, url: string): Described {
-  const { '*': key, ...others } = (schema.params as TObject).properties;
-  const params = strictObject({ ...others, key: key as TSchema });
+function namedKey(schema: FastifySchema, url: string): RouteDescription {
+  const { '*': key, ...otherParams } = (schema.params as TObject).properties;
+  const params = strictObject({ ...otherParams, key: key as TSchema });
   return { schema: { ...schema, params }, url: url.replace(/\*$/, ':key') };
 }
 

@@ -51,6 +51,7 @@ const PortableSibling = strictModel('PortableSibling', {
 });
 const PortableLedgerEntry = strictModel('PortableLedgerEntry', {
   ...SIBLING,
+  /** When the value lost a conflict under last writer wins. */
   hiddenAtMs: Instant,
   keepUntilMs: Instant,
 });
@@ -104,8 +105,8 @@ export function compileExceptRecords(part: CompiledPart): ReturnType<typeof comp
 export function* checkRecords(records: readonly PortableRecord[], valueBytesMax: number): Generator<void, void> {
   for (const [at, record] of records.entries()) {
     yield;
-    const valid = checkSchema(record);
-    if (valid !== true) throw errorAtPath(`records.${at}`, valid.error);
+    const checkResult = checkSchema(record);
+    if (checkResult !== true) throw errorAtPath(`records.${at}`, checkResult.error);
     yield* checkRecord(record, `"records.${at}"`, valueBytesMax);
   }
 }
@@ -117,33 +118,37 @@ function errorAtPath(path: string, { code, message, figures: details }: Meridian
 }
 
 /** Checks what the schema cannot express. */
-function* checkRecord(record: PortableRecord, where: string, valueBytesMax: number): Generator<void, void> {
+function* checkRecord(record: PortableRecord, location: string, valueBytesMax: number): Generator<void, void> {
   checkKey(record.key);
+  // An import uses `stored`, the record in its internal format, in place of the siblings.
   if (record.stored !== undefined) return;
   for (const sibling of [...record.siblings, ...(record.ledger ?? [])]) {
-    const seen = Object.hasOwn(record.vector, sibling.store) ? (record.vector[sibling.store] as number) : 0;
-    if (seen < sibling.sequence)
-      throw invalidBody(`${where} has a sibling with a higher sequence than the record's vector.`);
-    if (sibling.body !== null) yield* decodeValue(sibling.body, sibling.contentType, where, valueBytesMax);
+    const sequenceInVector = Object.hasOwn(record.vector, sibling.store) ? (record.vector[sibling.store] as number) : 0;
+    if (sequenceInVector < sibling.sequence)
+      throw invalidBody(`${location} has a sibling with a higher sequence than the record's vector.`);
+    if (sibling.body !== null) yield* decodeValue(sibling.body, sibling.contentType, location, valueBytesMax);
   }
 }
 
-/** The bytes of a value that was sent as base64. @throws INVALID_BODY, VALUE_TOO_LARGE */
+/**
+ * The bytes of a value that was sent as base64. `location` names its record in error messages.
+ * @throws INVALID_BODY, VALUE_TOO_LARGE
+ */
 export function* decodeValue(
   text: string,
   contentType: string,
-  where: string,
+  location: string,
   valueBytesMax: number,
 ): Generator<void, Uint8Array> {
   const body = decodeBase64(text);
-  if (!body) throw invalidBody(`${where} has a "body" that is not base64.`);
+  if (!body) throw invalidBody(`${location} has a "body" that is not base64.`);
   if (body.length > valueBytesMax) {
     throw new MeridianError(
       'VALUE_TOO_LARGE',
-      `${where} has a value of ${body.length} bytes, but at most ${valueBytesMax} are allowed.`,
+      `${location} has a value of ${body.length} bytes, but at most ${valueBytesMax} are allowed.`,
       { bytes: body.length, bytesMax: valueBytesMax },
     );
   }
-  yield* checkStored(body, contentType, where);
+  yield* checkStored(body, contentType, location);
   return body;
 }

@@ -16,12 +16,12 @@ const CHANGES_LIMIT_DEFAULT = 100;
 const CHANGES_LIMIT_MAX = 1000;
 
 const NonNegativeInteger = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
-const Merged = model('MergedRecordCounts', {
+const MergeCounts = model('MergedRecordCounts', {
   applied: Type.Integer({ description: 'Records that changed this store.' }),
   ignored: Type.Integer({ description: 'Records that this store already had.' }),
   concurrent: Type.Integer({ description: 'Applied records whose key now has several concurrent values.' }),
 });
-const Synced = model('SyncResult', {
+const SyncCounts = model('SyncResult', {
   partitionsCompared: Type.Integer(),
   partitionsDifferent: Type.Integer(),
   recordsSent: Type.Integer(),
@@ -62,7 +62,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: PortableRecords,
-      response: operationResponses({ 200: jsonResponse('The result of the merge.', Merged) }, [
+      response: operationResponses({ 200: jsonResponse('The result of the merge.', MergeCounts) }, [
         'INVALID_KEY',
         'NAMESPACE_CONFLICT',
         'UPGRADE_NOT_READY',
@@ -89,7 +89,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       body: strictModel('SyncScope', { region: Type.Optional(Type.String()), namespace: Type.Optional(Type.String()) }),
       response: operationResponses(
-        { 200: jsonResponse('The differences that were found and repaired.', Synced) },
+        { 200: jsonResponse('The differences that were found and repaired.', SyncCounts) },
         WRITE_ERRORS,
       ),
     },

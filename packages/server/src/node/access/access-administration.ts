@@ -24,6 +24,7 @@ const SECRET_WORDS = 8;
 /** Creates, lists and removes tokens and roles while the cluster runs. */
 export class AccessAdministration implements AccessService {
   readonly #context: Dependencies;
+  /** Changes the stored tokens and roles by consensus. `catalog.access` is this node's copy of them. */
   readonly #definitions: DefinitionRegisters<AccessDefinition>;
   /** The access rules of the cluster file. `undefined` if the cluster is open to every client. */
   readonly #rules: AccessRules | undefined;
@@ -95,15 +96,16 @@ export class AccessAdministration implements AccessService {
     await this.#change(options, (current) => {
       return this.#checked({ ...current, tokens: [...current.tokens, token] }, [token]);
     }).catch((error: unknown) => {
-      throw isUnknown(error) ? tokenLost(token, error) : error;
+      throw isUnknown(error) ? tokenOutcomeUnknown(token, error) : error;
     });
     return { token: infoOf(token), secret };
   }
 
-  /** Checks the limits, and that the roles of the `added` tokens exist. @throws INVALID_BODY, ACCESS_CONFLICT */
-  #checked(access: AccessDefinition, added: readonly StoredToken[]): AccessDefinition {
-    const unknown = added.flatMap(({ roles }) => roles).find((role) => !this.#hasRole(access, role));
-    if (unknown !== undefined) throw invalidBody(`There is no role "${unknown}". Create it first.`, { role: unknown });
+  /** Checks the limits, and that the roles of the `addedTokens` exist. @throws INVALID_BODY, ACCESS_CONFLICT */
+  #checked(access: AccessDefinition, addedTokens: readonly StoredToken[]): AccessDefinition {
+    const unknownRole = addedTokens.flatMap(({ roles }) => roles).find((role) => !this.#hasRole(access, role));
+    if (unknownRole !== undefined)
+      throw invalidBody(`There is no role "${unknownRole}". Create it first.`, { role: unknownRole });
     if (access.tokens.length > TOKENS_MAX)
       throw conflict(`There are ${TOKENS_MAX} tokens, which is the limit. Revoke some that are not used.`);
     if (access.roles.length > ROLES_MAX)
@@ -137,10 +139,10 @@ export class AccessAdministration implements AccessService {
 
   async revokeToken(id: string, options: RequestOptions): Promise<void> {
     const hash = this.#sha256(id);
-    const fixed = this.#rules?.tokens.find(({ name, sha256 }) => name === id || sha256 === hash);
-    if (fixed)
+    const fileToken = this.#rules?.tokens.find(({ name, sha256 }) => name === id || sha256 === hash);
+    if (fileToken)
       throw conflict(
-        `The token "${fixed.name}" is in the cluster file. Remove it there, and restart the nodes one at a time.`,
+        `The token "${fileToken.name}" is in the cluster file. Remove it there, and restart the nodes one at a time.`,
       );
     await this.#change(options, (current) => {
       const tokens = current.tokens.filter((token) => token.id !== id);
@@ -150,18 +152,18 @@ export class AccessAdministration implements AccessService {
   }
 
   async putRole(name: string, grants: readonly Grant[], options: RequestOptions): Promise<{ readonly isNew: boolean }> {
-    this.#rejectFixedRole(name);
+    this.#rejectReadOnlyRole(name);
     let isNew = false;
     await this.#change(options, (current) => {
-      const others = current.roles.filter((role) => role.name !== name);
-      isNew = others.length === current.roles.length;
-      return this.#checked({ ...current, roles: [...others, { name, grants }] }, []);
+      const otherRoles = current.roles.filter((role) => role.name !== name);
+      isNew = otherRoles.length === current.roles.length;
+      return this.#checked({ ...current, roles: [...otherRoles, { name, grants }] }, []);
     });
     return { isNew };
   }
 
   async deleteRole(name: string, options: RequestOptions): Promise<void> {
-    this.#rejectFixedRole(name);
+    this.#rejectReadOnlyRole(name);
     await this.#change(options, (current) => {
       const roles = current.roles.filter((role) => role.name !== name);
       if (roles.length === current.roles.length)
@@ -177,7 +179,7 @@ export class AccessAdministration implements AccessService {
     });
   }
 
-  #rejectFixedRole(name: string): void {
+  #rejectReadOnlyRole(name: string): void {
     if (BUILT_IN_ROLES.has(name)) throw conflict(`Every cluster has the role "${name}". Choose another name.`);
     if (this.#rules?.roles.has(name))
       throw conflict(
@@ -205,7 +207,7 @@ function infoOf({ id, name, roles, expiresAtMs }: StoredToken): TokenInfo {
 }
 
 /** The error for a token that may or may not have been created. Its secret was never returned, so a retry creates a different token. */
-function tokenLost({ id }: StoredToken, { figures: details }: MeridianError): MeridianError {
+function tokenOutcomeUnknown({ id }: StoredToken, { figures: details }: MeridianError): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
     `The token ${id} may have been created, but its secret cannot be retrieved. Create another one, and revoke ${id} if it is in the list of tokens.`,
@@ -217,15 +219,18 @@ function conflict(detail: string): MeridianError {
   return new MeridianError('ACCESS_CONFLICT', detail);
 }
 
-/** Tokens are revoked by id, because several may share a name during rotation. */
-function tokenNotFound(given: string, hashOfGiven: string, live: readonly StoredToken[]): MeridianError {
-  const bySecret = live.find(({ sha256 }) => sha256 === hashOfGiven);
+/**
+ * The error for an unknown token id, with advice if the caller has sent a token's secret or name instead. Tokens are
+ * revoked only by id, because several may share a name during rotation.
+ */
+function tokenNotFound(givenId: string, hashOfGivenId: string, unexpiredTokens: readonly StoredToken[]): MeridianError {
+  const bySecret = unexpiredTokens.find(({ sha256 }) => sha256 === hashOfGivenId);
   if (bySecret)
     return new MeridianError(
       'TOKEN_NOT_FOUND',
       `Nothing was revoked: this is the secret of a token that still works. Revoke it by its id: "meridian token revoke ${bySecret.id}".`,
     );
-  const ids = live.filter(({ name }) => name === given).map(({ id }) => id);
+  const ids = unexpiredTokens.filter(({ name }) => name === givenId).map(({ id }) => id);
   const description =
     ids.length === 1
       ? 'a token that still works. Revoke it by its id'
@@ -234,6 +239,6 @@ function tokenNotFound(given: string, hashOfGiven: string, live: readonly Stored
     'TOKEN_NOT_FOUND',
     ids.length === 0
       ? 'No token has this id. It was revoked before or has expired, or the id is wrong: list the tokens to see their ids.'
-      : `Nothing was revoked: "${given}" is the name of ${description}: ${ids.map((id) => `"meridian token revoke ${id}"`).join(', ')}.`,
+      : `Nothing was revoked: "${givenId}" is the name of ${description}: ${ids.map((id) => `"meridian token revoke ${id}"`).join(', ')}.`,
   );
 }

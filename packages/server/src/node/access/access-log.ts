@@ -16,7 +16,7 @@ const LINES_MAX = 10;
 const CLIENTS_MAX = 100;
 const LOGGED_TEXT_MAX = 64;
 /** The characters that are replaced in logged text: everything except visible ASCII. With a line break, a client could forge log lines. */
-const UNSAFE = /[^\x21-\x7e]/g;
+const UNSAFE_CHARACTERS = /[^\x21-\x7e]/g;
 
 interface RejectionCount {
   readonly client: string;
@@ -32,6 +32,7 @@ export class AccessLog {
   readonly #log: Log;
   readonly #clock: Clock;
   readonly #mode: AccessMode;
+  /** The current period's counters, by client and address. The key '' holds the counter that further clients share. */
   readonly #rejections = new Map<string, RejectionCount>();
   #cancelPeriodTimer: CancelTimer | undefined;
 
@@ -45,38 +46,38 @@ export class AccessLog {
   rejected(
     client: string,
     { requestId, traceId, address }: Caller,
-    wanted?: Pick<RequiredPermission, 'verb' | 'namespace'>,
+    permission?: Pick<RequiredPermission, 'verb' | 'namespace'>,
   ): void {
-    const counted = this.#countedFor(client, address);
-    counted.count += 1;
-    if (counted.count > LINES_MAX) return;
+    const counter = this.#counterFor(client, address);
+    counter.count += 1;
+    if (counter.count > LINES_MAX) return;
     const fields = {
       requestId,
       traceId,
       client,
       address,
-      verb: wanted?.verb,
-      namespace: sanitizeForLog(wanted?.namespace),
+      verb: permission?.verb,
+      namespace: sanitizeForLog(permission?.namespace),
     };
     // In access mode `log`, permissions are not enforced, and the request is served anyway.
     if (this.#mode === 'log') this.#log.warn({ event: 'audit.would_deny', ...fields }, 'access would be refused');
     else this.#log.warn({ event: 'audit.denied', ...fields }, 'access refused');
   }
 
-  #countedFor(client: string, address: string | undefined): RejectionCount {
+  #counterFor(client: string, address: string | undefined): RejectionCount {
     this.#cancelPeriodTimer ??= this.#clock.timer(PERIOD_MS, () => this.stop());
     const key = `${client} ${address}`;
-    let counted = this.#rejections.get(key);
-    if (!counted) {
+    let counter = this.#rejections.get(key);
+    if (!counter) {
       const isFull = this.#rejections.size >= CLIENTS_MAX;
-      counted = isFull ? this.#others() : { client, address, count: 0 };
-      this.#rejections.set(isFull ? '' : key, counted);
+      counter = isFull ? this.#overflowCounter() : { client, address, count: 0 };
+      this.#rejections.set(isFull ? '' : key, counter);
     }
-    return counted;
+    return counter;
   }
 
   /** The counter for all clients beyond `CLIENTS_MAX`. It starts at the limit, so their rejections are only counted. */
-  #others(): RejectionCount {
+  #overflowCounter(): RejectionCount {
     return this.#rejections.get('') ?? { client: 'others', address: undefined, count: LINES_MAX };
   }
 
@@ -119,5 +120,5 @@ export class AccessLog {
 
 /** Makes text from a client safe to log: masks tokens, truncates it, and replaces everything but visible ASCII characters. */
 export function sanitizeForLog<Text extends string | undefined>(text: Text): Text {
-  return (text && withoutTokens(text).slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE, '?')) as Text;
+  return (text && withoutTokens(text).slice(0, LOGGED_TEXT_MAX).replaceAll(UNSAFE_CHARACTERS, '?')) as Text;
 }

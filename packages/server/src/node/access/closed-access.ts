@@ -69,20 +69,20 @@ export class ClosedAccess implements ServiceAccess {
   readonly #rules: AccessRules;
   readonly #dependencies: AccessDependencies;
   readonly #log: AccessLog;
-  readonly #anonymous: Identity;
-  readonly #unknown: Identity;
+  readonly #anonymousIdentity: Identity;
+  readonly #unknownIdentity: Identity;
   /** The grants of each role, both from the cluster file and created through the API. */
   #roles: Roles;
   /**
    * The client of each token, keyed by the token's SHA-256. Hashing prevents timing attacks: a nearly correct guess has an entirely
    * different hash, so the duration of the lookup reveals nothing.
    */
-  #byHash = new Map<string, Client>();
+  #clientsByTokenHash = new Map<string, Client>();
   /** Caches clients by their `Authorization` header, so that a token or JWT is verified only once. Invalid ones are never cached. */
-  #byHeader = new BoundedMap<string, Client>(CACHED_HEADERS_MAX);
-  #byCertificate = new WeakMap<ClientCertificate, Identity>();
+  #clientsByHeader = new BoundedMap<string, Client>(CACHED_HEADERS_MAX);
+  #identitiesByCertificate = new WeakMap<ClientCertificate, Identity>();
   /** The tokens that were created through the API, as opposed to those in the cluster file. */
-  #created: AccessDefinition['tokens'] = [];
+  #apiTokens: AccessDefinition['tokens'] = [];
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #lastRefresh: Promise<boolean> = Promise.resolve(false);
 
@@ -93,11 +93,11 @@ export class ClosedAccess implements ServiceAccess {
     this.#roles = rules.roles;
     this.#log = new AccessLog(dependencies.log, dependencies.clock, rules.mode);
     this.publicService = this.#serviceWith(ANONYMOUS, [], false);
-    this.#anonymous =
+    this.#anonymousIdentity =
       rules.anonymous.length > 0
         ? { name: ANONYMOUS, service: this.#serviceWith(ANONYMOUS, rules.anonymous, false) }
         : this.#withoutPermissions(ANONYMOUS);
-    this.#unknown = this.#withoutPermissions(UNKNOWN);
+    this.#unknownIdentity = this.#withoutPermissions(UNKNOWN);
     dependencies.jwtVerifier?.onKeysChange(() => this.#clearCaches());
     this.learn(NO_ACCESS_DEFINITION);
   }
@@ -106,19 +106,22 @@ export class ClosedAccess implements ServiceAccess {
   learn({ tokens, roles }: AccessDefinition): void {
     // The cluster file's roles come last, so that they override a role of the same name that was created through another node's API.
     this.#roles = new Map([...roles.map(({ name, grants }) => [name, grants] as const), ...this.#rules.roles]);
-    this.#byHash = new Map();
-    this.#created = tokens;
+    this.#clientsByTokenHash = new Map();
+    this.#apiTokens = tokens;
     for (const { id, name, sha256, roles: tokenRoles, expiresAtMs } of tokens)
-      this.#byHash.set(sha256, this.#client(`token ${name} (id ${id})`, tokenRoles, expiresAtMs ?? Infinity));
+      this.#clientsByTokenHash.set(
+        sha256,
+        this.#client(`token ${name} (id ${id})`, tokenRoles, expiresAtMs ?? Infinity),
+      );
     for (const { name, sha256, roles: tokenRoles } of this.#rules.tokens)
-      this.#byHash.set(sha256, this.#client(`token ${name}`, tokenRoles, Infinity));
+      this.#clientsByTokenHash.set(sha256, this.#client(`token ${name}`, tokenRoles, Infinity));
     this.#clearCaches();
   }
 
   /** The tokens that are currently valid and have an expiry time, earliest first. */
   tokenEnds(): readonly TokenExpiry[] {
     const nowMs = this.#dependencies.clusterClock.wallMs();
-    return this.#created
+    return this.#apiTokens
       .flatMap(({ id, name, expiresAtMs }) =>
         expiresAtMs !== null && expiresAtMs > nowMs ? { id, name, expiresAtMs } : [],
       )
@@ -144,21 +147,22 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   identify(authorization: string | undefined, certificate?: ClientCertificate): Identity | Promise<Identity> {
-    if (authorization === undefined) return certificate ? this.#ofCertificate(certificate) : this.#anonymous;
-    const known = this.#byHeader.get(authorization);
-    if (known && this.#isValid(known)) return known;
+    if (authorization === undefined)
+      return certificate ? this.#identityOfCertificate(certificate) : this.#anonymousIdentity;
+    const cachedIdentity = this.#clientsByHeader.get(authorization);
+    if (cachedIdentity && this.#isValid(cachedIdentity)) return cachedIdentity;
     const token = BEARER.exec(authorization)?.[1];
-    if (token === undefined) return this.#unknown;
-    const client = this.#byToken(token);
+    if (token === undefined) return this.#unknownIdentity;
+    const client = this.#clientOfToken(token);
     if (client) {
       // Cache only the canonical spelling of the header. One token has many spellings, which could otherwise fill the cache.
-      if (authorization === `Bearer ${token}`) this.#byHeader.set(authorization, client);
+      if (authorization === `Bearer ${token}`) this.#clientsByHeader.set(authorization, client);
       return client;
     }
     // The token has the format of those created through the API, so this node may not have learned it yet.
     if (CREATED_TOKEN.test(token)) return this.#lookUp(token);
     const { jwtVerifier } = this.#dependencies;
-    return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknown;
+    return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknownIdentity;
   }
 
   /** Reloads the JWT keys, because an issuer may have withdrawn a key while the machine was suspended. */
@@ -166,26 +170,27 @@ export class ClosedAccess implements ServiceAccess {
     this.#dependencies.jwtVerifier?.reloadKeys();
   }
 
-  #byToken(token: string): Client | undefined {
-    const client = this.#byHash.get(this.#dependencies.sha256(token));
+  #clientOfToken(token: string): Client | undefined {
+    const client = this.#clientsByTokenHash.get(this.#dependencies.sha256(token));
     return client && this.#isValid(client) ? client : undefined;
   }
 
   async #lookUp(token: string): Promise<Identity> {
-    const areAllKnown = await this.#learnTokens();
+    const hasReadQuorum = await this.#refreshTokens();
     return (
-      this.#byToken(token) ??
-      (areAllKnown
-        ? this.#unknown
+      this.#clientOfToken(token) ??
+      (hasReadQuorum
+        ? this.#unknownIdentity
         : this.#withoutPermissions(`${UNKNOWN} (not checked: no majority can be reached)`, true))
     );
   }
 
   /**
-   * Reads the created tokens from a quorum, and resolves to whether that succeeded. This node may have missed a token because its store is
-   * new, or because it was down or cut off when the token was created. Only a quorum can show that a token does not exist.
+   * Reads the tokens that were created through the API from a quorum, and resolves to whether that succeeded. This node
+   * may have missed a token because its store is new, or because it was down or cut off when the token was created.
+   * Only a quorum can show that a token does not exist.
    */
-  #learnTokens(): Promise<boolean> {
+  #refreshTokens(): Promise<boolean> {
     const { clock, readTokens } = this.#dependencies;
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#refreshedAtMs >= TOKEN_REFRESH_INTERVAL_MS) {
@@ -198,17 +203,17 @@ export class ClosedAccess implements ServiceAccess {
     return this.#lastRefresh;
   }
 
-  #ofCertificate(certificate: ClientCertificate): Identity {
-    if (!this.#isValid(certificate)) return this.#withoutLogin('expired');
-    const known = this.#byCertificate.get(certificate);
-    if (known) return known;
+  #identityOfCertificate(certificate: ClientCertificate): Identity {
+    if (!this.#isValid(certificate)) return this.#identityOfBadCertificate('expired');
+    const cachedIdentity = this.#identitiesByCertificate.get(certificate);
+    if (cachedIdentity) return cachedIdentity;
     const { names, expiresAtMs } = certificate;
     const rules = (this.#rules.certificates ?? []).filter(({ subject }) => names.includes(subject));
     const roles = rules.flatMap((rule) => rule.roles);
     const identity = rules[0]
       ? this.#client(`certificate ${rules[0].subject}`, roles, expiresAtMs)
-      : this.#withoutLogin(sanitizeForLog(names.join(',')));
-    this.#byCertificate.set(certificate, identity);
+      : this.#identityOfBadCertificate(sanitizeForLog(names.join(',')));
+    this.#identitiesByCertificate.set(certificate, identity);
     return identity;
   }
 
@@ -216,8 +221,8 @@ export class ClosedAccess implements ServiceAccess {
    * The identity of a client whose certificate has expired or matches no rule. It has the same
    * permissions as a client without a certificate.
    */
-  #withoutLogin(problem: string): Identity {
-    if (this.#rules.anonymous.length > 0) return this.#anonymous;
+  #identityOfBadCertificate(problem: string): Identity {
+    if (this.#rules.anonymous.length > 0) return this.#anonymousIdentity;
     return this.#withoutPermissions(`${UNKNOWN} (certificate: ${problem})`);
   }
 
@@ -228,19 +233,19 @@ export class ClosedAccess implements ServiceAccess {
   async #verify(token: string, verifier: JwtVerifier): Promise<Identity> {
     // Keep a reference to the current cache. If the issuer's keys change during the check, the cache is replaced and this result is
     // discarded.
-    const byHeader = this.#byHeader;
+    const clientsByHeader = this.#clientsByHeader;
     const result = await verifier.verify(token, this.#dependencies.clusterClock.wallMs());
     if ('problem' in result) return this.#withoutPermissions(`${UNKNOWN} (JWT: ${result.problem})`, result.isUnchecked);
     const { rule, claims, expiresAtMs } = result;
     const subject = typeof claims.sub === 'string' ? sanitizeForLog(claims.sub) : '?';
     const client = this.#client(`jwt ${subject} (issuer ${rule.issuer})`, claimedRoles(rule, claims), expiresAtMs);
-    byHeader.set(`Bearer ${token}`, client);
+    clientsByHeader.set(`Bearer ${token}`, client);
     return client;
   }
 
   #clearCaches(): void {
-    this.#byHeader = new BoundedMap(CACHED_HEADERS_MAX);
-    this.#byCertificate = new WeakMap();
+    this.#clientsByHeader = new BoundedMap(CACHED_HEADERS_MAX);
+    this.#identitiesByCertificate = new WeakMap();
   }
 
   /** Logs the rejection of a client without valid credentials, and returns the error to send. */

@@ -114,7 +114,7 @@ export function guardedService(service: Service, client: GuardedClient, mode: Ac
       guard.check({ verb }, caller);
       if (act !== undefined) log.logAction(caller, client.name, act, undefined, 'allowed');
     },
-    checkAhead: (wanted, caller) => guard.checkAhead(wanted, caller),
+    checkAhead: (permission, caller) => guard.checkAhead(permission, caller),
     mayChange: (namespace, key) => guard.mayChange(namespace, key),
   };
 }
@@ -145,20 +145,21 @@ class ClientGuard implements Guard {
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
       const subService = service[part] as unknown as Readonly<Record<string, ServiceMethod>>;
-      if (checkEach) return this.#permittedOnly(checkEach, (subService[call] as ServiceMethod).bind(subService), args);
-      const passed = guardArguments?.(this, caller, ...(args as never[])) ?? args;
-      const result: unknown = Reflect.apply(subService[call] as ServiceMethod, subService, passed);
+      if (checkEach)
+        return this.#callWithPermittedItems(checkEach, (subService[call] as ServiceMethod).bind(subService), args);
+      const guardedArgs = guardArguments?.(this, caller, ...(args as never[])) ?? args;
+      const result: unknown = Reflect.apply(subService[call] as ServiceMethod, subService, guardedArgs);
       if (show) return show(this, result as never);
       if (act === undefined) return result;
       const actionName = typeof act === 'string' ? act : act(...(args as never[]));
       if (actionName === undefined) return result;
       const targetName = target === undefined ? undefined : (args[target] as string | undefined);
-      return this.#logged(actionName, targetName, caller, result as Promise<unknown>);
+      return this.#logOutcome(actionName, targetName, caller, result as Promise<unknown>);
     };
   }
 
   /** Runs the call with only the permitted items. Returns an outcome per item, which is an error for a denied item. */
-  async #permittedOnly(
+  async #callWithPermittedItems(
     checkEach: NonNullable<PermissionRule['checkEach']>,
     call: ServiceMethod,
     args: readonly unknown[],
@@ -172,8 +173,9 @@ class ClientGuard implements Guard {
         return asFailure(thrown);
       }
     });
-    const permitted = items.filter((_item, at) => !rejections[at]);
-    const outcomes = permitted.length > 0 ? ((await call(namespace, permitted, caller)) as readonly unknown[]) : [];
+    const permittedItems = items.filter((_item, at) => !rejections[at]);
+    const outcomes =
+      permittedItems.length > 0 ? ((await call(namespace, permittedItems, caller)) as readonly unknown[]) : [];
     let next = 0;
     return rejections.map((rejection) => rejection ?? outcomes[next++]);
   }
@@ -208,15 +210,15 @@ class ClientGuard implements Guard {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, namespace, ['write', 'delete']);
   }
 
-  /** With `strict`, a missing permission throws even in mode `log`. */
-  check(wanted: RequiredPermission, caller: Caller, strict = false): void {
-    const { verb, namespace, key, prefix } = wanted;
+  /** With `alwaysEnforce`, a missing permission throws even in mode `log`. */
+  check(permission: RequiredPermission, caller: Caller, alwaysEnforce = false): void {
+    const { verb, namespace, key, prefix } = permission;
     const { permissions } = this.#client;
     const isAllowed =
       namespace === undefined
         ? allowsOnCluster(permissions, verb as 'monitor' | 'admin')
         : allows(permissions, verb, namespace, key ?? prefix ?? '');
-    if (!isAllowed) this.#reject(wanted, caller, strict);
+    if (!isAllowed) this.#reject(permission, caller, alwaysEnforce);
   }
 
   checkAnythingIn(namespace: string, caller: Caller): void {
@@ -225,29 +227,35 @@ class ClientGuard implements Guard {
   }
 
   /** An early check, before a request's body is read. `somewhereIn` needs a permission on any key of that namespace. */
-  checkAhead(wanted: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
+  checkAhead(permission: RequiredPermission | RequiredOnAnyKey, caller: Caller): void {
     // Mode `log` only logs rejections. Skip this early check in that mode, because the call that follows is checked and logged anyway.
     if (this.mode === 'log') return;
-    if (!('somewhereIn' in wanted)) {
-      this.check(wanted, caller);
+    if (!('somewhereIn' in permission)) {
+      this.check(permission, caller);
       return;
     }
-    const { somewhereIn: namespace, verb } = wanted;
+    const { somewhereIn: namespace, verb } = permission;
     if (!allowsAnythingIn(this.#client.permissions, namespace, verb && [verb]))
       this.#reject({ verb: verb ?? 'read', namespace }, caller, false);
   }
 
-  #reject(wanted: RequiredPermission, caller: Caller, strict: boolean): void {
-    this.#log.rejected(this.#client.name, caller, wanted);
-    if (this.mode === 'enforce' || strict) throw this.#client.isAuthenticated ? forbidden(wanted) : unauthenticated();
+  #reject(permission: RequiredPermission, caller: Caller, alwaysEnforce: boolean): void {
+    this.#log.rejected(this.#client.name, caller, permission);
+    if (this.mode === 'enforce' || alwaysEnforce)
+      throw this.#client.isAuthenticated ? forbidden(permission) : unauthenticated();
   }
 
   /** Logs an administrative action once its outcome is known. */
-  async #logged(act: string, target: string | undefined, caller: Caller, acting: Promise<unknown>): Promise<unknown> {
+  async #logOutcome(
+    act: string,
+    target: string | undefined,
+    caller: Caller,
+    pendingResult: Promise<unknown>,
+  ): Promise<unknown> {
     let outcome = 'done';
     const beganAt = this.#log.now();
     try {
-      return await acting;
+      return await pendingResult;
     } catch (error) {
       outcome = error instanceof MeridianError ? error.code : 'INTERNAL';
       throw error;

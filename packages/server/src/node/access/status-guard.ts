@@ -33,12 +33,15 @@ const NEEDS_DATA = {
 
 type DataPart = { [Name in ServicePart]: (typeof NEEDS_DATA)[Name] extends true ? Name : never }[ServicePart];
 
-/** Wraps the service, so that each call that needs data fails with REPLICA_UNAVAILABLE while the node may not read. */
-export function guardedByStatus<Whole extends Service>(
-  service: Whole,
+/**
+ * Wraps the service, so that each call that needs data fails with REPLICA_UNAVAILABLE while the node may not read,
+ * because it is outside the cluster's layout. `PERMISSIONS` serves only as the list of each sub-service's methods.
+ */
+export function guardedByStatus<FullService extends Service>(
+  service: FullService,
   status: NodeStatus,
-): Omit<Whole, DataPart> & Pick<Service, DataPart> {
-  const guarded = (part: ServicePart, call: string): ServiceMethod => {
+): Omit<FullService, DataPart> & Pick<Service, DataPart> {
+  const guardedMethod = (part: ServicePart, call: string): ServiceMethod => {
     const target = service[part];
     return (...args) => {
       // The method is looked up on each call, because the simulator replaces it to observe calls.
@@ -52,7 +55,7 @@ export function guardedByStatus<Whole extends Service>(
     .filter((part) => NEEDS_DATA[part])
     .map((part) => [
       part,
-      Object.fromEntries(Object.keys(PERMISSIONS[part]).map((call) => [call, guarded(part, call)])),
+      Object.fromEntries(Object.keys(PERMISSIONS[part]).map((call) => [call, guardedMethod(part, call)])),
     ]);
   return { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataPart>) };
 }

@@ -26,16 +26,18 @@ const PARTIAL_UPDATE_WEIGHT = 16;
 const READERS_MAX = 10_000;
 
 /**
- * Serves the change feed: this store's changes in sequence order. A *removed* key is one whose tombstone was garbage
- * collected, so the store no longer lists it. `removedKeys` remembers such keys for an hour, and the feed merges them
- * in, so that readers still learn of the deletion. A reader that may have missed one gets CHANGES_FORGOTTEN.
+ * Serves the change feed: the keys that were written in this store, in sequence order.
+ * Suppose that a key is deleted at sequence 7, and its tombstone is garbage collected (*removed*) while a reader is
+ * still at 5. The store no longer lists the key, so the feed adds it from `removedKeys`, which remembers such keys for
+ * an hour. A reader that may have missed a deletion nevertheless gets CHANGES_FORGOTTEN.
  */
 export class ChangeFeed implements ChangeService {
   readonly #context: Dependencies;
   readonly #removedKeys: Gc['removedKeys'];
   /**
    * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the
-   * reader started or last caught up. A reader needs only the keys that were removed after that time.
+   * reader started or last caught up, on the logical clock of `removedKeys`. A reader needs only the keys that were
+   * removed after that time.
    */
   readonly #readers = new Map<Sequence, number>();
 
@@ -52,17 +54,22 @@ export class ChangeFeed implements ChangeService {
    */
   async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesResult> {
     const { store, catalog } = this.#context;
-    // The catalog is the store's list of namespaces. It may not know yet which namespace is the live `default`.
+    // The catalog is the store's list of namespaces. It withholds the namespace `default` until it knows whether the
+    // cluster has changed that namespace, for example by a restore.
     if (catalog.isDefaultWithheld) throw defaultUnknown();
     if (namespaceName !== undefined && !catalog.get(namespaceName))
       throw namespaceNotFound(namespaceName, catalog.restorable());
-    const from = since as Sequence;
-    this.#noticeRemoved();
+    const sinceSequence = since as Sequence;
+    this.#reportUnobservedRemovals();
     const now = this.#removedKeys.now();
-    const readSince = from === NO_SEQUENCE ? now : (this.#readers.get(from) ?? Number.NEGATIVE_INFINITY);
-    const page = await store.changes(from, { rowsMax: limit, bytesMax: CHANGES_BYTES_MAX }).catch(asMeridianError);
-    const removed = this.#removedKeys.after(from, readSince);
-    if (!removed) throw forgotten();
+    // A reader at sequence 0 starts now. An untracked reader may have started at any time.
+    const readerStartTime =
+      sinceSequence === NO_SEQUENCE ? now : (this.#readers.get(sinceSequence) ?? Number.NEGATIVE_INFINITY);
+    const page = await store
+      .changes(sinceSequence, { rowsMax: limit, bytesMax: CHANGES_BYTES_MAX })
+      .catch(asMeridianError);
+    const removed = this.#removedKeys.after(sinceSequence, readerStartTime);
+    if (!removed) throw changesForgottenError();
     const rows = withRemoved(
       page.rows,
       removed.filter(({ sequence }) => sequence <= page.upTo),
@@ -72,7 +79,7 @@ export class ChangeFeed implements ChangeService {
     const isTruncated = read < rows.length;
     const upTo = isTruncated ? (rows[read - 1] as StoredRow).sequence : page.upTo;
     const isComplete = page.isComplete && !isTruncated;
-    this.#remember(upTo, isComplete ? now : readSince);
+    this.#trackReader(upTo, isComplete ? now : readerStartTime);
     return { store: store.id, changes, upTo, isComplete };
   }
 
@@ -80,17 +87,18 @@ export class ChangeFeed implements ChangeService {
    * Notifies `RemovedKeys` of tombstone removals that this process did not observe: those by other nodes
    * of a shared store, or by this node before a restart.
    */
-  #noticeRemoved(): void {
+  #reportUnobservedRemovals(): void {
     const { catalog, localStore } = this.#context;
+    // `held` lists the namespaces whose data is kept, including dropped ones that can still be restored.
     for (const { id } of catalog.held()) {
       const removed = localStore.removedFrom(id);
       if (removed) this.#removedKeys.noticed(removed.upTo);
     }
   }
 
-  #remember(upTo: Sequence, readSince: number): void {
+  #trackReader(upTo: Sequence, readerStartTime: number): void {
     this.#readers.delete(upTo);
-    this.#readers.set(upTo, readSince);
+    this.#readers.set(upTo, readerStartTime);
     for (const oldest of this.#readers.keys()) {
       if (this.#readers.size <= READERS_MAX) break;
       this.#readers.delete(oldest);
@@ -116,7 +124,7 @@ export class ChangeFeed implements ChangeService {
       }
       const decoded = decodeStored(record);
       if (!decoded) continue;
-      // A record with partial updates is listed in two forms: as stored, and with the updates applied.
+      // A record with partial updates (`decoded.changes`) has two forms: as stored, and with the updates applied.
       bytes += decoded.changes
         ? 2 * plainBytesIn(decoded) + PARTIAL_UPDATE_WEIGHT * decoded.changes.bytes
         : plainBytesIn(decoded);
@@ -150,7 +158,7 @@ function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], 
   return [...rows, ...missingFromPage].sort((left, right) => left.sequence - right.sequence);
 }
 
-function forgotten(): MeridianError {
+function changesForgottenError(): MeridianError {
   return new MeridianError(
     'CHANGES_FORGOTTEN',
     'Keys were removed after this sequence, and are not listed any more. Read again with "since=0", and then discard your copies of any keys that were not listed.',

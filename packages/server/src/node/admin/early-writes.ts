@@ -21,17 +21,18 @@ type Dependencies = Pick<
 /** The id of the `default` namespace with which every store starts. A restore gives `default` another id. */
 const BUILT_IN = namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation);
 /**
- * The metadata entry that lists the ids under which this store may have written to `BUILT_IN` without
- * knowing whether its cluster still uses that namespace.
+ * The metadata entry that lists the store ids under which this store may have made early writes (see `EarlyWrites`).
+ * It is empty once no early writes are left to track.
  */
 const WRITERS_ENTRY = 'early-writers';
 const PAGE = { rowsMax: 128, bytesMax: 1024 * 1024 };
-const IMPORT: RequestOptions = { requestId: 'early-writes', level: 'eventual', timeoutMs: 10_000 };
+const IMPORT_OPTIONS: RequestOptions = { requestId: 'early-writes', level: 'eventual', timeoutMs: 10_000 };
 
 /**
- * Preserves *early writes*: those that a new store acknowledged before its first contact with its cluster. They are in
- * the built-in `default` namespace. If the cluster has replaced that namespace by a restore, they would be lost.
- * In that case they are *carried over*: imported into the live `default`, as concurrent with its existing values.
+ * Preserves *early writes*: those that a new store acknowledged before its first contact with its cluster.
+ * Example: a cluster has restored `default` from a backup, which gave that namespace a new id. A new store does not
+ * know this yet, and writes a key under the built-in id, where nobody will read it. Once the store has bootstrapped, it
+ * *carries the write over*: it imports the value into the live `default`, as concurrent with any existing value.
  */
 export class EarlyWrites {
   readonly job: Job;
@@ -44,8 +45,8 @@ export class EarlyWrites {
     this.#importer = importer;
     this.job = new Job(context, {
       name: 'early-writes',
-      isDue: () => this.#isUnrecorded || (this.#writers.length > 0 && this.#isDecided),
-      pass: () => (this.#isUnrecorded ? this.recordWriter() : this.#finish()),
+      isDue: () => this.#mustRecordWriter || (this.#writerIds.length > 0 && this.#canFinish),
+      pass: () => (this.#mustRecordWriter ? this.recordWriter() : this.#finish()),
       behindAfterMs: WHOLE_STORE_MS,
     });
   }
@@ -56,52 +57,52 @@ export class EarlyWrites {
    */
   async recordWriter(): Promise<void> {
     const { store } = this.#context;
-    if (this.#isUnrecorded) await store.setMetadataEntry(WRITERS_ENTRY, [...this.#writers, store.id].join(' '));
+    if (this.#mustRecordWriter) await store.setMetadataEntry(WRITERS_ENTRY, [...this.#writerIds, store.id].join(' '));
   }
 
   /** Whether the rows of a dropped namespace are still needed. */
   needs(id: NamespaceId): boolean {
-    return id === BUILT_IN && this.#writers.length > 0;
+    return id === BUILT_IN && this.#writerIds.length > 0;
   }
 
   problems(): readonly string[] {
-    if (this.#problem === undefined || this.#writers.length === 0) return [];
+    if (this.#problem === undefined || this.#writerIds.length === 0) return [];
     return [
       `it holds writes from before it joined its cluster, and cannot move them to the namespace default yet: ${this.#problem}`,
     ];
   }
 
-  get #writers(): readonly StoreId[] {
+  get #writerIds(): readonly StoreId[] {
     const entry = this.#context.store.metadataEntry(WRITERS_ENTRY);
     return entry ? (entry.split(' ') as StoreId[]) : [];
   }
 
   /** Whether the store may make early writes under its current id, and `WRITERS_ENTRY` does not list that id yet. */
-  get #isUnrecorded(): boolean {
+  get #mustRecordWriter(): boolean {
     const { bootstrap, catalog, peers, store } = this.#context;
-    if (this.#writers.length > 0) return !this.#writers.includes(store.id);
+    if (this.#writerIds.length > 0) return !this.#writerIds.includes(store.id);
     return (
       bootstrap.isNeverBootstrapped && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && peers.otherStores().length > 0
     );
   }
 
-  get #isReplaced(): boolean {
+  get #isDefaultReplaced(): boolean {
     return (this.#context.catalog.get(DEFAULT_NAMESPACE)?.id ?? BUILT_IN) !== BUILT_IN;
   }
 
   /**
-   * Whether the store knows enough to either carry the early writes over or stop tracking them. Tracking stops as soon
-   * as the built-in `default` is known to be live, because a later restore is meant to replace these writes too.
+   * Whether the store has bootstrapped, or has learned that the cluster still uses the built-in `default`. In the
+   * second case, tracking stops at once: the early writes are then ordinary writes, which a later restore must replace.
    */
-  get #isDecided(): boolean {
+  get #canFinish(): boolean {
     const { bootstrap, catalog } = this.#context;
-    return bootstrap.isBootstrapped() || (catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && !this.#isReplaced);
+    return bootstrap.isBootstrapped() || (catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && !this.#isDefaultReplaced);
   }
 
   async #finish(): Promise<void> {
     const { store } = this.#context;
     await store.shared?.refresh();
-    if (this.#isReplaced) await this.#carryOver();
+    if (this.#isDefaultReplaced) await this.#carryOver();
     if (!this.job.isStopped) await store.setMetadataEntry(WRITERS_ENTRY, '');
   }
 
@@ -110,9 +111,9 @@ export class EarlyWrites {
     let keys = 0;
     for await (const rows of pagesOf(store, BUILT_IN, PAGE)) {
       if (this.job.isStopped) return;
-      const records = rows.flatMap((row) => this.#carried(row) ?? []);
+      const records = rows.flatMap((row) => this.#recordToImport(row) ?? []);
       if (records.length === 0) continue;
-      await this.#importer.importRecords(records, IMPORT).catch((error: unknown) => {
+      await this.#importer.importRecords(records, IMPORT_OPTIONS).catch((error: unknown) => {
         this.#problem = publicReason(error);
         throw error;
       });
@@ -129,20 +130,20 @@ export class EarlyWrites {
    * Converts a row's early writes to a record for import, or returns `undefined` if it has none. A store that is not
    * bootstrapped accepts no partial updates, so only complete values have to be carried over.
    */
-  #carried({ key, record: bytes }: StoredRow): PortableRecord | undefined {
+  #recordToImport({ key, record: bytes }: StoredRow): PortableRecord | undefined {
     const { catalog, clusterClock, valueCompressor } = this.#context;
     const { decompress } = valueCompressor.synchronous;
-    const [record, writers] = [decodeRecord(bytes), this.#writers];
-    const last = Math.max(0, ...writers.map((id) => sequenceIn(record.vector, id)));
-    if (last === 0) return undefined;
+    const [record, writers] = [decodeRecord(bytes), this.#writerIds];
+    const lastEarlySequence = Math.max(0, ...writers.map((id) => sequenceIn(record.vector, id)));
+    if (lastEarlySequence === 0) return undefined;
     const ttlSeconds = catalog.get(DEFAULT_NAMESPACE)?.defaultTtlSeconds;
-    // Use new dots, because replicas would drop the original dots as already seen. The new dots are the
-    // same in every attempt, so the import is idempotent.
+    // Replicas would drop the original dots as already seen. So the values get new dots of an invented store: for the
+    // writer `us-1.k3j9`, `early-writes.k3j9`. They are the same in every attempt, so the import is idempotent.
     const store = `early-writes.${writers[0]?.split('.')[1]}` as StoreId;
     const siblings = shownValues(record, { nowMs: clusterClock.wallMs(), isLww: false, decompress })
       .filter(({ dot }) => writers.includes(dot.store))
       .map(({ body, contentType, timeMs, expiresAtMs }, at) => ({
-        dot: { store, sequence: (last + at) as Sequence },
+        dot: { store, sequence: (lastEarlySequence + at) as Sequence },
         body,
         contentType,
         timeMs,
@@ -150,7 +151,7 @@ export class EarlyWrites {
         session: EMPTY_VECTOR,
       }));
     if (siblings.length === 0) return undefined;
-    const vector = new Map([[store, (last + siblings.length - 1) as Sequence]]);
+    const vector = new Map([[store, (lastEarlySequence + siblings.length - 1) as Sequence]]);
     return toPortable(DEFAULT_NAMESPACE, plainKeyOf(key), { vector, siblings, ledger: [] }, decompress);
   }
 }

@@ -71,9 +71,9 @@ export class RecordImport implements ImportService {
    */
   async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult> {
     const rows: RowToMerge[] = [];
-    const imported: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
+    const importedRecords: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
     const highestSequences = new Map<StoreId, Sequence>();
-    const planned = new Map<Namespace, PlannedWrite[]>();
+    const writesByNamespace = new Map<Namespace, PlannedWrite[]>();
     for (const portable of records) {
       const namespace = await this.#namespaces.find(portable.namespace, options);
       if (namespace.mode === 'strong')
@@ -85,20 +85,20 @@ export class RecordImport implements ImportService {
       const record = fromPortable(portable);
       collectSequences(record, highestSequences);
       const key = recordKey(namespace.id, portable.key);
-      imported.push({ key, record });
+      importedRecords.push({ key, record });
       if (holdsValue(record)) {
-        const writes = planned.get(namespace) ?? [];
-        planned.set(namespace, writes);
+        const writes = writesByNamespace.get(namespace) ?? [];
+        writesByNamespace.set(namespace, writes);
         writes.push({ key, valueBytes: valueBytesOf(record) });
       }
       rows.push({ key, bytes: encodeRecord(record) });
     }
     await this.#rejectFutureWrites(highestSequences, options);
-    for (const [namespace, writes] of planned) {
+    for (const [namespace, writes] of writesByNamespace) {
       const rejection = await this.#quotaCheck.rejectionOf(namespace, writes, options);
       if (rejection) throw rejection;
     }
-    await Promise.all(imported.map(({ key, record }) => this.#rejectForeignWrites(key, record)));
+    await Promise.all(importedRecords.map(({ key, record }) => this.#rejectMisplacedDots(key, record)));
     const { applied, concurrent, unconfirmed } = await this.#mergeEverywhere(rows, options);
     if (unconfirmed > 0)
       throw new MeridianError(
@@ -112,8 +112,9 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * Rejects imported records that reference a write (store id, sequence) that the store has not made yet. Otherwise that store's
-   * next writes would appear superseded, and no replica could serve a session that has read such a record.
+   * Rejects imported records that reference a write that has not been made yet. Suppose that a record names write 900
+   * of store A, which has made only 500. A's next writes to the key would appear superseded, and no replica could serve
+   * a session that has read the record.
    */
   async #rejectFutureWrites(highestSequences: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
     for (const [store, sequence] of highestSequences) {
@@ -132,23 +133,27 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * Rejects an imported value that every store would silently drop as superseded. That is the case if this store has already
-   * merged the write with the value's dot, but the key's record does not include that write. The dot then belongs to another
-   * key, to a dropped namespace of the same name, or to a write that was lost with a disk.
-   * The value is not rejected if its key may simply have been deleted: the key has no record, and the version vector of the
-   * namespace's removed records covers the dot. The value is then ignored like any other old value.
+   * Rejects an imported value that every store would silently drop as superseded.
+   * Example: the value has the dot (A, 7). This store has merged A's writes up to 10, but its record of the key does
+   * not include (A, 7). So that write was made for another key or for a dropped namespace of the same name, or was lost
+   * with a disk.
+   * Exception: the key has no record here, and may have been deleted and garbage collected. If the combined version
+   * vector of the namespace's collected records (`seen`) covers the dot, the value is ignored like any other old value.
    */
-  async #rejectForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
+  async #rejectMisplacedDots(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
     const { catalog, appliedSequences, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
-    const written = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
-    const alreadyMerged = written.filter(({ dot }) => appliedSequences.appliedOf(dot.store) >= dot.sequence);
+    // The record's values, and its CRDT entries (`changes.ofKey`).
+    const entries = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
+    const alreadyMerged = entries.filter(({ dot }) => appliedSequences.appliedOf(dot.store) >= dot.sequence);
     if (alreadyMerged.length === 0) return;
     const bytes = await localStore.readBytes(key);
-    const known = bytes ? decodeVector(bytes) : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
-    const foreign = alreadyMerged.find(({ dot }) => !covers(known, dot));
-    if (foreign === undefined) return;
-    const { store, sequence } = foreign.dot;
+    const localVector = bytes
+      ? decodeVector(bytes)
+      : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
+    const misplacedEntry = alreadyMerged.find(({ dot }) => !covers(localVector, dot));
+    if (misplacedEntry === undefined) return;
+    const { store, sequence } = misplacedEntry.dot;
     throw invalidBody(
       'A record contains a write that was made for another key or another namespace of this name, or that was lost. Write its value with a PUT instead.',
       { key: plainKeyOf(key), store, sequence },
@@ -157,16 +162,23 @@ export class RecordImport implements ImportService {
 
   /**
    * The latest sequence of a store, for validating imported records. The store's nodes are queried only if
-   * the locally known sequence is below `atLeast`. Returns `undefined` if no store of this cluster has the
+   * the locally known sequence is below `requiredSequence`. Returns `undefined` if no store of this cluster has the
    * id, in which case no future write can collide with the import.
    */
-  async #lastSequenceOf(store: StoreId, atLeast: Sequence, options: RequestOptions): Promise<Sequence | undefined> {
+  async #lastSequenceOf(
+    store: StoreId,
+    requiredSequence: Sequence,
+    options: RequestOptions,
+  ): Promise<Sequence | undefined> {
     const { peers, calls, appliedSequences } = this.#context;
-    if (store === this.#context.store.id) return this.#lastSequenceHere(atLeast);
+    if (store === this.#context.store.id) return this.#lastSequenceHere(requiredSequence);
     const peer = peers.ofStore(storeNameOf(store));
     if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
-    const known = Math.max(appliedSequences.appliedOf(store), peer.storeId === store ? peer.sequence : 0) as Sequence;
-    if (known >= atLeast) return known;
+    const knownSequence = Math.max(
+      appliedSequences.appliedOf(store),
+      peer.storeId === store ? peer.sequence : 0,
+    ) as Sequence;
+    if (knownSequence >= requiredSequence) return knownSequence;
     const unreachableError = new MeridianError(
       'REPLICA_UNAVAILABLE',
       'A record contains a write of a store that cannot be reached, so the write cannot be checked. Nothing was written. Try again later.',
@@ -187,13 +199,13 @@ export class RecordImport implements ImportService {
   }
 
   /**
-   * The latest sequence of this store. A shared store is reread if it seems to be below `atLeast`, to include the writes of its other
-   * nodes.
+   * The latest sequence of this store. A shared store is reread if it seems to be below `requiredSequence`, to include
+   * the writes of its other nodes.
    * @throws STORE_UNAVAILABLE
    */
-  async #lastSequenceHere(atLeast: Sequence): Promise<Sequence> {
+  async #lastSequenceHere(requiredSequence: Sequence): Promise<Sequence> {
     const { store } = this.#context;
-    if (store.sequence < atLeast) await store.shared?.refresh().catch(asMeridianError);
+    if (store.sequence < requiredSequence) await store.shared?.refresh().catch(asMeridianError);
     return store.sequence;
   }
 
@@ -227,30 +239,30 @@ export class RecordImport implements ImportService {
   async #mergeEverywhere(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
     this.#importsInProgress += 1;
     try {
-      return await this.#spread(rows, options);
+      return await this.#mergeAndSend(rows, options);
     } finally {
       this.#importsInProgress -= 1;
     }
   }
 
   /** Merges the rows into this store where it is a replica, and sends them to the other replicas. */
-  async #spread(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
+  async #mergeAndSend(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
     const { localStore } = this.#context;
     const groups = this.#groupsOf(rows);
-    const unreached = groups
+    const rowsWithoutReplica = groups
       .filter(({ isHere, others }) => !isHere && others.length === 0)
       .flatMap((group) => group.rows);
-    if (unreached.length > 0)
+    if (rowsWithoutReplica.length > 0)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         'No replica can be reached for some of the records. Nothing was written. Try again later.',
         {
-          records: unreached.length,
+          records: rowsWithoutReplica.length,
         },
       );
     const { changed } = await localStore.merge(groups.filter(({ isHere }) => isHere).flatMap((group) => group.rows));
-    const elsewhere = await Promise.all(groups.map((group) => this.#sendGroup(group, options)));
-    const counts = elsewhere.reduce(addCounts, {
+    const remoteCounts = await Promise.all(groups.map((group) => this.#sendGroup(group, options)));
+    const counts = remoteCounts.reduce(addCounts, {
       applied: changed.length,
       concurrent: changed.filter(({ isConflict }) => isConflict).length,
       unconfirmed: 0,
@@ -282,8 +294,8 @@ export class RecordImport implements ImportService {
     const confirmed = outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value);
     if (confirmed.length === 0) return { applied: 0, concurrent: 0, unconfirmed: rows.length, behind: [] };
     // The replicas may report different counts. Use those of the replica that applied the most rows.
-    const most = confirmed.reduce((one, other) => (other.applied > one.applied ? other : one));
-    return { ...most, unconfirmed: 0, behind: [] };
+    const highestCounts = confirmed.reduce((one, other) => (other.applied > one.applied ? other : one));
+    return { ...highestCounts, unconfirmed: 0, behind: [] };
   }
 }
 

@@ -58,6 +58,7 @@ export class Inspection implements InspectionService {
     const { catalog } = this.#context;
     const namespace = await this.#namespaces.find(namespaceName, options);
     const key = recordKey(namespace.id, plainKey);
+    // The holders are the key's replicas, and during a layout change also the other stores that receive its writes.
     const replicas = catalog.holders(key).map(async ({ store, region }) => {
       try {
         return {
@@ -92,10 +93,10 @@ export class Inspection implements InspectionService {
   ): Promise<DescribeResult> {
     const { calls, clock, peers, self } = this.#context;
     const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
-    const unreachable = () => new CallFailed(`${self.node} cannot reach it`, false);
-    if (store === self.store) return within(clock, waitMs, this.#describeLocal(key), unreachable);
+    const unreachableError = () => new CallFailed(`${self.node} cannot reach it`, false);
+    if (store === self.store) return within(clock, waitMs, this.#describeLocal(key), unreachableError);
     const peer = peers.ofStore(store);
-    if (!peer || !peers.isLive(peer)) throw unreachable();
+    if (!peer || !peers.isLive(peer)) throw unreachableError();
     if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
       return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
     // An older peer does not support `DESCRIBE`, so fetch its whole row and describe it here.
@@ -115,13 +116,13 @@ export class Inspection implements InspectionService {
     // A register's stored row may not yet show that its latest value is committed. For a local row, `ofBytes` adds what
     // this node knows about that.
     const record = decodeStored(isLocal ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
-    const live = shownValues(record, viewOptionsOf(this.#context, namespace, record));
+    const liveValues = shownValues(record, viewOptionsOf(this.#context, namespace, record));
     const values = [];
     // Values are decompressed one at a time, and only a copy of the first bytes is kept, because each may be megabytes in size.
-    for (const value of live.slice(0, DESCRIBED_VALUES_MAX)) {
+    for (const value of liveValues.slice(0, DESCRIBED_VALUES_MAX)) {
       const writer = value.writer ?? value.dot.store;
-      const [plain] = await valueCompressor.decompress([seenValue(this.#context, value, writer)]);
-      const { body, contentType, timeMs, expiresAtMs } = plain as SeenValue;
+      const [decompressedValue] = await valueCompressor.decompress([seenValue(this.#context, value, writer)]);
+      const { body, contentType, timeMs, expiresAtMs } = decompressedValue as SeenValue;
       values.push([
         new Uint8Array(body.subarray(0, PREVIEW_BYTES_MAX)),
         body.length,
@@ -133,8 +134,9 @@ export class Inspection implements InspectionService {
     }
     return [
       vectorEntries(record.vector),
+      // A write is pending if a strong key's register has accepted a version above its committed one.
       latestVersionIn(row) > Math.max(0, ...record.vector.values()),
-      live.length,
+      liveValues.length,
       values,
     ];
   }
@@ -146,6 +148,7 @@ export class Inspection implements InspectionService {
       version: mode === 'strong' ? Math.max(0, ...vector.values()) : null,
       hasPendingWrite,
       valueCount,
+      // `start` is the preview of a value: its first bytes. `bytes` is its full size.
       values: values.map(([start, bytes, contentType, writer, timeMs, expiresAtMs]) => {
         const region = this.#context.placement.regionOfWriter(storeNameOf(writer)) ?? null;
         return { start, bytes, contentType, region, timeMs, expiresAtMs };

@@ -8,7 +8,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'storeChunks'>;
 const RECOUNTED_RECORDS_MAX = 10_000;
 /** A recount starts no further chunk after this time. */
 const RECOUNT_FOR_MS = 50;
-/** How long a status request waits for a recount. This is a small fraction of the time in which a peer must respond. */
+/** How long a status request waits for a recount. Far shorter than the timeout of a peer that asks for the status. */
 const RECOUNT_WAIT_MS = 250;
 
 /**
@@ -19,7 +19,7 @@ const RECOUNT_WAIT_MS = 250;
 export class KeyCount {
   readonly #context: Dependencies;
   /** The number of records that were not user keys at the last complete count. */
-  #otherRecords = 0;
+  #nonUserRecords = 0;
   #recounting: Promise<void> | undefined;
 
   constructor(context: Dependencies) {
@@ -39,10 +39,11 @@ export class KeyCount {
   read(metrics: StoreMetrics): number {
     const { catalog, storeChunks } = this.#context;
     const records = this.records(metrics);
+    // `held` lists the namespaces whose data is kept, including dropped ones that can still be restored.
     const sizes = catalog.held().map(({ id }) => storeChunks.usage(id));
-    if (sizes.some(({ isComplete }) => !isComplete)) return Math.max(0, records - this.#otherRecords);
+    if (sizes.some(({ isComplete }) => !isComplete)) return Math.max(0, records - this.#nonUserRecords);
     const keys = sizes.reduce((sum, size) => sum + size.keys, 0);
-    this.#otherRecords = Math.max(0, records - keys);
+    this.#nonUserRecords = Math.max(0, records - keys);
     return keys;
   }
 

@@ -21,19 +21,21 @@ import type { LedgerResult, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-// A losing value is either stored in the record's ledger already, or still among the record's current values, *hidden*
-// behind the winner until a later write moves it to the ledger. Both kinds are listed. If concurrent writes conflict
-// in fields of an object, the losing values are *versions* of the object, each with the fields that one writer lost.
+// Stores A and B write a key concurrently, and B wins. A's value stays in the record, *hidden* behind the winner, until
+// a later write moves it to the record's stored ledger. Clients see both hidden and stored values as ledger entries.
+// If A and B only set the field `size` of an object, to 1 and 2, A's losing value is a *version* of that object: the
+// whole object with `size` 1.
 
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
   /**
-   * The value's dot. If the value will get a new dot when it is moved to the ledger, the id also
-   * contains its timestamp, by which `movedEntry` can still find it after the move.
+   * The value's dot. Some hidden versions get a new dot when they are moved to the stored ledger. Their id also
+   * contains their timestamp, by which `movedEntry` can still find them after the move.
    */
   readonly id: string;
   readonly sibling: WholeValue;
+  /** When the value lost the conflict. */
   readonly hiddenAtMs: number;
 }
 
@@ -41,6 +43,7 @@ interface FoundLedger {
   readonly entries: readonly Entry[];
   /** A session token that covers the ledger entries that were found. */
   readonly token: SessionToken;
+  /** The version vector of the key's record, if a record was read. */
   readonly vector?: VersionVector;
 }
 
@@ -64,13 +67,15 @@ export class Ledger implements LedgerService {
   }
 
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerResult> {
-    const { entries: all, token } = await this.#find(namespaceName, key, options);
+    const { entries: allEntries, token } = await this.#find(namespaceName, key, options);
     // Remove duplicates: stores that concurrently moved the same version of an object to the ledger have each given it their own dot.
-    const entries = all.filter((entry) => entry === all.find((other) => isSameValue(entry.sibling, other.sibling)));
-    const seen = entries.map(({ sibling }) =>
+    const entries = allEntries.filter(
+      (entry) => entry === allEntries.find((other) => isSameValue(entry.sibling, other.sibling)),
+    );
+    const storedValues = entries.map(({ sibling }) =>
       seenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
     );
-    const values = await this.#context.valueCompressor.decompress(seen, options.onDecompress);
+    const values = await this.#context.valueCompressor.decompress(storedValues, options.onDecompress);
     const items = entries.map(({ id, hiddenAtMs }, at) => ({ id, key, value: values[at] as SeenValue, hiddenAtMs }));
     return { items, session: token.size === 0 ? '' : this.#tokens.session(token) };
   }
@@ -84,10 +89,10 @@ export class Ledger implements LedgerService {
         'The ledger of this key has no value with this id. List the ledger to see the ids.',
         { key },
       );
-    const [plain] = await this.#context.valueCompressor.decompress([
+    const [decompressedValue] = await this.#context.valueCompressor.decompress([
       seenValue(this.#context, entry.sibling, entry.sibling.dot.store),
     ]);
-    const { body, contentType, expiresAtMs } = plain as SeenValue;
+    const { body, contentType, expiresAtMs } = decompressedValue as SeenValue;
     const value = { body, contentType, ttlSeconds: this.#secondsLeft(expiresAtMs) };
     return this.#keyValues.put(namespaceName, key, value, undefined, {
       ...options,
@@ -108,21 +113,22 @@ export class Ledger implements LedgerService {
     if (!record) return { entries: [], token };
     const wallMs = this.#context.clusterClock.wallMs();
     const keyView = new ShownKey(record, { ...viewOptionsOf(this.#context, namespace, record), nowMs: wallMs });
-    const kept = record.ledger
+    const storedEntries = record.ledger
       .filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs))
       .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));
+    // The winner's time, or the time of the latest write if the record has partial updates (`changes`).
     const hiddenAtMs = record.changes ? lastTimeOf(record) : keyView.parts.siblings[0]?.timeMs;
-    const hiddenNow = hiddenValues(keyView).map((sibling) => ({
+    const hiddenEntries = hiddenValues(keyView).map((sibling) => ({
       id: idOf(keyView, sibling),
       sibling,
       hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
     }));
-    // A version of an object can be in both lists: kept in the ledger because one of its fields was overwritten, and
-    // still losing in another field. The kept entry contains everything that the version had lost.
-    const isKept = ({ id }: Entry): boolean => kept.some((entry) => entry.id === id);
-    const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
-    const tokenWithEntries = kept.reduce(
-      (seen, { sibling }) => join(seen, sibling.session),
+    // A version can be in both lists. Suppose that A lost in the fields x and y, and a later write replaced x. That
+    // write stored A's version, which is also still hidden because of y. The stored entry covers both fields.
+    const isStored = ({ id }: Entry): boolean => storedEntries.some((entry) => entry.id === id);
+    const entries = [...hiddenEntries.filter((entry) => !isStored(entry)), ...storedEntries];
+    const tokenWithEntries = storedEntries.reduce(
+      (tokenSoFar, { sibling }) => join(tokenSoFar, sibling.session),
       tokenAfterRead(token, record),
     );
     return { entries, token: tokenWithEntries, vector: record.vector };
@@ -138,9 +144,12 @@ export class Ledger implements LedgerService {
 }
 
 /**
- * The id of a hidden value that is not in the stored ledger yet. It is the value's dot, if no other value can have that
- * dot. Otherwise it is `dot~timestamp`, with suffixes that distinguish one writer's losses at different nesting levels.
- * The version with a put's outermost losses uses the dot of that put.
+ * The id of a hidden value: its dot, or `dot~timestamp` for a version that may share its dot with another value.
+ * A writer normally has one losing version, but nested conflicts can give it extra ones, whose ids get suffixes:
+ * - `~within` if the conflict is inside a nested object that has itself lost a conflict;
+ * - `~1`, `~2` and so on for the number of enclosing fields in which the same writer has also lost.
+ * If the losing writer is the put that stored the object (`PUT_PARTY`), the id of its main version has that put's dot
+ * (`version.of`).
  */
 function idOf(key: ShownKey, value: WholeValue): string {
   const { dot, version, timeMs } = value;

@@ -1,5 +1,5 @@
-// Automatic batches, which the client assembles from separate calls. Each result must contain what the
-// response to the separate call would have contained.
+// Validates automatic batches, and runs their reads. When an application makes several calls at once, the client
+// library may send them as one *automatic* batch. Each call must get the same result as if it had been sent alone.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -12,9 +12,10 @@ import type { SentOperation } from './operations.ts';
 const STALLED_MS = 50;
 
 /**
- * Rejects an automatic batch in two cases. In a strong namespace, each call needs its own write id and retries.
- * And if this region has no replica, a batch of reads would take several round trips to another region, because it
- * runs only a few reads concurrently until their sizes are known.
+ * Rejects an automatic batch in two cases:
+ * - The namespace is strong. Each write there needs its own id, so that it can be retried on its own.
+ * - The batch only reads, and this region has no replica. A batch runs only a few reads at a time until it knows that
+ *   the values are small, so it would take several round trips to another region.
  * @throws INVALID_BODY
  */
 export function checkAutomatic({ mode, placement }: Namespace, region: string, isReadOnly: boolean): void {
@@ -31,20 +32,20 @@ export async function performReads(
 ): Promise<readonly Result[]> {
   const results = new Array<Result>(operations.length);
   const stalled = Promise.withResolvers<void>();
-  let endedBefore = 0;
+  let finishedAtLastCheck = 0;
   const timer = setInterval(() => {
-    const ended = results.filter(Boolean).length;
-    if (ended > 0 && ended === endedBefore) stalled.resolve();
-    endedBefore = ended;
+    const finishedCount = results.filter(Boolean).length;
+    if (finishedCount > 0 && finishedCount === finishedAtLastCheck) stalled.resolve();
+    finishedAtLastCheck = finishedCount;
   }, STALLED_MS);
   await Promise.race([performAll(batch, operations, options, results), stalled.promise]).finally(() =>
     clearInterval(timer),
   );
   batch.reads.close();
-  return operations.map(({ key }, at) => results[at] ?? failed(batch.http, unfinished(key), options));
+  return operations.map(({ key }, at) => results[at] ?? failed(batch.http, timeoutError(key), options));
 }
 
-function unfinished(key: string): MeridianError {
+function timeoutError(key: string): MeridianError {
   return new MeridianError('REQUEST_TIMEOUT', 'This read took longer than the others of its batch. Send it again.', {
     key,
   });

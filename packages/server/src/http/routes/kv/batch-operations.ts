@@ -49,8 +49,9 @@ export interface BatchContext {
 }
 
 /**
- * Operations on the same key run in order, and each continues the session of the last successful operation before
- * it. Writes to keys that occur only once are passed to the node in groups, called runs.
+ * Runs all operations. Those on the same key run in order: in `put a, get a`, the get waits for the put, and uses the
+ * session token that the put returned. Writes to keys that occur only once are grouped into *runs*, and each run is
+ * passed to the node in one call.
  */
 export async function performAll(
   batch: BatchContext,
@@ -69,12 +70,12 @@ function* beginAll(
   options: RequestOptions,
   results: Result[],
 ): Generator<void, readonly Promise<unknown>[]> {
-  const repeated = repeatedKeysOf(operations);
-  const running: Promise<unknown>[] = [];
+  const chainsByKey = repeatedKeysOf(operations);
+  const pendingOperations: Promise<unknown>[] = [];
   let run: PlannedWrite[] = [];
   let bytes = 0;
   const beginRun = (): void => {
-    if (run.length > 0) running.push(performRun(batch, run, options, results));
+    if (run.length > 0) pendingOperations.push(performRun(batch, run, options, results));
     run = [];
     bytes = 0;
   };
@@ -84,12 +85,14 @@ function* beginAll(
       yield;
     }
     const operation = operations[at] as SentOperation;
-    const chain = repeated.get(operation.key);
-    if (chain) running.push(performInOrder(batch, chain, operation, at, options, results));
+    const chain = chainsByKey.get(operation.key);
+    if (chain) pendingOperations.push(performInOrder(batch, chain, operation, at, options, results));
     else {
       const planned = plan(batch, operation, at, options);
       if (planned instanceof Promise)
-        running.push(planned.then((later) => performAlone(batch, later, options, results)));
+        pendingOperations.push(
+          planned.then((plannedOperation) => performAlone(batch, plannedOperation, options, results)),
+        );
       else if ('action' in planned) run.push(planned);
       else results[at] = planned.result;
     }
@@ -98,7 +101,7 @@ function* beginAll(
     else if (operation.op === 'increment') bytes += operation.increment?.length ?? 0;
   }
   beginRun();
-  return running;
+  return pendingOperations;
 }
 
 /** The sequence of operations on a key that occurs several times in the batch. */
@@ -110,11 +113,11 @@ interface Chain {
 }
 
 function repeatedKeysOf(operations: readonly SentOperation[]): KeyMap<Chain> {
-  const [encountered, repeated] = [new KeyMap<true>(), new KeyMap<Chain>()];
+  const [seenKeys, chainsByKey] = [new KeyMap<true>(), new KeyMap<Chain>()];
   // `KeyMap.set` returns the previous value, so the condition holds from a key's second occurrence on.
   for (const { key } of operations)
-    if (encountered.set(key, true)) repeated.set(key, { last: undefined, seen: undefined });
-  return repeated;
+    if (seenKeys.set(key, true)) chainsByKey.set(key, { last: undefined, seen: undefined });
+  return chainsByKey;
 }
 
 function performInOrder(
@@ -122,11 +125,11 @@ function performInOrder(
   chain: Chain,
   operation: SentOperation,
   at: number,
-  shared: RequestOptions,
+  batchOptions: RequestOptions,
   results: Result[],
 ): Promise<unknown> {
   const perform = async (): Promise<void> => {
-    const options = chain.seen ? { ...shared, session: chain.seen.session } : shared;
+    const options = chain.seen ? { ...batchOptions, session: chain.seen.session } : batchOptions;
     await performAlone(batch, await plan(batch, operation, at, options), options, results);
     chain.seen = results[at]?.seen ?? chain.seen;
   };
@@ -134,7 +137,7 @@ function performInOrder(
   return chain.last;
 }
 
-/** A write that is ready to be passed to the node. `at` is its index in the batch. */
+/** A write that is ready to be passed to the node. Throughout this file, `at` is an operation's index in the batch. */
 interface PlannedWrite extends KeyMutation {
   readonly at: number;
 }
@@ -171,14 +174,14 @@ function plannedWrite(
 ): PlannedWrite | Promise<PlannedWrite> {
   if (operation.op === 'delete') return { key, action: DELETE, context: operation.context, at };
   if (operation.op === 'put') {
-    const sent = valueOfEnvelope(operation, http.limits.valueBytesMax);
+    const valueOrPromise = valueOfEnvelope(operation, http.limits.valueBytesMax);
     const context = contextOfEnvelope(operation);
-    const putting = (value: PutValue): PlannedWrite => ({ key, action: { kind: 'put', value }, context, at });
-    return sent instanceof Promise ? sent.then(putting) : putting(sent);
+    const toPut = (value: PutValue): PlannedWrite => ({ key, action: { kind: 'put', value }, context, at });
+    return valueOrPromise instanceof Promise ? valueOrPromise.then(toPut) : toPut(valueOrPromise);
   }
-  const checked = editOfOperation(operation, http.limits.valueBytesMax);
-  const editing = (edit: Edit): PlannedWrite => ({ key, action: { kind: 'edit', edit }, context: undefined, at });
-  return checked instanceof Promise ? checked.then(editing) : editing(checked);
+  const editOrPromise = editOfOperation(operation, http.limits.valueBytesMax);
+  const toEdit = (edit: Edit): PlannedWrite => ({ key, action: { kind: 'edit', edit }, context: undefined, at });
+  return editOrPromise instanceof Promise ? editOrPromise.then(toEdit) : toEdit(editOrPromise);
 }
 
 async function performAlone(
@@ -202,16 +205,18 @@ async function performRun(
   if (batch.failure) return;
   try {
     checkTime(batch);
+    // All runs share the batch's `writeId`. `batchPart`, the index of a run's first write, tells them apart.
     const optionsWithId = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
     const outcomes = await writes.writeEach(namespace, run, optionsWithId);
-    run.forEach((planned, place) => {
-      const outcome = outcomes[place] as Outcome<KeyWriteResult>;
+    run.forEach((planned, indexInRun) => {
+      const outcome = outcomes[indexInRun] as Outcome<KeyWriteResult>;
       results[planned.at] =
         outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
     });
   } catch (thrown) {
     if (thrown instanceof ReusedWriteId) batch.failure = thrown;
-    // A failed lookup says nothing about the original write, so its error must not appear as the write's result.
+    // The client asked what became of an earlier attempt, and the lookup failed. That attempt may have succeeded, so
+    // the whole batch reports an unknown outcome instead of this error.
     if (writes instanceof ResultLookup) batch.failure ??= new UnknownWrite();
     for (const { at } of run) results[at] ??= failed(http, thrown, options);
   }

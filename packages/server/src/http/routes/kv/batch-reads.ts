@@ -12,13 +12,14 @@ const READS_MAX = 32;
 const QUOTES = 2;
 
 type Read = (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => KeyReadResult | Promise<KeyReadResult>;
-type Found = KeyReadResult | undefined;
+/** `undefined` if the key's values do not fit in the batch response. */
+type ResultIfFits = KeyReadResult | undefined;
 
 /**
- * Runs the reads of one batch, whose values share the response's size limit. Once a value does not fit, no further values are
- * read. A value's size is unknown until it is read, so concurrency starts low and grows after each small value. A read that the
- * node knows to be small does not count toward the concurrency limit, so a batch of such reads takes one round trip to other
- * regions.
+ * Runs the reads of one batch, whose values share the response's size limit. Once a value does not fit, no further
+ * values are read. A value's size is unknown until it is read, so concurrency starts low and grows after each small
+ * value. If the node knows in advance that a read is small, it calls `onSmallRead`, and the read no longer counts
+ * toward the concurrency limit. A batch of such reads therefore takes only one round trip to other regions.
  */
 export class BatchReads {
   readonly #bytesMax: number;
@@ -30,9 +31,9 @@ export class BatchReads {
   /** The size of the values that are being decompressed or measured. */
   #reservedBytes = 0;
   #isFull = false;
-  #running = 0;
-  #runningMax = READS_MIN;
-  #waiting: (() => void)[] = [];
+  #runningReads = 0;
+  #concurrencyLimit = READS_MIN;
+  #waitingReads: (() => void)[] = [];
 
   /** `admit` receives the total size of all values so far, and throws if the node has no memory for them. */
   constructor(bytesMax: number, admit: (bytes: number) => void) {
@@ -41,14 +42,14 @@ export class BatchReads {
   }
 
   /** The result of `read`, or `undefined` if it does not fit in the batch response. In that case `read` may never be called. */
-  get(read: Read): Found | Promise<Found> {
+  get(read: Read): ResultIfFits | Promise<ResultIfFits> {
     if (this.#isFull) return undefined;
-    if (this.#running >= this.#runningMax)
-      return new Promise<void>((resolve) => this.#waiting.push(resolve)).then(() => this.get(read));
-    this.#running++;
+    if (this.#runningReads >= this.#concurrencyLimit)
+      return new Promise<void>((resolve) => this.#waitingReads.push(resolve)).then(() => this.get(read));
+    this.#runningReads++;
     let holdsSlot = true;
     const releaseSlot = (): void => {
-      if (holdsSlot) this.#running--;
+      if (holdsSlot) this.#runningReads--;
       holdsSlot = false;
       this.#wake();
     };
@@ -64,27 +65,27 @@ export class BatchReads {
       this.#reservedBytes -= reservedBytes;
       releaseSlot();
     };
-    const measure = (result: Found): Found | Promise<Found> => {
+    const measure = (result: ResultIfFits): ResultIfFits | Promise<ResultIfFits> => {
       if (!result) return undefined;
       reserve(plainBytesOf(result.values));
       const bytes = this.#queue.run(bytesInEnvelope(result.values, this.#bytesMax - this.#bytes));
-      const admitted = (known: number): Found => (this.#tryAdd(known) ? result : undefined);
-      return bytes instanceof Promise ? bytes.then(admitted) : admitted(bytes);
+      const resultIfFits = (measuredBytes: number): ResultIfFits => (this.#tryAdd(measuredBytes) ? result : undefined);
+      return bytes instanceof Promise ? bytes.then(resultIfFits) : resultIfFits(bytes);
     };
     // Reads from the local store avoid a promise, which would cost as much as the read itself.
-    let found: Found | Promise<Found>;
+    let measuredResult: ResultIfFits | Promise<ResultIfFits>;
     try {
       const result = this.#queue.call(() =>
         this.#isFull ? undefined : read({ onDecompress: reserve, onSmallRead: releaseSlot }),
       );
-      found = result instanceof Promise ? result.then(measure) : measure(result);
+      measuredResult = result instanceof Promise ? result.then(measure) : measure(result);
     } catch (error) {
       end();
       throw error;
     }
-    if (found instanceof Promise) return found.finally(end);
+    if (measuredResult instanceof Promise) return measuredResult.finally(end);
     end();
-    return found;
+    return measuredResult;
   }
 
   /** Called if the response does not wait for all reads. No further read starts or reserves memory. */
@@ -98,7 +99,7 @@ export class BatchReads {
   #tryAdd(bytes: number): boolean {
     // Small enough that `READS_MAX` values of this size fit in the response.
     const isSmall = bytes * READS_MAX <= this.#bytesMax;
-    this.#runningMax = isSmall ? Math.min(this.#runningMax + 1, READS_MAX) : READS_MIN;
+    this.#concurrencyLimit = isSmall ? Math.min(this.#concurrencyLimit + 1, READS_MAX) : READS_MIN;
     if (this.#bytes + bytes > this.#bytesMax) {
       this.#isFull = true;
       return false;
@@ -109,9 +110,9 @@ export class BatchReads {
   }
 
   #wake(): void {
-    if (this.#waiting.length === 0) return;
-    const count = this.#isFull ? this.#waiting.length : Math.max(this.#runningMax - this.#running, 0);
-    for (const resolve of this.#waiting.splice(0, count)) resolve();
+    if (this.#waitingReads.length === 0) return;
+    const count = this.#isFull ? this.#waitingReads.length : Math.max(this.#concurrencyLimit - this.#runningReads, 0);
+    for (const resolve of this.#waitingReads.splice(0, count)) resolve();
   }
 }
 
@@ -124,6 +125,7 @@ function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Corou
   const plainBytes = plainBytesOf(values);
   if (plainBytes > bytesMax) return plainBytes;
   let bytes = values.length > 1 ? yield* bytesInJson(values[0] as SeenValue) : 0;
+  // The envelope also lists the fields in conflict, and the deletes that lost to a concurrent write (`overruled`).
   if (values[0]?.conflicts) bytes += Buffer.byteLength(JSON.stringify(values[0].conflicts));
   if (values[0]?.overruled) bytes += overruledText(values[0].overruled).length;
   for (const value of values) {

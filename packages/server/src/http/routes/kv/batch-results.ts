@@ -27,7 +27,7 @@ export function resultOfWrite(
   writeResult: KeyWriteResult,
   options: RequestOptions,
 ): Result {
-  if (action.kind !== 'delete') return written(key, writeResult);
+  if (action.kind !== 'delete') return resultOfPutOrEdit(key, writeResult);
   if (!writeResult.existed) return notFound(key, writeResult.head, options);
   const body = statusText(204);
   body.ascii(`"key":`);
@@ -36,7 +36,7 @@ export function resultOfWrite(
   return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
 }
 
-function written(key: string, writeResult: KeyWriteResult): Result {
+function resultOfPutOrEdit(key: string, writeResult: KeyWriteResult): Result {
   const body = statusText(writeResult.existed ? 200 : 201);
   body.ascii(writtenText(key, writeResult));
   return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };

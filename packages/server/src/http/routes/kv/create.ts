@@ -28,6 +28,7 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
   writeRoute(app, http, {
     method: 'POST',
     url: `${base}/kv/`,
+    // `keepsUnseenWrites`: a create never replaces a value that its client has not seen.
     config: { body: 'envelope', keepsUnseenWrites: true },
     schema: {
       tags: ['Keys and values'],

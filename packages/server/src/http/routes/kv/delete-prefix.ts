@@ -39,6 +39,7 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase
   rawRoute(app, http, {
     method: 'DELETE',
     url: `${base}/kv/`,
+    // `context` selects the parser for an optional body. With a `limit`, a repeated request would delete further keys.
     config: { body: 'context', isIdempotent: ({ query }) => (query as Static<typeof DeleteQuery>).limit === undefined },
     schema: {
       tags: ['Keys and values'],
@@ -93,14 +94,15 @@ async function deletePrefix(
       if (page.failure !== undefined) throw page.failure;
     } while (page.cursor !== undefined && deleted < limit && !hasClientClosed(request.raw.socket));
   } catch (thrown) {
-    throw dryRun ? thrown : afterDeleting(deleted, thrown);
+    throw dryRun ? thrown : withDeletedCount(deleted, thrown);
   }
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${sessionHeader(page.session)}Meridian-Region: ${service.region}\r\n`;
   send(http, reply.raw, 200, headers, JSON.stringify({ deleted, more: page.cursor !== undefined }));
 }
 
 /**
- * Rejects a `limit` in the body, unless the query also has a limit or requests a dry run.
+ * Rejects a `limit` in the body, where it has no effect, so that all keys with the prefix would be deleted. It is
+ * harmless if the query also has a limit or requests a dry run.
  * @throws INVALID_BODY
  */
 function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
@@ -111,7 +113,7 @@ function rejectMisplacedLimit({ body, query }: FastifyRequest): void {
 }
 
 /** The same error, extended with the number of keys deleted before it. */
-function afterDeleting(deleted: number, thrown: unknown): unknown {
+function withDeletedCount(deleted: number, thrown: unknown): unknown {
   if (deleted === 0 || !(thrown instanceof MeridianError)) return thrown;
   const detail = `${thrown.message} ${deleted} keys were deleted before. Send the request again to delete the rest.`;
   return new MeridianError(thrown.code, detail, { ...thrown.figures, deleted });

@@ -106,6 +106,7 @@ function read(
   const key = keyOf(request);
   const options = withReservation(readOptionsOf(http, request, reply.raw), request);
   const codings = request.headers['accept-encoding'];
+  // Whether a value of this type can be sent as it is stored, without decompressing it.
   const takesCompressed = (type: string): boolean =>
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&
     wantedCodings(codings as string).codings[0] === 'zstd';
@@ -116,10 +117,11 @@ function read(
       ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withOptimisticRead(readOptions, request))
       : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), readOptions);
   return result instanceof Promise
-    ? result.then((later) => sendReadResult(http, request, reply, key, later))
+    ? result.then((readResult) => sendReadResult(http, request, reply, key, readResult))
     : sendReadResult(http, request, reply, key, result);
 }
 
+/** A long poll: waits up to `waitMs` until the key differs from what the client has, or until the request is ended. */
 async function readWhenChanged(
   http: HttpContext,
   request: FastifyRequest,
@@ -138,7 +140,8 @@ async function readWhenChanged(
   const hasChanged = ({ values, head }: KeyReadResult): boolean =>
     ifNoneMatch === undefined ? values.length > 0 : values.length === 0 || !namesVersion(ifNoneMatch, head.etag);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
-  const waiting = {
+  const longPoll = {
+    // A node that is about to stop does not wait.
     waitMs: http.closesConnections ? 0 : waitMs,
     tags: tagsIn(ifNoneMatch ?? '')
       .slice(0, TAGS_MAX)
@@ -147,11 +150,11 @@ async function readWhenChanged(
     ended,
     reidentify: reidentifier(http, request, options),
   };
-  const finish = http.longRequests.begin(request.raw.socket, end);
+  const unregister = http.longRequests.begin(request.raw.socket, end);
   try {
-    return await serviceOf(http, request).watches.readWhenChanged(namespaceOf(request), key, waiting, options);
+    return await serviceOf(http, request).watches.readWhenChanged(namespaceOf(request), key, longPoll, options);
   } finally {
-    finish();
+    unregister();
   }
 }
 
@@ -162,9 +165,10 @@ function sendReadResult(
   key: string,
   result: LongPollResult,
 ): void | Promise<void> {
+  // `result.head` is the metadata for the response headers: ETag, context, session token and the trace (`receipt`).
   if (result.isBehind) {
-    // The long poll ended before this replica had the version that the client already has. The client keeps its newer
-    // version, so it gets neither the ETag nor the context of the older one.
+    // Example: the client has version 5, and this replica still had version 4 when the long poll ended. The client
+    // keeps version 5, so it gets neither the ETag nor the context of version 4.
     const [knownTag = ''] = tagsIn(request.headers['if-none-match'] ?? '');
     const { session, receipt } = result.head;
     const headers = headersWithoutBody(request, knownTag) + VARY + keyHeaders(request, { session, receipt });
@@ -175,9 +179,9 @@ function sendReadResult(
     sendKeyNotFound(http, request, reply, key, result.head);
     return;
   }
-  const wanted = formOf(request, winner.contentType);
-  const etag = wanted === 'bytes' ? rawTag(result.head.etag) : result.head.etag;
-  const head = wanted === 'bytes' ? headOfWinner(result.head, winner) : result.head;
+  const form = formOf(request, winner.contentType);
+  const etag = form === 'bytes' ? rawTag(result.head.etag) : result.head.etag;
+  const head = form === 'bytes' ? headOfWinner(result.head, winner) : result.head;
   // The uncompressed size. It is set only if the value is still compressed.
   const { plainBytes } = winner;
   let deliver = sendBody;
@@ -190,15 +194,17 @@ function sendReadResult(
     // Build and compress the full response only to learn its ETag, and send a 304 in its place.
     deliver = (_http, _raw, headers) => sendUnchanged(ETAG.exec(headers)?.[1] ?? etag);
   }
-  if (wanted === 'envelope') {
+  if (form === 'envelope') {
     const headers = valueHeaders(request, head) + VARY;
     if (plainBytes === undefined) return sendRead(http, reply.raw, headers, renderEnvelope(key, result), deliver);
     return sendFrame(http, reply.raw, headers, compressedEnvelope(key, result, winner, plainBytes));
   }
-  const common = commonHeaders(request.id, winner.contentType);
+  const sharedHeaders = commonHeaders(request.id, winner.contentType);
   // Pages of allowed origins may embed a raw value, e.g. as an image.
-  const forPage = isAllowedPage(http.corsOrigins, request.raw) ? common.replace(NOT_EMBEDDABLE, '') : common;
-  const headers = `${forPage}ETag: "${etag}"\r\n${VARY}${RAW_POLICY}${keyHeaders(request, head)}`;
+  const headersForPage = isAllowedPage(http.corsOrigins, request.raw)
+    ? sharedHeaders.replace(NOT_EMBEDDABLE, '')
+    : sharedHeaders;
+  const headers = `${headersForPage}ETag: "${etag}"\r\n${VARY}${RAW_POLICY}${keyHeaders(request, head)}`;
   const body = JsonWriter.of(winner.body);
   return plainBytes === undefined
     ? sendRead(http, reply.raw, headers, body, deliver)
@@ -216,9 +222,9 @@ function tagWithoutCompressing(
   etag: string,
 ): string | undefined {
   const accept = headers['accept-encoding'];
-  const best = accept && wantedCodings(accept).codings.find((coding) => compressor.codings.includes(coding));
-  if (!best) return etag;
-  return headers['if-none-match']?.includes(`"${etag}-${best}"`) ? `${etag}-${best}` : undefined;
+  const preferredCoding = accept && wantedCodings(accept).codings.find((coding) => compressor.codings.includes(coding));
+  if (!preferredCoding) return etag;
+  return headers['if-none-match']?.includes(`"${etag}-${preferredCoding}"`) ? `${etag}-${preferredCoding}` : undefined;
 }
 
 /** @throws NOT_ACCEPTABLE */

@@ -46,7 +46,7 @@ const ListQuery = strictObject({
   ),
 });
 
-const BareItem = model('ListedKey', {
+const ItemWithoutValue = model('ListedKey', {
   key: Type.String(),
   contentType: Type.Optional(Type.String({ description: 'Omitted if the value is JSON.' })),
   bytes: Type.Optional(Type.Integer({ description: 'With `sizes=true`, the size of the winning value.' })),
@@ -59,7 +59,7 @@ const BareItem = model('ListedKey', {
 });
 
 const Page = model('KeyPage', {
-  items: Type.Array(Type.Union([Envelope, BareItem], { title: 'ListItem' })),
+  items: Type.Array(Type.Union([Envelope, ItemWithoutValue], { title: 'ListItem' })),
   cursor: Type.Optional(Type.String({ description: 'The cursor for the next page. Omitted on the last page.' })),
 });
 

@@ -40,13 +40,13 @@ export const Results = Type.Array(Result, {
 const ONE = Buffer.from('1');
 
 /**
- * Builds the schema of an operation. `place` is the prefix of the model names. `shared` has fields that are added to every kind of
- * operation, and `others` has additional kinds of operation.
+ * Builds the schema of an operation. `namePrefix` starts the names of its OpenAPI models, as in `BatchPut`.
+ * `commonFields` are added to every kind of operation, and `extraKinds` are further kinds, such as `check`.
  */
 export function operationSchema<Sent>(
-  place: 'Batch' | 'Transaction',
-  shared: TProperties = {},
-  others: Readonly<Record<string, TProperties>> = {},
+  namePrefix: 'Batch' | 'Transaction',
+  commonFields: TProperties = {},
+  extraKinds: Readonly<Record<string, TProperties>> = {},
 ) {
   const ttl = Type.Optional(NullableTtl);
   const create = Type.Optional(Create);
@@ -57,19 +57,19 @@ export function operationSchema<Sent>(
     increment: { increment: Type.Optional(Increment), ...BOUNDS, ttl, create },
     touch: { ttl: NullableTtl },
     merge: { merge: Merge, removeWith: Type.Optional(RemoveWith), create, ttl },
-    ...others,
+    ...extraKinds,
   };
   return Type.Unsafe<Sent>({
-    title: `${place}Operation`,
+    title: `${namePrefix}Operation`,
     type: 'object',
     required: ['op'],
     discriminator: { propertyName: 'op' },
     oneOf: Object.entries(kinds).map(([op, fields]) =>
-      strictModel(`${place}${op.charAt(0).toUpperCase()}${op.slice(1)}`, {
+      strictModel(`${namePrefix}${op.charAt(0).toUpperCase()}${op.slice(1)}`, {
         op: oneOf([op]),
         key: Type.String(),
         ...fields,
-        ...shared,
+        ...commonFields,
       }),
     ),
   });

@@ -45,7 +45,7 @@ const EditBody = strictModel(
       '`increment`, `ttl` applies only if the increment creates the key: an existing key keeps its TTL.',
   },
 );
-const Edited = model('Edited', {
+const EditResponse = model('Edited', {
   ...Written.properties,
   value: Type.Optional(
     Type.Union(
@@ -91,10 +91,10 @@ export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase):
       body: { content: { [JSON_MEDIA]: { schema: EditBody }, [MERGE_PATCH_MEDIA]: { schema: Merge } } },
       response: operationResponses(
         {
-          200: responseWithHeaders('Changed.', Edited),
+          200: responseWithHeaders('Changed.', EditResponse),
           201: responseWithHeaders(
             'Created by an increment, or by a merge with `create`. The key had no value.',
-            Edited,
+            EditResponse,
           ),
         },
         [
@@ -123,12 +123,14 @@ async function patch(
 ): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
-  const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
-  const edit = checked instanceof Promise ? await checked : checked;
+  const editOrPromise = editOf(sentEditOf(request), http.limits.valueBytesMax);
+  const edit = editOrPromise instanceof Promise ? await editOrPromise : editOrPromise;
   if (!options.rejectsOverlap) rejectContext(request, edit);
-  // `Meridian-Overlap` asks to reject the update if the key was written since the client's read. `rejectsOverlap` is
-  // `true` for its value `refuse`, which applies only to a merge: programs may send `refuse` with every write, and
-  // releases up to 0.5.0 ignored it for an increment or a TTL change. Its stricter values apply to every update.
+  // The header `Meridian-Overlap` asks to reject the update if the key was written since the client's read.
+  // - `refuse` (`rejectsOverlap` is `true`) is checked only for a merge. Programs may send it with every write, and
+  //   releases up to 0.5.0 ignored it for an increment or a TTL change.
+  // - `refuse-region` and `refuse-all` (`'region'`, `'all'`) are checked for every update. The first considers only
+  //   this region's writes, and the second every write that has reached the replica.
   const checksOverlap = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
   const result = await (checksOverlap
     ? editIfUnchanged(writes, request, edit, options)
@@ -162,13 +164,13 @@ async function editIfUnchanged(
  * @throws INVALID_PARAMETER
  */
 function sentEditOf({ body, query }: FastifyRequest): CheckedEdit {
-  const sent: CheckedEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as CheckedEdit | undefined) ?? {});
+  const bodyEdit: CheckedEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as CheckedEdit | undefined) ?? {});
   const { create, ttl } = query as { create?: boolean; ttl?: number | 'null' };
-  if (create === undefined && ttl === undefined) return sent;
+  if (create === undefined && ttl === undefined) return bodyEdit;
   return {
-    ...sent,
-    create: fromQueryOrBody('create', create, sent.create),
-    ttl: fromQueryOrBody('ttl', ttl === 'null' ? null : ttl, sent.ttl),
+    ...bodyEdit,
+    create: fromQueryOrBody('create', create, bodyEdit.create),
+    ttl: fromQueryOrBody('ttl', ttl === 'null' ? null : ttl, bodyEdit.ttl),
   };
 }
 

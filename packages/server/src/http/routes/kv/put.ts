@@ -76,7 +76,7 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
   });
 }
 
-/** The type of the body depends on the content type. */
+/** The body is left untyped, because it depends on the content type. `?ttl=null` means that the value never expires. */
 type Request = RequestWith<{ query: { ttl?: number | 'null' } }>;
 
 async function put(http: HttpContext, request: Request, reply: FastifyReply, writes: WriteCalls): Promise<void> {
@@ -89,8 +89,8 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
       'INVALID_REQUEST',
       'Part of a value cannot be written. Send the whole value without "Content-Range".',
     );
-  const sent = putValueOf(http, request, key);
-  const value = sent instanceof Promise ? await sent : sent;
+  const valueOrPromise = putValueOf(http, request, key);
+  const value = valueOrPromise instanceof Promise ? await valueOrPromise : valueOrPromise;
   const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
   warnOfIgnoredFields(request, reply, [request.body]);
   const result = await writes.put(namespace, key, value, context, options);

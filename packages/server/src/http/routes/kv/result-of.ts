@@ -17,7 +17,7 @@ import { addHeader } from '../../response/warning.ts';
 
 export type WriteCalls = Pick<KeyValueService, 'put' | 'create' | 'delete' | 'edit' | 'writeEach'>;
 
-type Writes<Schema> = (
+type WriteHandler<Schema> = (
   http: HttpContext,
   request: RequestOf<Schema>,
   reply: FastifyReply,
@@ -32,7 +32,7 @@ type Writes<Schema> = (
 export function writeRoute<Schema extends FastifySchema>(
   app: App,
   http: HttpContext,
-  { respond, ...route }: Route<Schema, Writes<Schema>>,
+  { respond, ...route }: Route<Schema, WriteHandler<Schema>>,
 ): void {
   const keyValuesOf = (request: FastifyRequest): KeyValueService => serviceOf(http, request).keyValues;
   rawRoute<Schema>(app, http, {
@@ -58,6 +58,7 @@ export class ResultLookup implements WriteCalls {
     this.#reply = reply;
   }
 
+  /** Whether at least one call has found the results of the original write. */
   get hasFound(): boolean {
     return this.#hasFound;
   }
@@ -80,12 +81,12 @@ export class ResultLookup implements WriteCalls {
 
   async writeEach(namespace: string, mutations: readonly KeyMutation[], options: RequestOptions) {
     const outcomes = await this.#service.resultsOf(namespace, mutations, options);
-    // A permission error must fail the whole lookup, and not be reported as the write's result. That write was not
-    // looked up, and the client may still have had the permission when it sent the original.
+    // Suppose that a client wrote a key and then lost its permission. FORBIDDEN as the write's result would wrongly say
+    // that the write had failed. So a permission error fails the whole lookup instead.
     const denial = outcomes.find(isDenial);
     if (denial) throw denial;
     this.#hasFound = true;
-    // A batch makes several calls, and its handler marks the response after the last one.
+    // `batchPart` is set if this is one of a batch's several calls. The batch marks the response after the last one.
     if (options.batchPart === undefined) this.markReplayed();
     return outcomes;
   }

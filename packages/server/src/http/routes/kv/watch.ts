@@ -97,11 +97,12 @@ function watchRequestOf({ query, headers }: Request): WatchRequest {
     cursor: (headers['last-event-id'] as string | undefined) || cursor,
     withValues: values ?? true,
     progressMs: progress === undefined ? PROGRESS_MS.usual : durationOf('progress', progress, PROGRESS_MS),
-    reachAbove: reachIn(headers['meridian-reach-above'] as string | undefined),
+    reachAbove: parseReach(headers['meridian-reach-above'] as string | undefined),
   };
 }
 
-function reachIn(header: string | undefined): number | undefined {
+/** A node's *reach* is the fraction of the namespace's replicas that it can contact. */
+function parseReach(header: string | undefined): number | undefined {
   if (header === undefined) return undefined;
   if (/^0(\.\d+)?$/.test(header)) return Number(header);
   throw new MeridianError('INVALID_PARAMETER', '"Meridian-Reach-Above" must be a number below 1, such as 0.333.', {

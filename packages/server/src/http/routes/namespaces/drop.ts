@@ -11,7 +11,7 @@ import { emptyResponse, jsonResponse, operationResponses, WRITE_ERRORS } from '.
 import { NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import { NamespaceJson, renderNamespace } from './render-namespace.ts';
 
-const UNTIL = 'Meridian-Restorable-Until';
+const RESTORABLE_UNTIL_HEADER = 'Meridian-Restorable-Until';
 const DropQuery = strictObject({
   purge: Type.Optional(
     Type.Boolean({
@@ -41,6 +41,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'DELETE',
     url: '/namespaces/:ns',
+    // `context` selects the parser for an optional body. `conditionCode` is the error for a header such as `If-Match`.
     config: { body: 'context', isIdempotent: true, conditionCode: 'INVALID_REQUEST' },
     schema: {
       tags: ['Namespaces'],
@@ -90,7 +91,10 @@ export function dropRoutes(app: App, http: HttpContext): void {
 
 function droppedResponse(): object {
   const description = 'When the data will be deleted. Omitted if it is deleted immediately.';
-  return { ...emptyResponse('Dropped.', false), headers: { [UNTIL]: { type: 'string', description } } };
+  return {
+    ...emptyResponse('Dropped.', false),
+    headers: { [RESTORABLE_UNTIL_HEADER]: { type: 'string', description } },
+  };
 }
 
 async function drop(
@@ -98,6 +102,7 @@ async function drop(
   options: RequestOptions,
   request: RequestWith<{ query: { purge?: boolean } }>,
 ): Promise<JsonResponse<never>> {
+  // A proxy may rewrite `DELETE /namespaces/orders/kv/..` to `DELETE /namespaces/orders/`, which must drop nothing.
   rejectRewrittenKey(request);
   const name = namespaceOf(request);
   if (request.query.purge) {
@@ -105,5 +110,7 @@ async function drop(
     return { status: 204 };
   }
   const dropped = await service.drops.drop(name, options);
-  return dropped ? { status: 204, headers: headerLine(UNTIL, timeText(dropped.keptUntilMs)) } : { status: 204 };
+  return dropped
+    ? { status: 204, headers: headerLine(RESTORABLE_UNTIL_HEADER, timeText(dropped.keptUntilMs)) }
+    : { status: 204 };
 }

@@ -35,6 +35,7 @@ const LedgerPage = model('Ledger', {
       time: Time,
       region: nullable(Type.String()),
       expiresAt: nullable(Time),
+      /** When the value lost the conflict, and so became hidden from reads. */
       hiddenAt: Time,
     }),
   ),

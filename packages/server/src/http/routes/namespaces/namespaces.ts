@@ -78,6 +78,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
     config: {
       body: 'json',
       isIdempotent: ({ headers }) => headers['if-none-match'] === undefined,
+      // The error code for an unsupported conditional header, such as `If-Match`.
       conditionCode: 'INVALID_REQUEST',
     },
     preValidation: allowNoBody,
@@ -108,17 +109,18 @@ async function putNamespace(
   options: RequestOptions,
   request: RequestWith<{ body: Static<typeof NamespaceBody> }>,
 ): Promise<JsonResponse<JsonOf<typeof NamespaceJson>>> {
+  // A proxy may rewrite `PUT /namespaces/orders/kv/..` to `PUT /namespaces/orders/`, which must change nothing.
   rejectRewrittenKey(request);
-  const sent = request.body;
+  const settings = request.body;
   const name = namespaceOf(request);
-  if (sent.name !== undefined && sent.name !== name) {
+  if (settings.name !== undefined && settings.name !== name) {
     const detail =
       'The "name" in the body is not the name in the path. A namespace cannot be renamed. Check which one you want to set, and name it in both.';
     throw invalidBody(detail, { name });
   }
   if (createsOnly(request))
-    return { status: 201, body: renderNamespace(await service.namespaces.create(name, fromApi(sent), options)) };
-  const { namespace, isNew } = await service.namespaces.put(name, fromApi(sent), options);
+    return { status: 201, body: renderNamespace(await service.namespaces.create(name, fromApi(settings), options)) };
+  const { namespace, isNew } = await service.namespaces.put(name, fromApi(settings), options);
   return { status: isNew ? 201 : 200, body: renderNamespace(namespace) };
 }
 
