@@ -3,7 +3,7 @@ const IDLE_MS_MIN = 1_000;
 /**
  * One scan collects up to this many idle connections, because scanning thousands for each new connection would cost more than serving it.
  */
-const FOUND_MAX = 64;
+const CANDIDATES_MAX = 64;
 /** The delay before the next scan, after a scan that found no idle connection. */
 const SEARCH_INTERVAL_MS = 250;
 
@@ -47,23 +47,23 @@ export class ConnectionLimits {
   }
 
   #count(connection: LimitedConnection, address: string): void {
-    const ofAddress = this.#byAddress.get(address) ?? new ConnectionGroup(this.#perAddressMax);
-    this.#byAddress.set(address, ofAddress);
-    for (const group of [ofAddress, this.#all]) group.members.add(connection);
-    for (const group of [ofAddress, this.#all]) {
+    const addressGroup = this.#byAddress.get(address) ?? new ConnectionGroup(this.#perAddressMax);
+    this.#byAddress.set(address, addressGroup);
+    for (const group of [addressGroup, this.#all]) group.members.add(connection);
+    for (const group of [addressGroup, this.#all]) {
       if (group.members.size <= group.max) continue;
-      const closing = group.longestIdle() ?? connection;
-      this.#forget(closing, closing.address);
-      closing.destroy();
-      if (closing === connection) return;
+      const victim = group.longestIdle() ?? connection;
+      this.#forget(victim, victim.address);
+      victim.destroy();
+      if (victim === connection) return;
     }
   }
 
   #forget(connection: LimitedConnection, address: string): void {
     this.#all.members.delete(connection);
-    const ofAddress = this.#byAddress.get(address);
-    ofAddress?.members.delete(connection);
-    if (ofAddress?.members.size === 0) this.#byAddress.delete(address);
+    const addressGroup = this.#byAddress.get(address);
+    addressGroup?.members.delete(connection);
+    if (addressGroup?.members.size === 0) this.#byAddress.delete(address);
   }
 }
 
@@ -71,7 +71,7 @@ class ConnectionGroup {
   readonly max: number;
   readonly members = new Set<LimitedConnection>();
   /** The idle connections found by the last scan, with the longest idle last. */
-  #found: LimitedConnection[] = [];
+  #evictionCandidates: LimitedConnection[] = [];
   #foundNoneAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(max: number) {
@@ -80,9 +80,9 @@ class ConnectionGroup {
 
   /** The connection that has been idle longest, or `undefined` if all are in use. */
   longestIdle(): LimitedConnection | undefined {
-    if (this.#found.length === 0) this.#search();
-    for (let found = this.#found.pop(); found; found = this.#found.pop())
-      if (this.members.has(found) && found.idleMs >= IDLE_MS_MIN) return found;
+    if (this.#evictionCandidates.length === 0) this.#search();
+    for (let candidate = this.#evictionCandidates.pop(); candidate; candidate = this.#evictionCandidates.pop())
+      if (this.members.has(candidate) && candidate.idleMs >= IDLE_MS_MIN) return candidate;
     return undefined;
   }
 
@@ -93,8 +93,8 @@ class ConnectionGroup {
       .map((member) => ({ member, idleMs: member.idleMs }))
       .filter(({ idleMs }) => idleMs >= IDLE_MS_MIN)
       .sort((one, other) => other.idleMs - one.idleMs);
-    this.#found = idle
-      .slice(0, FOUND_MAX)
+    this.#evictionCandidates = idle
+      .slice(0, CANDIDATES_MAX)
       .map(({ member }) => member)
       .reverse();
     if (idle.length === 0) this.#foundNoneAtMs = nowMs;

@@ -27,7 +27,7 @@ interface ListenAddress {
  */
 export class ListeningSockets {
   readonly #server: Server;
-  readonly #others: Server[] = [];
+  readonly #extraListeners: Server[] = [];
 
   constructor(server: Server) {
     this.#server = server;
@@ -40,28 +40,31 @@ export class ListeningSockets {
   async open(host: string, port: number, listen: (options: ListenAddress) => Promise<unknown>): Promise<AddressInfo> {
     const reusePort = process.platform === 'linux';
     await listen({ host, port: reusePort ? await unusedPort(host, port) : port, reusePort });
-    const bound = this.#server.address() as AddressInfo;
-    while (reusePort && this.#others.length + 1 < LISTENING_SOCKETS && this.#server.listening) {
-      const other = createServer(CLIENT_SOCKETS, (socket) => this.#server.emit('connection', socket));
-      this.#others.push(other);
+    const boundAddress = this.#server.address() as AddressInfo;
+    while (reusePort && this.#extraListeners.length + 1 < LISTENING_SOCKETS && this.#server.listening) {
+      const extraListener = createServer(CLIENT_SOCKETS, (socket) => this.#server.emit('connection', socket));
+      this.#extraListeners.push(extraListener);
       try {
-        await once(other.listen({ host: bound.address, port: bound.port, reusePort }), 'listening');
+        await once(
+          extraListener.listen({ host: boundAddress.address, port: boundAddress.port, reusePort }),
+          'listening',
+        );
       } catch (error) {
-        this.#others.pop();
+        this.#extraListeners.pop();
         // Node.js before 22.12 ignores `reusePort`, so the first socket holds the port exclusively.
         if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') break;
         throw error;
       }
-      other.on('error', (error) => this.#server.emit('error', error));
+      extraListener.on('error', (error) => this.#server.emit('error', error));
     }
-    return bound;
+    return boundAddress;
   }
 
   /** Stops accepting connections, but leaves existing connections open. Resolves when all of them have closed. */
   close(): Promise<unknown> {
     // The HTTP server's own `close` closes idle connections immediately, so a request that is just being sent would get no response.
     const closeOne = (one: Server) => new Promise((resolve) => Server.prototype.close.call(one, resolve));
-    return Promise.all([this.#server, ...this.#others.splice(0)].map(closeOne));
+    return Promise.all([this.#server, ...this.#extraListeners.splice(0)].map(closeOne));
   }
 }
 
@@ -72,7 +75,7 @@ export class ListeningSockets {
 async function unusedPort(host: string, port: number): Promise<number> {
   const probe = createServer((socket) => socket.destroy());
   await once(probe.listen({ host, port }), 'listening');
-  const bound = probe.address() as AddressInfo;
+  const boundAddress = probe.address() as AddressInfo;
   await new Promise((resolve) => probe.close(resolve));
-  return bound.port;
+  return boundAddress.port;
 }

@@ -16,8 +16,8 @@ const REJECT_SHARE = 0.25;
  */
 const OVERLOAD_AFTER_MS = 1_000;
 /**
- * The maximum queue length under overload. Up to this many connections with one small request each are
- * therefore never rejected, because their clients wait for a response before sending more.
+ * The maximum queue length under overload. So 256 clients that each send one small request at a time cannot overfill
+ * the queue, and are never rejected.
  */
 const WAITING_MAX = 256;
 /**
@@ -53,7 +53,7 @@ export class RequestQueue<Request> {
   readonly #atEndOfTurn: (end: () => void) => void;
   readonly #actions: RequestActions<Request>;
   readonly #waiting: { readonly request: Request; readonly sinceMs: number }[] = [];
-  readonly #rejected: Request[] = [];
+  readonly #requestsToReject: Request[] = [];
   #isInTurn = false;
   #turnMs = TURN_MS;
   #startedAtMs = 0;
@@ -96,7 +96,7 @@ export class RequestQueue<Request> {
 
   /** Queues the request to be rejected when there is time to respond to it. */
   reject(request: Request): void {
-    this.#rejected.push(request);
+    this.#requestsToReject.push(request);
   }
 
   /** Must be called for each new connection. */
@@ -124,11 +124,11 @@ export class RequestQueue<Request> {
       this.#actions.handle(next.request);
       nowMs = this.#clock.now();
     }
-    if (this.#rejected.length > 0) this.#rejectFor(tookMs * REJECT_SHARE);
+    if (this.#requestsToReject.length > 0) this.#rejectFor(tookMs * REJECT_SHARE);
     this.#actions.finishTurn();
     this.#isInTurn = false;
     this.#endedAtMs = this.#clock.now();
-    if (this.#waiting.length + this.#rejected.length > 0) this.#startTurn(this.#endedAtMs);
+    if (this.#waiting.length + this.#requestsToReject.length > 0) this.#startTurn(this.#endedAtMs);
   };
 
   #checkIdle(nowMs: number): void {
@@ -142,7 +142,7 @@ export class RequestQueue<Request> {
       const isOverdue = (at: number): boolean => nowMs - (this.#waiting[at]?.sinceMs ?? nowMs) > OVERDUE.ms;
       let count = 0;
       while (this.#waiting.length - count > OVERDUE.waitingMin && isOverdue(count)) count += 1;
-      if (count > 0) this.#rejected.push(...this.#waiting.splice(0, count).map(({ request }) => request));
+      if (count > 0) this.#requestsToReject.push(...this.#waiting.splice(0, count).map(({ request }) => request));
       return;
     }
     const longestMs = nowMs - (this.#waiting[0]?.sinceMs ?? nowMs);
@@ -156,15 +156,15 @@ export class RequestQueue<Request> {
     this.#lateSinceMs = undefined;
     this.#checkedAtMs = nowMs;
     this.#idleMs = 0;
-    this.#rejected.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
+    this.#requestsToReject.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
   }
 
   #rejectFor(ms: number): void {
     const untilMs = this.#clock.now() + ms;
     for (
-      let next = this.#rejected.shift();
+      let next = this.#requestsToReject.shift();
       next;
-      next = this.#clock.now() < untilMs ? this.#rejected.shift() : undefined
+      next = this.#clock.now() < untilMs ? this.#requestsToReject.shift() : undefined
     )
       this.#actions.reject(next);
   }

@@ -5,13 +5,13 @@ import type { Coroutine } from '@meridian/core/base/coroutine';
 /** How long sliced work may block each event loop turn. Small requests get the same budget (`request-queue.ts`). */
 export const TURN_MS = 2;
 
-/** The kernel copies this many bytes to sockets in about that time. Further responses are written in the next turn. */
+/** The kernel copies this many bytes to sockets in about `TURN_MS`. Further responses are written in the next turn. */
 export const TURN_WRITTEN_BYTES = 4 * 1024 * 1024;
 
 /** Runs one step, and returns whether it was the last. Never throws. */
 type Slice = () => boolean;
 
-const waiting: Slice[] = [];
+const queuedSlices: Slice[] = [];
 
 /**
  * Runs work on large data. If the work is unfinished at its first yield, it continues in later event loop
@@ -42,7 +42,7 @@ let isTurnDue = false;
 let immediateUntilMs: number | undefined;
 
 function wait(step: Slice): void {
-  waiting.push(step);
+  queuedSlices.push(step);
   scheduleTurn();
 }
 
@@ -54,13 +54,13 @@ function scheduleTurn(): void {
 function doTurn(): void {
   isTurnDue = false;
   const untilMs = performance.now() + TURN_MS;
-  while (waiting.length > 0) {
-    const step = waiting.shift() as Slice;
-    if (!step()) waiting.push(step);
+  while (queuedSlices.length > 0) {
+    const step = queuedSlices.shift() as Slice;
+    if (!step()) queuedSlices.push(step);
     if (performance.now() >= untilMs) break;
   }
   immediateUntilMs = undefined;
-  if (waiting.length > 0) scheduleTurn();
+  if (queuedSlices.length > 0) scheduleTurn();
 }
 
 /** Whether work may still start immediately in this turn. Also schedules `doTurn`, which resets that budget. */
@@ -103,7 +103,7 @@ export class WorkQueue {
       const next = work.next();
       if (next.done) return next.value;
     }
-    return runDeferred(this.#limit ? limited(work, this.#limit) : work, this.#enqueue) as Promise<Result>;
+    return runDeferred(this.#limit ? withTimeLimit(work, this.#limit) : work, this.#enqueue) as Promise<Result>;
   }
 
   /** Like `run`, for a single-step task. */
@@ -124,7 +124,7 @@ export class WorkQueue {
   };
 }
 
-function limited<Result>(work: Coroutine<Result>, { msMax, error }: TaskLimit): Pick<Coroutine<Result>, 'next'> {
+function withTimeLimit<Result>(work: Coroutine<Result>, { msMax, error }: TaskLimit): Pick<Coroutine<Result>, 'next'> {
   let spentMs = 0;
   return {
     next: () => {

@@ -6,9 +6,9 @@ const ATTEMPTS_MAX = 6;
 const FIRST_PAUSE_MS = 200;
 const PAUSE_MS_MAX = 5_000;
 /** If no row passes a rate limit for this long, other clients are exhausting the limit, and waiting will not help. */
-const LIMITED_MS_MAX = 10 * 60_000;
+const RATE_LIMITED_MS_MAX = 10 * 60_000;
 /** The delay after a rate limit response that specifies no wait time, such as one from a proxy. */
-const LIMITED_PAUSE_MS = 1_000;
+const RATE_LIMITED_PAUSE_MS = 1_000;
 
 /** Resolves after this many milliseconds. The caller supplies it, so that a test can run on simulated time. */
 export type Pause = (ms: number) => Promise<void>;
@@ -31,24 +31,24 @@ export class RetryPolicy {
 
   /**
    * Returns the delay before the next attempt in milliseconds, or `undefined` to give up. `error` is the request's failure, or
-   * `undefined` if only some of its rows failed. `left` is the number of the request's rows that remain to be written. `written`
-   * is the number of rows that the whole import has written, because all its requests share one rate limit.
+   * `undefined` if only some of its rows failed. `rowsLeft` counts the request's rows that remain to be written.
+   * `rowsWritten` counts the rows that the whole import has written, because all its requests share one rate limit.
    */
-  after(error: unknown, left = 1, written = 0): number | undefined {
-    if (left < this.#rowsLeft) this.#attempts = 0;
-    this.#rowsLeft = left;
-    if (isRateLimited(error)) return this.#afterLimit(error, written);
+  after(error: unknown, rowsLeft = 1, rowsWritten = 0): number | undefined {
+    if (rowsLeft < this.#rowsLeft) this.#attempts = 0;
+    this.#rowsLeft = rowsLeft;
+    if (isRateLimited(error)) return this.#afterLimit(error, rowsWritten);
     this.#attempts += 1;
     if (this.#attempts === this.#attemptsMax) return undefined;
     return backoffMs(this.#attempts - 1, FIRST_PAUSE_MS, PAUSE_MS_MAX);
   }
 
-  #afterLimit({ figures: details }: MeridianRequestError, written: number): number | undefined {
-    if (written > this.#rowsWritten) this.#rateLimitedMs = 0;
-    this.#rowsWritten = written;
-    if (this.#rateLimitedMs >= LIMITED_MS_MAX) return undefined;
+  #afterLimit({ figures: details }: MeridianRequestError, rowsWritten: number): number | undefined {
+    if (rowsWritten > this.#rowsWritten) this.#rateLimitedMs = 0;
+    this.#rowsWritten = rowsWritten;
+    if (this.#rateLimitedMs >= RATE_LIMITED_MS_MAX) return undefined;
     const { retryAfterSeconds } = details;
-    const pauseMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1_000 : LIMITED_PAUSE_MS;
+    const pauseMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1_000 : RATE_LIMITED_PAUSE_MS;
     this.#rateLimitedMs += pauseMs;
     return pauseMs;
   }

@@ -24,16 +24,16 @@ export async function sendChunks<Chunk>(
 ): Promise<SendFailure<Chunk> | undefined> {
   const inFlight = new Map<Promise<void>, Chunk>();
   const unwritten: Chunk[] = [];
-  let stopped: { readonly error: unknown } | undefined;
+  let firstFailure: { readonly error: unknown } | undefined;
   const start = (chunk: Chunk): void => {
-    const sent: Promise<void> = sender
+    const request: Promise<void> = sender
       .send(chunk)
       .catch((error: unknown) => {
-        stopped ??= { error };
+        firstFailure ??= { error };
         unwritten.push(chunk);
       })
-      .finally(() => inFlight.delete(sent));
-    inFlight.set(sent, chunk);
+      .finally(() => inFlight.delete(request));
+    inFlight.set(request, chunk);
   };
   try {
     // Not a `for await` loop, because that would close `chunks` at the `break`.
@@ -41,7 +41,7 @@ export async function sendChunks<Chunk>(
       const chunk = next.value;
       if (sender.mustFollow(chunk, [...inFlight.values()])) await Promise.all(inFlight.keys());
       while (inFlight.size >= sender.inFlightMax()) await Promise.race(inFlight.keys());
-      if (stopped) {
+      if (firstFailure) {
         unwritten.push(chunk);
         break;
       }
@@ -50,5 +50,5 @@ export async function sendChunks<Chunk>(
   } finally {
     await Promise.all(inFlight.keys());
   }
-  return stopped && { error: stopped.error, unwritten };
+  return firstFailure && { error: firstFailure.error, unwritten };
 }

@@ -13,8 +13,8 @@ import { named, type Statement } from './statement.ts';
 
 /** How often a node that is not idle checks that its row exists. */
 const CHECK_MS = 1_000;
-/** How long running nodes get to restore their deleted rows. */
-const RESTORE_MS = 4 * CHECK_MS;
+/** How long a running node gets to write its row again, after a starting node has deleted the row as a test. */
+const REWRITE_WAIT_MS = 4 * CHECK_MS;
 /** The delay before the next check, after a check has failed. */
 const AFTER_FAILURE_MS = 10_000;
 /** How often a node updates the timestamp in its row. */
@@ -26,8 +26,9 @@ const ALL_ROWS = "tag LIKE 'node:%'";
  * Makes a write of a presence row commit asynchronously. Its node rewrites a lost row anyway, and waiting for a
  * stopped standby would block a read connection.
  */
-const WITHOUT_WAIT = named('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
+const ASYNC_COMMIT = named('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
 
+/** The node that uses the database (not a PostgreSQL role). */
 export interface DatabaseUser {
   readonly cluster: string;
   readonly node: string;
@@ -39,9 +40,11 @@ export interface DatabaseUser {
   owns(metadataEntries: ReadonlyMap<string, string>): boolean;
 }
 
+/** The content of a presence row. */
 interface Entry extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {
   /** Identifies the database. The value differs in a copy of the database. */
   readonly database: string;
+  /** When the node last renewed the row, rounded down to a multiple of `RENEW_MS`. */
   readonly atMs: number;
 }
 
@@ -69,7 +72,7 @@ export class Presence {
   readonly #user: DatabaseUser;
   readonly #sql: ReturnType<typeof statementsFor>;
   #dueAtMs = Number.NEGATIVE_INFINITY;
-  #running: Promise<void> | undefined;
+  #runningRenewal: Promise<void> | undefined;
 
   constructor(dependencies: Dependencies, user: DatabaseUser) {
     this.#dependencies = dependencies;
@@ -83,41 +86,41 @@ export class Presence {
    * @throws StoreOpenError IN_USE if a node of another cluster runs on this database
    */
   async rejectOtherClusters(): Promise<void> {
-    const entries = await this.#ofOtherClusters();
+    const entries = await this.#entriesOfOtherClusters();
     if (entries.length === 0) return;
     const { clock, connections } = this.#dependencies;
-    const idle = entries.find((entry) => this.#mayBeIdle(entry));
-    if (idle) {
+    const idleEntry = entries.find((entry) => this.#mayBeIdle(entry));
+    if (idleEntry) {
       const sql = `DELETE FROM ${connections.settings.schema}.notes WHERE ${ALL_ROWS}`;
-      throw this.#inUse(idle, `If that node has crashed, or this database is a copy, run: ${sql}`);
+      throw this.#inUseError(idleEntry, `If that node has crashed, or this database is a copy, run: ${sql}`);
     }
     for (const entry of entries) await this.#write(this.#sql.remove, tagOf(entry));
-    await new Promise<void>((resolve) => clock.timer(RESTORE_MS, resolve));
-    const [running] = await this.#ofOtherClusters();
-    if (running) throw this.#inUse(running, 'To rename a cluster, stop all its nodes first');
+    await new Promise<void>((resolve) => clock.timer(REWRITE_WAIT_MS, resolve));
+    const [rewrittenEntry] = await this.#entriesOfOtherClusters();
+    if (rewrittenEntry) throw this.#inUseError(rewrittenEntry, 'To rename a cluster, stop all its nodes first');
   }
 
   /** Writes this node's row if it is missing or outdated, at most once per `CHECK_MS`. Never rejects. */
   renewIfDue(): Promise<void> | undefined {
     const { clock } = this.#dependencies;
     if (clock.monotonicMs() < this.#dueAtMs) return undefined;
-    this.#running ??= this.#renew()
+    this.#runningRenewal ??= this.#renew()
       .then(
         () => CHECK_MS,
         () => AFTER_FAILURE_MS,
       )
       .then((pauseMs) => {
         this.#dueAtMs = clock.monotonicMs() + pauseMs;
-        this.#running = undefined;
+        this.#runningRenewal = undefined;
       });
-    return this.#running;
+    return this.#runningRenewal;
   }
 
   /** Deletes this node's row. If the database does not respond in time, the row remains, as after a crash. */
   leave(): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#dependencies.clock.timer(CLOSE_TIMEOUT_MS / 2, resolve);
-      void Promise.resolve(this.#running)
+      void Promise.resolve(this.#runningRenewal)
         .then(() => this.#write(this.#sql.remove, tagOf(this.#user)))
         .then(cancel, cancel)
         .then(resolve);
@@ -148,7 +151,7 @@ export class Presence {
     return this.#dependencies.clock.wallMs() - atMs < VALID_MS;
   }
 
-  async #ofOtherClusters(): Promise<readonly Entry[]> {
+  async #entriesOfOtherClusters(): Promise<readonly Entry[]> {
     const rows = await this.#dependencies.reads.run(this.#sql.all);
     return rows
       .map(([text]) => JSON.parse(String(text)) as Entry)
@@ -156,14 +159,16 @@ export class Presence {
   }
 
   #write(statement: Statement, ...values: readonly string[]): Promise<unknown> {
-    return this.#dependencies.connections.borrow((one) => rowsOf(one, bind(WITHOUT_WAIT), bind(statement, ...values)));
+    return this.#dependencies.connections.borrow((connection) =>
+      rowsOf(connection, bind(ASYNC_COMMIT), bind(statement, ...values)),
+    );
   }
 
-  #inUse({ cluster, node }: Entry, furtherAdvice: string): StoreOpenError {
-    const place = placeOf(this.#dependencies.connections.settings);
+  #inUseError({ cluster, node }: Entry, furtherAdvice: string): StoreOpenError {
+    const databaseAddress = placeOf(this.#dependencies.connections.settings);
     return new StoreOpenError(
       'IN_USE',
-      `the database ${place} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${furtherAdvice}`,
+      `the database ${databaseAddress} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${furtherAdvice}`,
     );
   }
 }

@@ -40,7 +40,10 @@ export interface ReadsOptions {
   readonly counters: PostgresCounters;
 }
 
-/** Reads committed data through a connection pool. Each read is one statement, so it sees one consistent state and can be retried. */
+/**
+ * Reads committed data through a connection pool. Each read is one statement, so it sees one consistent state and can
+ * be retried. The store's *state* is its id, sequence, replication positions and metadata entries.
+ */
 export class PostgresReads {
   readonly #options: ReadsOptions;
   #hasState = true;
@@ -74,14 +77,16 @@ export class PostgresReads {
   ): Promise<Found> {
     const found = await read();
     if (found.hasSeen) return found;
-    // The read is retried even if another read has already replaced the connections, because this response
-    // may have arrived just before that.
+    // `confirmsLossOf` replaces all connections when a transaction is first reported missing. The read is repeated even
+    // if another read has reported it first, because this response may still have come over an old connection.
     this.#options.connections.confirmsLossOf(seen);
     return read();
   }
 
   async #get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
     const { statements, largeRows } = this.#options;
+    // `largeRows` caches large records. With `parameters`, the statement omits the records whose cached copy is
+    // current, and `complete` fills them in from the cache.
     const { parameters, complete } = largeRows.recall(keys);
     const view = parameters ? statements.viewUnlessKept : statements.view;
     const result = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(parameters ?? []));
@@ -98,6 +103,7 @@ export class PostgresReads {
     };
   }
 
+  /** Reads a page of a key range. Cell 3 of each row is the number of rows found, up to the row limit plus one. */
   async scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
     const { scan, scanBack } = this.#options.statements;
     const result = await this.run(
@@ -107,10 +113,15 @@ export class PostgresReads {
       keyBytes(to),
     );
     const rows = result.map(rowOf);
+    // Evicts cached records that differ from these rows.
     this.#options.largeRows.compareWith(rows);
     return { rows, isComplete: rows.length === Number(result[0]?.[3] ?? 0) };
   }
 
+  /**
+   * Reads a page of the rows written after the sequence `after`, in write order. Cell 0 is the store's sequence, cells
+   * 1 to 3 are the row (null if there is none), and cell 4 is the number of rows found.
+   */
   async changes(after: Sequence, limits: PageLimits): Promise<ChangesPage> {
     const result = await this.run(this.#options.statements.changes, after, ...pageValues(limits));
     const rows: StoredRow[] = [];
@@ -122,6 +133,7 @@ export class PostgresReads {
   }
 
   async #readState(seen: TransactionRef): Promise<FoundState> {
+    // `known` holds the cached metadata entries. The server sends the entries only if their tag differs.
     const { known } = this.#stateRow;
     const rows = await this.run(this.#options.statements.readState, known.tag, seen.version);
     this.#hasState = rows.length > 0;
@@ -150,7 +162,8 @@ export async function rowsOf(
   ...statements: readonly BoundStatement[]
 ): Promise<readonly Cells[]> {
   const results = await new Promise<readonly StatementResult[]>((resolve, reject) => {
-    // The statements of a pipeline form one transaction, so the local settings apply to the read.
+    // Behind a pooler, `local` is the statement that applies the session settings for one transaction. A pipeline is
+    // one transaction, so they apply to the read.
     const pipeline = local ? new StatementPipeline(local, ...statements) : new StatementPipeline(...statements);
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);

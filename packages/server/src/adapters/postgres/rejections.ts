@@ -28,12 +28,12 @@ export async function commitsAlone(client: ClientBase): Promise<boolean> {
 }
 
 /** A message for `meridian status`. Hosts are numbered from 1, in the order of the URL. */
-export function promotedWithoutWrites(host: number, inUse: number): string {
-  return `host ${host} of its database URL was promoted, but lacks writes of host ${inUse}, which is in use: before restarting any node, rebuild host ${host} as a standby or stop it and remove it from the URL; to fail over and discard those writes, stop host ${inUse}`;
+export function promotedWithoutWrites(host: number, hostInUse: number): string {
+  return `host ${host} of its database URL was promoted, but lacks writes of host ${hostInUse}, which is in use: before restarting any node, rebuild host ${host} as a standby or stop it and remove it from the URL; to fail over and discard those writes, stop host ${hostInUse}`;
 }
 
-export function otherInstallation(host: number, inUse: number): string {
-  return `host ${host} of its database URL is a separate primary with other data than host ${inUse}, which is in use and may be the wrong one: remove the wrong host from the URL, stop all nodes of this store, and start them again`;
+export function otherInstallation(host: number, hostInUse: number): string {
+  return `host ${host} of its database URL is a separate primary with other data than host ${hostInUse}, which is in use and may be the wrong one: remove the wrong host from the URL, stop all nodes of this store, and start them again`;
 }
 
 export function formerPrimary(server: ServerIdentity, newest: Timeline | undefined): Rejection {
@@ -55,8 +55,11 @@ export async function mistakenPromotion(
   server: ServerIdentity,
   timelines: Timelines,
 ): Promise<Rejection | undefined> {
-  const required = timelines.requiredOf(server);
-  if (required && !(await hasTransaction(client, schema, required))) return lacksWrites(RESTART_ADVICE);
+  // The first commit since the nodes returned to the previous primary, if they have. The server they left lacks it.
+  const firstCommitSinceReturn = timelines.requiredOf(server);
+  if (firstCommitSinceReturn && !(await hasTransaction(client, schema, firstCommitSinceReturn)))
+    return lacksWrites(RESTART_ADVICE);
+  // `number` is the PostgreSQL timeline. A server on timeline 1 was never promoted.
   if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(ignoreUnsupported))?.rows.length)
     return undefined;
   for (const transaction of timelines.expected)

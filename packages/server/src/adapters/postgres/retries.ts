@@ -17,6 +17,7 @@ export interface RetriesOptions {
 /** Retries operations after transient failures, with exponential backoff. */
 export class Retries {
   readonly #options: RetriesOptions;
+  /** One function per backoff in progress, which ends that backoff early. */
   readonly #pauses = new Set<() => void>();
   #isStopped = false;
 

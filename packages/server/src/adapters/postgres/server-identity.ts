@@ -34,6 +34,7 @@ export async function identityOf(client: ClientBase): Promise<ServerIdentity | u
     return { system, number, startedAtMs: msOf(startedAt), seenAtMs: msOf(now) };
   } catch (error) {
     const failure = failureOf(error);
+    // `refused` means that the same statement would fail again.
     if (failure.kind !== 'refused' && !UNSUPPORTED.has(failure.code)) throw failure;
     return undefined;
   }

@@ -25,7 +25,7 @@ export async function setUpSession(
   settings: PostgresSettings,
 ): Promise<BoundStatement | undefined> {
   const isPooled = settings.isPooled || (await isBehindPooler(client, settings));
-  const wanted = sessionSettings(settings);
+  const wantedSettings = sessionSettings(settings);
   const queryIfSupported = (text: string) =>
     client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, ignoreUnsupported);
   // Outside a transaction, a local setting expires immediately. So behind a pooler this only tests
@@ -33,16 +33,18 @@ export async function setUpSession(
   const [recovery, lz4, ...results] = await Promise.all([
     queryIfSupported(`SELECT ${IS_STANDBY}`),
     queryIfSupported(lz4IfAvailable(isPooled)),
-    ...wanted.map((one) => queryIfSupported(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
+    ...wantedSettings.map((one) =>
+      queryIfSupported(isPooled ? `SELECT ${localSettingSql(one)}` : `SET ${one[0]} = ${one[1]}`),
+    ),
   ]);
   rejectStandby({ rows: recovery ?? [] });
   if (!isPooled) return undefined;
   prepareNothingOn(client);
-  const supported = wanted.filter((_setting, at) => results[at] !== undefined);
-  if (lz4?.length) supported.push(LZ4);
+  const supportedSettings = wantedSettings.filter((_setting, at) => results[at] !== undefined);
+  if (lz4?.length) supportedSettings.push(LZ4);
   return bind({
     name: 'local_settings',
-    text: `SELECT ${[recovery ? IS_STANDBY : 'false', ...supported.map(locally)].join()}`,
+    text: `SELECT ${[recovery ? IS_STANDBY : 'false', ...supportedSettings.map(localSettingSql)].join()}`,
   });
 }
 
@@ -61,7 +63,7 @@ export async function ensurePrimary(client: ClientBase): Promise<void> {
 }
 
 /**
- * The same check as libpq's `target_session_attrs=read-write`.
+ * The same check as libpq's `target_session_attrs=read-write`. The failure kind `lost` marks the session as unusable.
  * @throws PostgresFailure
  */
 export async function rejectReadOnly(client: ClientBase): Promise<void> {
@@ -87,7 +89,7 @@ function lz4IfAvailable(isLocal: boolean): string {
     WHERE name = '${name}' AND source = 'default' AND '${value}' = ANY(enumvals)`;
 }
 
-function locally([name, value]: Setting): string {
+function localSettingSql([name, value]: Setting): string {
   return `pg_catalog.set_config('${name}', '${value}', true)`;
 }
 
@@ -117,6 +119,7 @@ function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Set
  */
 export function ignoreUnsupported(error: unknown): undefined {
   const failure = failureOf(error);
+  // `refused` means that the same statement would fail again.
   if (failure.kind !== 'refused' && failure.code !== FEATURE_NOT_SUPPORTED) throw failure;
   return undefined;
 }

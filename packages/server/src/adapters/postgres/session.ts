@@ -17,9 +17,9 @@ const GENERAL_WARNING = '01000';
 export class Session {
   readonly #client: Client;
   readonly #connections: Connections;
-  #isLost = false;
-  #isWarned = false;
-  #begin: readonly BoundStatement[] = [bind(BEGIN)];
+  #isDisconnected = false;
+  #hasReceivedWarning = false;
+  #beginStatements: readonly BoundStatement[] = [bind(BEGIN)];
   #storesElsewhere = false;
   #safeguards: StatementResult | undefined;
 
@@ -27,31 +27,32 @@ export class Session {
     this.#connections = connections;
     this.#client = client;
     client.on('notice', ({ code }) => {
-      if (code === GENERAL_WARNING) this.#isWarned = true;
+      if (code === GENERAL_WARNING) this.#hasReceivedWarning = true;
     });
     client.on('error', () => {
-      this.#isLost = true;
+      this.#isDisconnected = true;
     });
     client.on('end', () => {
-      this.#isLost = true;
+      this.#isDisconnected = true;
     });
   }
 
   /** @throws PostgresFailure */
   static async open(connections: Connections): Promise<Session> {
+    // Behind a pooler, `local` is the statement that applies the session settings to each transaction.
     const { client, local } = await connections.open();
     const session = new Session(client, connections);
     try {
-      const [safeguards, elsewhere] = await Promise.all([
+      const [safeguards, externalStorageResult] = await Promise.all([
         // `SAFEGUARDS` turns on synchronous commits for one transaction, and returns the server's durability settings.
         // Outside a transaction these statements change nothing, so this only tests whether the engine supports them.
         session.#runIfSupported(SAFEGUARDS),
         session.#runIfSupported(STORES_ELSEWHERE),
         ensureReadCommitted(client),
       ]);
-      session.#begin = [bind(BEGIN), ...(safeguards ? [bind(SAFEGUARDS)] : []), ...(local ? [local] : [])];
+      session.#beginStatements = [bind(BEGIN), ...(safeguards ? [bind(SAFEGUARDS)] : []), ...(local ? [local] : [])];
       session.#safeguards = safeguards;
-      session.#storesElsewhere = (elsewhere?.rows.length ?? 0) > 0;
+      session.#storesElsewhere = (externalStorageResult?.rows.length ?? 0) > 0;
       return session;
     } catch (error) {
       session.drop();
@@ -59,13 +60,14 @@ export class Session {
     }
   }
 
+  /** Whether the connection is closed or broken. */
   get isLost(): boolean {
-    return this.#isLost || this.#client.connection.stream.destroyed;
+    return this.#isDisconnected || this.#client.connection.stream.destroyed;
   }
 
   /** The statements that begin a write transaction. */
   get begin(): readonly BoundStatement[] {
-    return this.#begin;
+    return this.#beginStatements;
   }
 
   /** The result of `SAFEGUARDS` when the session was opened. `undefined` if the engine does not support that statement. */
@@ -86,7 +88,8 @@ export class Session {
   }
 
   /**
-   * Runs the statements in order, and stops at the first failure. Long statements must come first: see `StatementPipeline`.
+   * Runs the statements in order, and stops at the first failure. Large statements must come first: once the first has
+   * arrived, no server timeout applies, so a client that froze while sending the rest would keep its locks.
    * @throws PostgresFailure
    */
   run(...statements: readonly BoundStatement[]): Promise<readonly StatementResult[]> {
@@ -112,10 +115,10 @@ export class Session {
    * @throws PostgresFailure
    */
   async commit(): Promise<'committed' | 'undone' | 'warned'> {
-    this.#isWarned = false;
+    this.#hasReceivedWarning = false;
     const [result] = await this.run(bind(COMMIT));
     if (result?.command !== 'COMMIT') return 'undone';
-    return this.#isWarned ? 'warned' : 'committed';
+    return this.#hasReceivedWarning ? 'warned' : 'committed';
   }
 
   /** Sends all statements that `send` issues in one socket write. */
@@ -131,13 +134,13 @@ export class Session {
 
   /** Closes the connection immediately. Pending statements fail. */
   drop(): void {
-    this.#isLost = true;
+    this.#isDisconnected = true;
     this.#connections.drop(this.#client);
   }
 
   /** Closes the connection gracefully, or drops it if the server does not respond in time. */
   end(): void {
-    if (!this.#isLost) this.#connections.end(this.#client);
-    this.#isLost = true;
+    if (!this.#isDisconnected) this.#connections.end(this.#client);
+    this.#isDisconnected = true;
   }
 }

@@ -34,7 +34,7 @@ export interface PostgresSettings extends Address {
   readonly isPooled?: boolean | undefined;
   /** The PostgreSQL schema of the tables. */
   readonly schema: string;
-  /** Connections for reads. Transactions use one more. */
+  /** The number of connections for reads. Write transactions use one additional connection. */
   readonly poolSize: number;
   readonly statementTimeoutMs: number;
 }
@@ -78,7 +78,7 @@ export const CLOSE_TIMEOUT_MS = 2_000;
 export const KEEP_ALIVE_MS = 10_000;
 /** A connection that has been unused for this long is closed. */
 export const POOL_IDLE_MS = 60_000;
-/** No new attempt of a transaction or a read starts after this time. */
+/** A transaction or a read is retried for at most this long after its first attempt. */
 export const RETRY_MS = 5_000;
 /** The same limit for attempts to open the store. */
 export const OPEN_MS = 10_000;

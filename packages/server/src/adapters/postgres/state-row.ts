@@ -30,28 +30,31 @@ type StateCells = [StoreId, Sequence, number, string, string | null, string, str
  * parsed only if they changed, and metadata entries are sent only if they changed: one entry may hold a whole layout.
  */
 export class StateRow {
-  #known: KnownMetadata = { tag: '', notes: NO_METADATA };
+  #cachedMetadata: KnownMetadata = { tag: '', notes: NO_METADATA };
   #positionsText = '';
   #positions: ReadonlyMap<StoreId, StreamPosition> = new Map();
 
   /** The cached metadata entries. Pass their tag to the statement that reads the row, and pass this object to `parse` with the result. */
   get known(): KnownMetadata {
-    return this.#known;
+    return this.#cachedMetadata;
   }
 
-  /** @throws PostgresFailure if the row is gone */
+  /**
+   * `seen` is the latest transaction known to the caller. The state's `hasSeen` says whether the database still has it.
+   * @throws PostgresFailure if the row is gone
+   */
   parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): FoundRow {
     const cells = rows[0] as StateCells | undefined;
     if (cells === undefined) throw new PostgresFailure('refused', NO_STORE);
     const [id, sequence, version, transaction, seenTransaction, positionsText, metadataTag, metadataText] = cells;
-    // If a store never had metadata entries, its tag has no row.
+    // `metadataText` is null if the cached entries are current, or if the store has never had metadata entries.
     const notes =
       metadataText === null
         ? metadataTag === known.tag
           ? known.notes
           : NO_METADATA
         : new Map(JSON.parse(metadataText) as [string, string][]);
-    if (metadataText !== null) this.#known = { tag: metadataTag, notes };
+    if (metadataText !== null) this.#cachedMetadata = { tag: metadataTag, notes };
     if (positionsText !== this.#positionsText) {
       this.#positions = positionsOf(positionsText);
       this.#positionsText = positionsText;
@@ -62,9 +65,11 @@ export class StateRow {
 }
 
 /**
- * Whether the database, whose latest transaction is `found`, still has the earlier observed transaction `seen`. If not,
- * it has lost commits. Each transaction has a version number and a unique name. `seenTransaction` is the name that the
- * database has for `seen.version`, or null if it has none. Versions under different store ids are not compared.
+ * Whether the database still has `seen`, a transaction that this node observed earlier. If not, it has lost commits.
+ * Each transaction has a version number and a unique name. Say the node saw version 7, named "a". Commits were lost if
+ * the database's latest transaction (`found`) is version 6, or if its version 7 is now named "b".
+ * `seenTransaction` is the database's name for `seen.version`, or null if it has no row for that version.
+ * Versions under different store ids are not compared.
  */
 export function includesTransaction(
   seen: TransactionRef,
@@ -79,6 +84,7 @@ export function metadataTextOf(notes: ReadonlyMap<string, string>): string {
   return JSON.stringify([...notes]);
 }
 
+/** The stored form of a replication position: how far this store has received the writes of the store `origin`. */
 type PositionEntry = [origin: StoreId, cursor: Sequence, applied: Sequence, isFilled: boolean];
 
 export function positionsTextOf(positions: ReadonlyMap<StoreId, StreamPosition>): string {

@@ -52,6 +52,7 @@ export function statementsFor(schema: string) {
     // lock behind on the old worker. A move waits only for the shard's metadata lock. Writes take that lock
     // (`CitusBeginModifyScan` in the Citus source) and `SELECT FOR UPDATE` does not, so this is a DELETE of no rows.
     pin: named('pin', `DELETE FROM "${schema}".store WHERE one = 0`),
+    // `one` is the key of the table's only row, and is always 1.
     lock: named('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
     // Reads from the upper end of the index, so it never scans deleted rows that cannot be vacuumed yet.
     readState: named(
@@ -61,10 +62,11 @@ export function statementsFor(schema: string) {
         FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,
       [asText, Number, Number],
     ),
+    // The `UnlessKept` variants omit the records that the node has cached. A `view` also reads the store's state.
     rows: rowsStatement('rows', schema, 'record'),
-    rowsUnlessKept: rowsStatement('rows_unless_kept', schema, recordUnlessKept(schema, 2)),
+    rowsUnlessKept: rowsStatement('rows_unless_kept', schema, recordUnlessCached(schema, 2)),
     view: viewStatement('view', schema, 'records.record'),
-    viewUnlessKept: viewStatement('view_unless_kept', schema, recordUnlessKept(schema, 3)),
+    viewUnlessKept: viewStatement('view_unless_kept', schema, recordUnlessCached(schema, 3)),
     put: named(
       'put',
       `INSERT INTO "${schema}".records (key, sequence, record)
@@ -96,6 +98,7 @@ export function statementsFor(schema: string) {
     scan: named('scan', scanText(schema, 'key'), [bytesOf, Number, bytesOf, Number]),
     scanBack: named('scan_back', scanText(schema, 'key DESC'), [bytesOf, Number, bytesOf, Number]),
     changes: named('changes', changesText(schema), [Number, bytesOf, Number, bytesOf, Number]),
+    // For the index of deleted and expiring ("dead") rows, which garbage collection reads.
     dead: deadStatementsFor(schema),
   };
 }
@@ -118,12 +121,13 @@ function viewStatement(name: string, schema: string, record: string): Statement 
 }
 
 /**
- * Selects a row's record, or NULL if the node's cached copy is current (see `LargeRows`). The server then
- * does not even read the record. The three parameters starting at number `first` list the sequences of the
- * copies, and the versions and names of their witnesses. A copy's witness is a transaction after which the database
- * had that row. The witness must still be in `turns`, because a database that has lost commits reuses sequences.
+ * Selects a row's record, or NULL if the node's cached copy is current (see `LargeRows`). The server then does not even
+ * read the record. Say the node cached a row with sequence 40 when transaction 7 was the latest: that transaction is
+ * the copy's *witness*. The copy is current if the row still has sequence 40, and `turns` still has that transaction 7.
+ * The sequence alone proves nothing, because a database that has lost commits reuses sequences.
+ * The three parameters from number `first` on list the copies' sequences, and their witnesses' versions and names.
  */
-function recordUnlessKept(schema: string, first: number): string {
+function recordUnlessCached(schema: string, first: number): string {
   return `CASE WHEN records.sequence = ANY(ARRAY(
       SELECT kept.sequence
       FROM unnest($${first}::bigint[], $${first + 1}::bigint[], $${first + 2}::text[]) AS kept (sequence, version, witness)

@@ -4,7 +4,10 @@
 import type { ClientBase } from 'pg';
 import type { TransactionRef } from '../../ports/store.ts';
 
-/** In ascending order of preference. A node whose startup was rejected leaves an `empty` store behind. */
+/**
+ * What a server holds: no store, a store that was never written to, or a store with data. A higher value is preferred
+ * when choosing a server. A node whose startup was rejected leaves an `empty` store behind.
+ */
 export const CONTENT = { none: 0, empty: 1, data: 2 } as const;
 export type Content = (typeof CONTENT)[keyof typeof CONTENT];
 
@@ -22,7 +25,7 @@ export async function hasTransaction(client: ClientBase, schema: string, ref: Tr
   return (await findTransaction(client, schema, ref)) !== 'absent';
 }
 
-/** `unknown` if the server retains only later versions, which may belong to another history. */
+/** `unknown` if the server retains only later transactions, which do not show whether it ever had this one. */
 export type TransactionPresence = 'present' | 'unknown' | 'absent';
 
 export async function findTransaction(

@@ -6,7 +6,7 @@ import type { PostgresReads } from './reads.ts';
 import { named, type Statement } from './statement.ts';
 
 /** Up to this number, records are counted. Above it, the server's estimate is used. */
-const COUNTED_MAX = 10_000;
+const EXACT_COUNT_MAX = 10_000;
 
 // `%L` stands for the name of the table.
 const SIZE = named('size', 'SELECT pg_total_relation_size(%L::regclass)');
@@ -24,16 +24,16 @@ const ESTIMATE = named(
  */
 export async function measureStore(reads: PostgresReads, schema: string, isOnWorker: boolean): Promise<StoreMetrics> {
   const table = `"${schema}".records`;
-  const ask = async (name: string, text: string) => (await reads.run({ name, text }))[0]?.[0];
+  const firstCellOf = async (name: string, text: string) => (await reads.run({ name, text }))[0]?.[0];
   const statistic = async ({ name, text }: Statement): Promise<number> => {
-    const value = isOnWorker ? askWorker(reads, schema, text) : ask(name, text.replace('%L', `'${table}'`));
+    const value = isOnWorker ? askWorker(reads, schema, text) : firstCellOf(name, text.replace('%L', `'${table}'`));
     return Number((await value.catch(() => 0)) ?? 0);
   };
   const [count, bytesUsed] = await Promise.all([
-    ask('count', `SELECT count(*) FROM (SELECT 1 FROM ${table} LIMIT ${COUNTED_MAX + 1}) AS counted`),
+    firstCellOf('count', `SELECT count(*) FROM (SELECT 1 FROM ${table} LIMIT ${EXACT_COUNT_MAX + 1}) AS counted`),
     statistic(SIZE),
   ]);
-  const counted = Number(count ?? 0);
-  const records = counted <= COUNTED_MAX ? counted : Math.max(counted, await statistic(ESTIMATE));
+  const cappedCount = Number(count ?? 0);
+  const records = cappedCount <= EXACT_COUNT_MAX ? cappedCount : Math.max(cappedCount, await statistic(ESTIMATE));
   return { engine: 'postgres', records, bytesUsed, bytesFree: undefined };
 }

@@ -6,9 +6,9 @@ import { isNewer, isSameTimeline, type ServerIdentity } from './server-identity.
 export const GONE_MS = 10_000;
 
 /**
- * Tracks a database's newest PostgreSQL timeline (each promotion starts a new timeline), and whether
- * this process could return to the previous timeline without losing a transaction. Returning is useful if a promoted
- * server disappears while the previous primary still responds. The promoted server is then called *abandoned*.
+ * Tracks a database's newest PostgreSQL timeline, and whether this process could return to the previous one.
+ * Say server A is the primary on timeline 1. Standby B is promoted, which starts timeline 2, and then disappears.
+ * If A still responds and has every known transaction, the nodes can *return* to A, and B is *abandoned*.
  */
 export class Timelines {
   newest: Timeline | undefined;
@@ -20,14 +20,15 @@ export class Timelines {
   missed: TransactionRef | undefined;
   readonly #clock: Clock;
   readonly #onReturn: (server: ServerIdentity) => void;
-  #previous: Timeline | undefined;
-  /** When this process first learned of any timeline, and when it learned of the newest. */
+  #previousTimeline: Timeline | undefined;
+  /** When this process first learned of any timeline. */
   #connectedAtMs: number | undefined;
+  /** When this process learned of the newest timeline. */
   #learnedAtMs = 0;
   /** The time since which only the previous primary has responded. */
   #goneSinceMs: number | undefined;
   /** Set after a return: the timeline returned to, the transaction version then, and the first commit after it. */
-  #returned: { readonly to: Timeline; readonly atVersion: number; firstCommit?: TransactionRef } | undefined;
+  #lastReturn: { readonly to: Timeline; readonly atVersion: number; firstCommit?: TransactionRef } | undefined;
 
   constructor(clock: Clock, onReturn: (server: ServerIdentity) => void) {
     this.#clock = clock;
@@ -35,8 +36,8 @@ export class Timelines {
   }
 
   /**
-   * The transactions that a server must have, or else it has lost commits. A store takes a new id after such a loss, so
-   * `missed` no longer counts once the id has changed.
+   * The transactions that a server must have, or else it has lost commits. A store takes a new id after losing commits,
+   * so `missed` counts only while its store id (`id`) is the current one.
    */
   get expected(): readonly TransactionRef[] {
     const { latest, missed } = this;
@@ -48,7 +49,7 @@ export class Timelines {
   follow(timeline: Timeline): void {
     // The first observation of a timeline is kept, because it is closest in time to the promotion.
     if (isSameTimeline(timeline, this.newest)) return;
-    this.#previous = this.newest;
+    this.#previousTimeline = this.newest;
     this.newest = timeline;
     this.#learnedAtMs = this.#clock.monotonicMs();
     this.#connectedAtMs ??= this.#learnedAtMs;
@@ -58,7 +59,8 @@ export class Timelines {
   /** Records `transaction` as the latest. */
   see(transaction: TransactionRef): void {
     this.latest = transaction;
-    if (this.#returned && transaction.version > this.#returned.atVersion) this.#returned.firstCommit ??= transaction;
+    if (this.#lastReturn && transaction.version > this.#lastReturn.atVersion)
+      this.#lastReturn.firstCommit ??= transaction;
   }
 
   /** The primary of the newest timeline has responded. */
@@ -66,13 +68,13 @@ export class Timelines {
     if (this.#goneSinceMs !== undefined) this.unused = this.#goneSinceMs = undefined;
   }
 
-  /** A former primary has responded while this process needed a connection. `isComplete` says whether that server has `latest`. */
-  onFormerPrimary(server: ServerIdentity, isComplete: boolean): void {
-    if (!this.newest || !isSameTimeline(server, this.#previous)) return;
+  /** A former primary has responded while this process needed a connection. `hasLatest`: that server has `latest`. */
+  onFormerPrimary(server: ServerIdentity, hasLatest: boolean): void {
+    if (!this.newest || !isSameTimeline(server, this.#previousTimeline)) return;
     const nowMs = this.#clock.monotonicMs();
     this.#goneSinceMs ??= nowMs;
     this.unused = undefined;
-    if (!isComplete || nowMs - this.#goneSinceMs < GONE_MS) return;
+    if (!hasLatest || nowMs - this.#goneSinceMs < GONE_MS) return;
     this.unused = {
       timeline: this.newest,
       connectedAtMs: this.#connectedAtMs ?? nowMs,
@@ -87,7 +89,7 @@ export class Timelines {
    * timeline number cannot tell them apart, because without a WAL archive the next promotion reuses that number.
    */
   requiredOf(server: ServerIdentity | undefined): TransactionRef | undefined {
-    return isNewer(server, this.#returned?.to) ? this.#returned?.firstCommit : undefined;
+    return isNewer(server, this.#lastReturn?.to) ? this.#lastReturn?.firstCommit : undefined;
   }
 
   /**
@@ -95,10 +97,10 @@ export class Timelines {
    * node to confirm that it never used the abandoned timeline.
    */
   #returnTo(server: ServerIdentity): void {
-    if (!this.#previous) return;
-    this.#returned = { to: this.#previous, atVersion: this.latest?.version ?? 0 };
-    this.newest = this.#previous;
-    this.#previous = this.#goneSinceMs = undefined;
+    if (!this.#previousTimeline) return;
+    this.#lastReturn = { to: this.#previousTimeline, atVersion: this.latest?.version ?? 0 };
+    this.newest = this.#previousTimeline;
+    this.#previousTimeline = this.#goneSinceMs = undefined;
     this.#onReturn(server);
   }
 }

@@ -39,16 +39,25 @@ interface WantedRows {
   readonly recalled: Recalled;
 }
 
+// The kinds of `PostgresFailure` in this file:
+// - `lost`: the connection is unusable, and its last statement may or may not have taken effect. Retried.
+// - `undone`: the server has rolled the transaction back. Retried.
+// - `refused`: the same statement would fail again. Not retried.
+
 const NOT_ON_STANDBYS = new PostgresFailure(
   'lost',
   'the server stopped waiting for the standbys that must have the commit',
 );
 
-const MAY_BE_REPLACED = new PostgresFailure('lost', 'the server lacks a transaction, and may be a former primary');
+const MAY_BE_FORMER_PRIMARY = new PostgresFailure(
+  'lost',
+  'the server lacks a transaction, and may be a former primary',
+);
 
 /** The commit was sent, but its outcome is not known. */
 class UnknownOutcome extends Error {
   override readonly name = 'UnknownOutcome';
+  /** The store's state if the transaction has committed. */
   readonly after: SharedState;
   readonly failure: PostgresFailure;
 
@@ -134,31 +143,32 @@ export class PostgresTransactions {
     const { retries, counters, connections, largeRows } = this.#options;
     counters.transactions++;
     const recalled = largeRows.recall(keys);
-    const wanted = { keys: keys.map(keyBytes), recalled };
+    const wantedRows = { keys: keys.map(keyBytes), recalled };
     let changes: CommitChanges | undefined;
-    const deciding: TransactionDecision = (transaction) => {
+    const decideAndRemember: TransactionDecision = (transaction) => {
       changes = decide(transaction);
       return changes;
     };
     try {
-      const after = await retries.run(
-        () => this.#attempt(wanted, deciding, latest),
+      const stateAfter = await retries.run(
+        () => this.#attempt(wantedRows, decideAndRemember, latest),
         () => counters.retries++,
       );
-      connections.timelines.see(after);
-      if (changes) recalled.onCommit(after, changes);
-      return after;
+      connections.timelines.see(stateAfter);
+      if (changes) recalled.onCommit(stateAfter, changes);
+      return stateAfter;
     } catch (error) {
       if (error instanceof DecisionFailure) throw error.cause;
       throw storeError(error);
     }
   }
 
-  async #attempt(wanted: WantedRows, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
+  async #attempt(wantedRows: WantedRows, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
     try {
-      return await this.#transact(wanted, decide, latest);
+      return await this.#transact(wantedRows, decide, latest);
     } catch (error) {
       if (!(error instanceof UnknownOutcome)) throw error;
+      // `doubts` counts the commits whose outcome had to be looked up.
       this.#options.counters.doubts++;
       if (await this.#lookUpOutcome(error)) return error.after;
       // The transaction was definitely not committed. If the server reported the reason, that reason decides whether to retry.
@@ -167,13 +177,20 @@ export class PostgresTransactions {
     }
   }
 
-  async #transact(wanted: WantedRows, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
+  async #transact(
+    wantedRows: WantedRows,
+    decide: TransactionDecision,
+    latest: LatestTransaction,
+  ): Promise<SharedState> {
     const session = await this.#connect();
+    // The argument says whether this connection is new. If so, the caller first asks the store's other nodes.
     const seen = await latest(session !== this.#lastSession);
     this.#lastSession = session;
     try {
-      const transaction = await this.#begin(session, wanted, seen);
-      if (!transaction.state.hasSeen && !this.#options.connections.confirmsLossOf(seen)) throw MAY_BE_REPLACED;
+      const transaction = await this.#begin(session, wantedRows, seen);
+      // If the server lacks `seen`, it has lost commits or is a former primary. `confirmsLossOf` returns false and
+      // replaces all connections the first time, so a loss is believed only when a new connection shows it too.
+      if (!transaction.state.hasSeen && !this.#options.connections.confirmsLossOf(seen)) throw MAY_BE_FORMER_PRIMARY;
       const changes = decideOn(transaction, decide);
       if (changes !== undefined) return await this.#commit(session, transaction.found, changes);
       // No need to wait: the next statements of this session run after the rollback.
@@ -191,22 +208,26 @@ export class PostgresTransactions {
     seen: TransactionRef,
   ): Promise<SharedTransaction & { readonly found: FoundRow }> {
     const { statements } = this.#options;
+    // `known` holds the cached metadata entries. The server sends the entries only if their tag differs.
     const { known } = this.#stateRow;
     const readState = bind(statements.readState, known.tag, seen.version);
+    // With `parameters`, the server omits the records that this node has cached, and `complete` fills them in.
     const select = parameters ? statements.rowsUnlessKept : statements.rows;
     const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(parameters ?? []))] : [];
-    const [begun, results] = await allOf(
+    const [beginResults, results] = await allOf(
       session.together(() => [
         this.#lock(session),
         // Separate statements, so that they see what was committed while this transaction waited for the lock.
         session.run(...readRows, readState),
       ]),
     );
-    if (begun && session.safeguards && !session.storesElsewhere)
-      this.#options.crashSafety.check(begun[1] as StatementResult);
-    const [last, read] = results?.toReversed() ?? [];
-    const found = this.#stateRow.parse(last as StatementResult, known, seen);
-    const rows = complete(found.state, read?.rows ?? []);
+    // The second result has the server's durability settings, such as `fsync`. They do not matter if the engine stores
+    // its data outside the server.
+    if (beginResults && session.safeguards && !session.storesElsewhere)
+      this.#options.crashSafety.check(beginResults[1] as StatementResult);
+    const [stateResult, rowsResult] = results?.toReversed() ?? [];
+    const found = this.#stateRow.parse(stateResult as StatementResult, known, seen);
+    const rows = complete(found.state, rowsResult?.rows ?? []);
     return { state: found.state, found, read: (key) => rows.get(key) };
   }
 
@@ -214,15 +235,16 @@ export class PostgresTransactions {
   async #lock(session: Session): Promise<readonly StatementResult[]> {
     const { pin, lock } = this.#options.statements;
     const isPinned = isCitus(session.safeguards);
-    const begun = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
-    // Citus needs the `pin` statement before the lock. Behind a pooler, a connection outlives a restart of the server,
-    // so Citus may have been loaded since this session was opened. Failing here retries with a new session.
-    if (session.safeguards && !isPinned && isCitus(begun[1]))
+    const beginResults = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
+    // On Citus, `pin` must run before the lock, to keep the locked row's shard from moving to another worker. Behind a
+    // pooler, a connection outlives a restart of the server, so Citus may have been loaded since this session was
+    // opened. Failing here retries with a new session.
+    if (session.safeguards && !isPinned && isCitus(beginResults[1]))
       throw new PostgresFailure(
         'lost',
         'the server has loaded Citus since this connection was opened, so a new connection is needed',
       );
-    return begun;
+    return beginResults;
   }
 
   async #commit(session: Session, found: FoundRow, changes: CommitChanges): Promise<SharedState> {
@@ -238,6 +260,7 @@ export class PostgresTransactions {
     if (rejection?.isFromServer && rejection.kind !== 'lost') throw rejection;
     if (committed.status === 'fulfilled') {
       if (committed.value === 'committed') return after;
+      // `warned`: the server has committed, but its wait for the synchronous standbys was cancelled.
       if (committed.value === 'warned') throw new UnknownOutcome(after, NOT_ON_STANDBYS);
       throw rejection ?? new PostgresFailure('undone', 'the server rolled the transaction back');
     }
@@ -281,14 +304,14 @@ export class PostgresTransactions {
           session.run(bind(statements.readState, known.tag, version), bind(statements.findTransaction, version)),
         ]),
       );
-      const [last, found] = results ?? [];
-      const name = found?.rows[0]?.[0];
+      const [stateResult, lookupResult] = results ?? [];
+      const name = lookupResult?.rows[0]?.[0];
       const isCommitted = name === after.transaction;
       // If the transaction's session ended while it waited for the standbys, the commit is visible before they have it.
       // So this session commits too: its commit waits for the standbys, and comes after all earlier commits.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
-      const { state } = this.#stateRow.parse(last as StatementResult, known, after);
+      const { state } = this.#stateRow.parse(stateResult as StatementResult, known, after);
       if (name !== undefined || state.version < version) return isCommitted;
     } catch (error) {
       await this.#rollBack(session, error);

@@ -18,6 +18,7 @@ const PUT_BYTES_MAX = 8 * 1024 * 1024;
 export interface WrittenTransaction {
   /** The store's state before the transaction. */
   readonly found: FoundRow;
+  /** The store's state after the transaction. `notes` are its metadata entries. */
   readonly after: SharedState;
   readonly changes: CommitChanges;
   /** How many recent transactions keep their row in the database's transaction history. */
@@ -25,7 +26,8 @@ export interface WrittenTransaction {
 }
 
 /**
- * The statements that write a transaction's changes. Each group is one pipeline (see `StatementPipeline` on why long ones come first).
+ * The statements that write a transaction's changes. Each group is sent as one pipeline, with its large statement
+ * first: no server timeout applies within a pipeline, so a client that froze there would keep its locks.
  */
 export function writeStatements(
   statements: Statements,
@@ -47,17 +49,17 @@ export function writeStatements(
     groups.push([saveMetadata, bind(statements.deleteMetadata, found.metadataTag)]);
   }
   // Maintains the index of deleted and expiring ("dead") rows, which garbage collection reads.
-  const dead = recordDeadRows(statements.dead, 'put', rows);
-  if (dead.length > 0) groups.push([...dead]);
+  const deadIndexUpdates = recordDeadRows(statements.dead, 'put', rows);
+  if (deadIndexUpdates.length > 0) groups.push([...deadIndexUpdates]);
   const puts = chunksOf(rows).map((chunk) => [putOf(statements, chunk)]);
-  const last = puts.pop() ?? [];
+  const lastGroup = puts.pop() ?? [];
   const positionsText = positionsTextOf(positions);
-  last.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, metadataTag));
+  lastGroup.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, metadataTag));
   if (version % DELETED_AT_ONCE === 0) {
     const upTo = version - transactionsKept;
-    last.push(bind(statements.deleteTransactions, upTo - DELETED_AT_ONCE, upTo));
+    lastGroup.push(bind(statements.deleteTransactions, upTo - DELETED_AT_ONCE, upTo));
   }
-  return [...groups, ...puts, last];
+  return [...groups, ...puts, lastGroup];
 }
 
 function putOf(statements: Statements, rows: readonly StoredRow[]): BoundStatement {

@@ -11,8 +11,9 @@ import type { CacheEntry, CacheLease, CacheLookup } from '../../ports/cache.ts';
  * After that, a lease has its token. An entry has its claims, its key, its record, and a CRC-32 of all preceding
  * bytes. The key is included so that the reply to another request is never used by mistake.
  * An *entry* caches a key's record (R), or the fact that the key has no record (N). A *lease* is a placeholder stored
- * after a cache miss, which permits its holders to fill the key. The *own claim* is the entry's claim for the cached
- * store itself.
+ * after a cache miss, which permits its holders to fill the key. An entry's *claims* say, per store, up to which
+ * sequence that store's writes had been merged when the record was cached. The *own claim* is the one for the store
+ * that this cache serves.
  */
 const DIGITS = 16;
 export const HEADER_BYTES = 1 + 3 * DIGITS;
@@ -39,9 +40,9 @@ export function encodeEntry(store: StoreId, key: RecordKey, entry: CacheEntry): 
   return value;
 }
 
-/** Encodes the lease that a reader stores after a cache miss. `reached` is the store's sequence as it knows it. */
-export function encodeLease(reached: Sequence, token: string): string {
-  return `L${digits(reached)}${digits(0)}${digits(0)}${token}`;
+/** Encodes the lease that a reader stores after a cache miss. `knownSequence`: the store's, as the reader knows it. */
+export function encodeLease(knownSequence: Sequence, token: string): string {
+  return `L${digits(knownSequence)}${digits(0)}${digits(0)}${token}`;
 }
 
 /** Decodes the result of a lookup. Returns an empty result if the value is corrupt, has another format, or belongs to another key. */
@@ -52,10 +53,10 @@ export function decodeLookup(key: RecordKey, value: Buffer): CacheLookup {
   if (sequence === undefined || atMs === undefined) return {};
   if (kind === LEASE) return { lease: value.toString('latin1', HEADER_BYTES) as CacheLease };
   if (kind !== RECORD && kind !== NONE) return {};
-  const checked = value.subarray(0, -CHECKSUM_BYTES);
-  if (crc32(checked) !== value.readUInt32BE(checked.length)) return {};
+  const checksummedBytes = value.subarray(0, -CHECKSUM_BYTES);
+  if (crc32(checksummedBytes) !== value.readUInt32BE(checksummedBytes.length)) return {};
   try {
-    return decodeEntryLookup(key, checked, kind === RECORD, sequence as Sequence, atMs);
+    return decodeEntryLookup(key, checksummedBytes, kind === RECORD, sequence as Sequence, atMs);
   } catch (error) {
     if (error instanceof MalformedBytes) return {};
     throw error;
@@ -82,8 +83,8 @@ function decodeEntryLookup(
 }
 
 function claimBytes(claims: VersionVector): Uint8Array {
-  const known = encodedClaims.get(claims);
-  if (known) return known;
+  const cachedBytes = encodedClaims.get(claims);
+  if (cachedBytes) return cachedBytes;
   writer.varint(claims.size);
   for (const [store, sequence] of claims) {
     writer.shortText(store);

@@ -55,7 +55,7 @@ export class RedisCache implements Cache {
   readonly #prefix: string;
   /** Makes this process's lease tokens unique. */
   readonly #tokenBase: string;
-  #tokens = 0;
+  #tokensIssued = 0;
 
   /** Connects in the background, so that a node can start without its cache. */
   constructor(options: RedisCacheOptions) {
@@ -66,8 +66,8 @@ export class RedisCache implements Cache {
     this.#tokenBase = options.random.id(TOKEN_LENGTH);
   }
 
-  async lookup(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]> {
-    const lease = encodeLease(reached, `${this.#tokenBase}.${(this.#tokens++).toString(36)}`);
+  async lookup(store: StoreId, knownSequence: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]> {
+    const lease = encodeLease(knownSequence, `${this.#tokenBase}.${(this.#tokensIssued++).toString(36)}`);
     const redisKeys = keys.map((key) => this.#redisKeyOf(store, key));
     const values = await this.#runForKeys(LOOKUP, redisKeys, () => [String(LEASE_MS), lease]);
     if (values.every((value) => value instanceof CacheFailedError) && values[0]) throw values[0];
@@ -103,7 +103,7 @@ export class RedisCache implements Cache {
   async probe(): Promise<void> {
     this.#connection.replaceIfStalled();
     // A new key forces each probe to write, which a Redis replica rejects. It also spreads the probes over the servers of a cluster.
-    const redisKey = `${this.#prefix}${FORMAT_VERSION}:probe:${this.#tokenBase}.${this.#tokens++}`;
+    const redisKey = `${this.#prefix}${FORMAT_VERSION}:probe:${this.#tokenBase}.${this.#tokensIssued++}`;
     await this.#run(LOOKUP, [redisKey], [String(LEASE_MS), 'probe']);
   }
 
@@ -116,10 +116,10 @@ export class RedisCache implements Cache {
     const redisKeys = puts.map(({ place: redisKey }) => redisKey);
     const ttl = String(this.#ttlMs);
     const letters = await this.#runForKeys(PUT, redisKeys, (from, to) => {
-      const some = from === 0 && to === puts.length ? puts : puts.slice(from, to);
+      const putsOfCommand = from === 0 && to === puts.length ? puts : puts.slice(from, to);
       // The values go in one buffer, because the client would otherwise write each value to the socket separately.
-      const values = Buffer.concat(some.map(({ value }) => value));
-      return [ttl, values, ...some.flatMap(({ how, value }) => [how, String(value.length)])];
+      const values = Buffer.concat(putsOfCommand.map(({ value }) => value));
+      return [ttl, values, ...putsOfCommand.flatMap(({ how, value }) => [how, String(value.length)])];
     });
     return letters.map((letter) => {
       if (letter instanceof CacheFailedError) throw letter;

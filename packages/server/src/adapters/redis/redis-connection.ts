@@ -38,7 +38,7 @@ const STALLED_MS = 5_000;
  * Matches the errors of a replica, and of a primary that has lost its replicas. Before Redis 7, a
  * script's error has the code in the middle, after a hyphen.
  */
-const DEMOTED = /(?:^| -)(READONLY|MASTERDOWN|NOREPLICAS) /;
+const DEMOTION_ERROR = /(?:^| -)(READONLY|MASTERDOWN|NOREPLICAS) /;
 
 /** The part of the library's clients that is used here. */
 interface Client {
@@ -60,7 +60,7 @@ export class RedisConnection {
   #isClosed = false;
   /** The times at which the commands in progress were sent, oldest first. */
   readonly #waitingSinceMs = new Map<number, number>();
-  #sent = 0;
+  #commandsSent = 0;
 
   constructor(servers: RedisServers, clock: Clock) {
     this.#servers = servers;
@@ -73,14 +73,14 @@ export class RedisConnection {
    * @throws CacheDemotedError, and reconnects, because the address may point to a new primary by now. The caller must back off.
    */
   async send(firstKey: string | undefined, command: (string | Buffer)[]): Promise<unknown> {
-    const number = this.#sent++;
+    const number = this.#commandsSent++;
     this.#waitingSinceMs.set(number, this.#clock.monotonicMs());
     const client = this.#client;
     try {
       return await client.send(firstKey, command);
     } catch (error) {
       // The cluster client follows a failover by itself.
-      const code = this.#servers.isCluster ? undefined : DEMOTED.exec((error as Error).message)?.[1];
+      const code = this.#servers.isCluster ? undefined : DEMOTION_ERROR.exec((error as Error).message)?.[1];
       if (code === undefined) throw new CacheFailedError(this.#problemOf(error));
       this.#lastProblem = code;
       if (client === this.#client) this.#replace();

@@ -39,13 +39,15 @@ export const WRITTEN = '*';
 
 /**
  * KEYS: the keys to write. ARGV: TTL of an entry in ms; all entries in one string; then, per key, the reader's lease (empty if it
- * had none) or `WRITTEN`, and the length of the entry. Returns one letter per key: K kept, Y a newer value exists, A nothing
- * exists that the entry may replace, D removed. The offsets are those of `entry-codec.ts`. Lua's numbers are exact up to 2^53.
+ * had none) or `WRITTEN`, and the length of the entry. Returns one letter per key: K the entry was stored, Y the cached
+ * value is at least as new, A there is no entry or lease that it may replace, D the cached value was removed.
+ * A value starts with its kind, then has three 16-digit numbers: its sequence (position 2), and two tie-breakers, its
+ * store's claim (18) and its time (34). A lease's token follows (50). Lua's numbers are exact up to 2^53.
  * - Only a lease's holders can fill it. A committed write cannot, because it may arrive late, and the key may have been
  * written or removed again before the lease started. Instead the write removes the lease, unless the lease's
  * sequence shows that its holder already knew of that write.
- * - A reader's "no record" has only the sequence known to the reader's node. A record with a higher
- * sequence was either removed before the read, or written after it. Whichever of the two entries arrives
+ * - Say a reader finds no record while its node knows of sequence 10, and another entry has a record with sequence 12.
+ * That record was either removed before the read, or written after it. Whichever of the two entries arrives
  * second removes the cached entry, because a miss is correct in both cases.
  * - If a full server without eviction rejects the entry, the old entry is removed, because it is stale.
  */

@@ -7,8 +7,8 @@ interface SequenceReport {
 
 /**
  * Tracks the time as of which this node has every commit of the store, regardless of which node made it.
- * This requires reports of the sequence that the store had reached at a given time. Once the node has
- * all commits up to that sequence, it is up to date as of that time.
+ * Say a report shows that the store was at sequence 50 at 12:00. Once this node has all commits up to 50, it is up to
+ * date as of 12:00.
  */
 export class CaughtUpTime {
   #asOfMs: number;
@@ -16,7 +16,7 @@ export class CaughtUpTime {
    * The report that this node is catching up to. Later reports are ignored until then, because a lagging
    * node would otherwise never catch up.
    */
-  #awaited: SequenceReport | undefined;
+  #awaitedReport: SequenceReport | undefined;
 
   constructor(nowMs: number) {
     this.#asOfMs = nowMs;
@@ -29,19 +29,19 @@ export class CaughtUpTime {
   reached(sequence: Sequence, atMs: number, deliveredTo: Sequence): void {
     this.asOfMs(deliveredTo);
     if (sequence <= deliveredTo) this.#asOfMs = Math.max(this.#asOfMs, atMs);
-    else this.#awaited ??= { sequence, atMs };
+    else this.#awaitedReport ??= { sequence, atMs };
   }
 
   asOfMs(deliveredTo: Sequence): number {
-    if (this.#awaited && this.#awaited.sequence <= deliveredTo) {
-      this.#asOfMs = Math.max(this.#asOfMs, this.#awaited.atMs);
-      this.#awaited = undefined;
+    if (this.#awaitedReport && this.#awaitedReport.sequence <= deliveredTo) {
+      this.#asOfMs = Math.max(this.#asOfMs, this.#awaitedReport.atMs);
+      this.#awaitedReport = undefined;
     }
     return this.#asOfMs;
   }
 
   /** Stops waiting: the database has lost commits, or the store has a new id, so the awaited sequence may never be reached. */
   forget(): void {
-    this.#awaited = undefined;
+    this.#awaitedReport = undefined;
   }
 }

@@ -24,17 +24,17 @@ export class KnownState {
   readonly #options: KnownStateOptions;
   readonly #listeners: ((seen: Sequence) => void)[] = [];
   #state: SharedState;
-  #seen: TransactionRef;
+  #seenTransaction: TransactionRef;
   #epoch = 0;
-  /** The store's sequence, and its latest transaction, just before the loss was detected. */
-  #lostFrom = NO_SEQUENCE;
-  #lost: TransactionRef | undefined;
+  /** The store's sequence, and its latest transaction, just before the lost commits were detected. */
+  #sequenceBeforeLoss = NO_SEQUENCE;
+  #lostTransaction: TransactionRef | undefined;
   #isRegressed = false;
 
   constructor(options: KnownStateOptions) {
     this.#options = options;
     this.#state = options.state;
-    this.#seen = refOf(options.state);
+    this.#seenTransaction = refOf(options.state);
   }
 
   get state(): SharedState {
@@ -45,7 +45,7 @@ export class KnownState {
    * The latest transaction known to this node, regardless of which node made it. If the database lacks it, the database has lost commits.
    */
   get seen(): TransactionRef {
-    return this.#seen;
+    return this.#seenTransaction;
   }
 
   /**
@@ -53,10 +53,13 @@ export class KnownState {
    * that other nodes detect the loss too.
    */
   get latest(): TransactionRef {
-    return this.#isRegressed && this.#lost ? this.#lost : this.#seen;
+    return this.#isRegressed && this.#lostTransaction ? this.#lostTransaction : this.#seenTransaction;
   }
 
-  /** Counts commit losses and id changes. A response that was requested in an earlier epoch proves nothing in the current epoch. */
+  /**
+   * A local counter, raised each time that lost commits are detected or the store's id changes. A database response
+   * that was requested before the counter rose is outdated, so it is no evidence of a further loss.
+   */
   get epoch(): number {
     return this.#epoch;
   }
@@ -72,7 +75,7 @@ export class KnownState {
   /** `listener` gets the sequence that the store had reached. If commits were already lost, it is called immediately. */
   onRegressed(listener: (seen: Sequence) => void): void {
     this.#listeners.push(listener);
-    if (this.#isRegressed) this.#options.guard(() => listener(this.#lostFrom));
+    if (this.#isRegressed) this.#options.guard(() => listener(this.#sequenceBeforeLoss));
   }
 
   /** The store has a new id, so it can be written again. */
@@ -94,8 +97,8 @@ export class KnownState {
   }
 
   /**
-   * Adopts `found` unless it is older than the known state: responses may arrive out of order. A state under a former
-   * id is older too. The store keeps a replication position for each of its former ids, which identifies them.
+   * Adopts `found`, a state read from the database, unless it is older than the known state: responses may arrive out
+   * of order. A state under a former id is older too. `positions` has an entry for each of the store's former ids.
    */
   update(found: SharedState): void {
     const known = this.#state;
@@ -114,7 +117,8 @@ export class KnownState {
 
   /** Records a transaction as seen. The database must still have that transaction. */
   see(ref: TransactionRef): void {
-    if (ref.id !== this.#seen.id || ref.version > this.#seen.version) this.#seen = refOf(ref);
+    if (ref.id !== this.#seenTransaction.id || ref.version > this.#seenTransaction.version)
+      this.#seenTransaction = refOf(ref);
   }
 
   /**
@@ -133,16 +137,16 @@ export class KnownState {
   }
 
   #regress(found: SharedState): void {
-    const seen = this.#state.sequence;
-    if (!this.#isRegressed) this.#lost = this.#seen;
+    const sequenceBeforeLoss = this.#state.sequence;
+    if (!this.#isRegressed) this.#lostTransaction = this.#seenTransaction;
     this.#state = found;
-    this.#seen = refOf(found);
+    this.#seenTransaction = refOf(found);
     this.#epoch += 1;
     this.#options.onLostCommits();
     if (this.#isRegressed) return;
     this.#isRegressed = true;
-    this.#lostFrom = seen;
-    for (const listener of this.#listeners) this.#options.guard(() => listener(seen));
+    this.#sequenceBeforeLoss = sequenceBeforeLoss;
+    for (const listener of this.#listeners) this.#options.guard(() => listener(sequenceBeforeLoss));
   }
 }
 
@@ -151,6 +155,7 @@ export class KnownState {
  * another node may have renewed the store's id. A former id of the store does.
  */
 function isOlder(found: FoundState, known: SharedState): boolean {
+  // `hasSeen`: the database has the latest transaction that this node knew of when it sent the request.
   return found.id === known.id ? !found.hasSeen : known.positions.has(found.id);
 }
 

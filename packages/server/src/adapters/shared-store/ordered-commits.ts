@@ -2,7 +2,7 @@ import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { StoreCommit } from '../../ports/store.ts';
 
 /** How many out-of-order commits are buffered. Further ones are read later from the store's write-order index. */
-const EARLY_MAX = 256;
+const BUFFERED_MAX = 256;
 
 /**
  * Delivers the commits of a store that several nodes share, in sequence order. Each commit covers the sequences after
@@ -13,7 +13,7 @@ const EARLY_MAX = 256;
 export class OrderedCommits {
   readonly #deliver: (commit: StoreCommit) => void;
   readonly #onGap: () => void;
-  readonly #early = new Map<Sequence, StoreCommit>();
+  readonly #bufferedCommits = new Map<Sequence, StoreCommit>();
   #deliveredTo: Sequence;
 
   constructor(deliveredTo: Sequence, deliver: (commit: StoreCommit) => void, onGap: () => void) {
@@ -27,36 +27,38 @@ export class OrderedCommits {
   }
 
   get hasGap(): boolean {
-    return this.#early.size > 0;
+    return this.#bufferedCommits.size > 0;
   }
 
   /** Adds a whole commit from any node. A commit that was already delivered is ignored. */
   add(commit: StoreCommit): void {
     if (commit.upTo <= this.#deliveredTo) return;
     if (commit.from !== this.#deliveredTo) {
-      if (commit.from > this.#deliveredTo && this.#early.size < EARLY_MAX) this.#early.set(commit.from, commit);
+      if (commit.from > this.#deliveredTo && this.#bufferedCommits.size < BUFFERED_MAX)
+        this.#bufferedCommits.set(commit.from, commit);
       this.#onGap();
       return;
     }
     this.#advance(commit);
-    this.#deliverEarly();
+    this.#deliverBuffered();
   }
 
   /**
-   * Adds a page of the index that was read from `deliveredTo` on. Returns false if commits were delivered meanwhile.
+   * Adds a page of the write-order index that was read from `deliveredTo` on.
+   * Returns false if commits were delivered meanwhile.
    */
   addPage(page: StoreCommit): boolean {
     if (page.from !== this.#deliveredTo) return false;
     if (page.upTo > page.from) {
       this.#advance(page);
-      this.#deliverEarly();
+      this.#deliverBuffered();
     }
     return true;
   }
 
   /** Restarts from the first commit. Needed if the database has lost commits, which may include commits that were already delivered. */
   reset(): void {
-    this.#early.clear();
+    this.#bufferedCommits.clear();
     this.#deliveredTo = NO_SEQUENCE;
   }
 
@@ -65,11 +67,16 @@ export class OrderedCommits {
     this.#deliver(commit);
   }
 
-  #deliverEarly(): void {
-    for (let next = this.#early.get(this.#deliveredTo); next; next = this.#early.get(this.#deliveredTo)) {
-      this.#early.delete(next.from);
+  #deliverBuffered(): void {
+    for (
+      let next = this.#bufferedCommits.get(this.#deliveredTo);
+      next;
+      next = this.#bufferedCommits.get(this.#deliveredTo)
+    ) {
+      this.#bufferedCommits.delete(next.from);
       this.#advance(next);
     }
-    for (const [from, commit] of this.#early) if (commit.upTo <= this.#deliveredTo) this.#early.delete(from);
+    for (const [from, commit] of this.#bufferedCommits)
+      if (commit.upTo <= this.#deliveredTo) this.#bufferedCommits.delete(from);
   }
 }

@@ -50,8 +50,8 @@ export class ReadBatches {
   }
 
   read(key: RecordKey): Promise<StoredRow | undefined> {
-    const waiting = this.#unsentReads.get(key);
-    if (waiting) return waiting;
+    const unsentRead = this.#unsentReads.get(key);
+    if (unsentRead) return unsentRead;
     const row = this.#batcher.ask(key);
     this.#unsentReads.set(key, row);
     return row;
@@ -81,13 +81,13 @@ export class ReadBatches {
   #adapt(keys: number, { rows }: SharedRows): void {
     let bytes = 0;
     for (const { record } of rows.values()) bytes += record.length;
-    const fitting = Math.floor((BYTES_MAX * keys) / Math.max(1, bytes));
-    this.#keysMax = Math.min(Math.max(1, fitting), this.#keysMax + keys, KEYS_MAX);
+    const keysThatFit = Math.floor((BYTES_MAX * keys) / Math.max(1, bytes));
+    this.#keysMax = Math.min(Math.max(1, keysThatFit), this.#keysMax + keys, KEYS_MAX);
   }
 
   /**
    * A failed statement may have been too large, so later statements are limited to a quarter of its
-   * size. Small statements failed for another reason.
+   * size. If it had under a quarter of the key limit, size was not the cause, and the limit stays.
    */
   #shrink(keys: number): void {
     if (keys * 4 >= this.#keysMax) this.#keysMax = Math.min(this.#keysMax, Math.ceil(keys / 4));

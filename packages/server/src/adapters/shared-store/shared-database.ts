@@ -7,10 +7,10 @@ import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 export const EMPTY_DATABASE =
   'its database URL now leads to an empty database: point it back, or if the database is lost, stop all nodes of this store and start them again';
 
-/** A store's state in the database. */
+/** A store's id, sequence, replication positions and metadata entries, and the transaction that wrote them. */
 export interface SharedState extends StoreState, TransactionRef {}
 
-/** The result for a caller that passed the latest transaction it has seen. */
+/** Part of each read's result. The caller passes the latest transaction that it has seen, to detect lost commits. */
 interface Found {
   /**
    * False if the database has lost commits: it has the same store id, but not the transaction that the
@@ -19,6 +19,7 @@ interface Found {
   readonly hasSeen: boolean;
 }
 
+/** A state as read from the database. */
 export interface FoundState extends SharedState, Found {}
 
 /**
@@ -64,14 +65,15 @@ export interface SharedDatabase
    * Runs one transaction: reads the state and the rows of `keys`, decides, writes, commits. If the database rolled it back
    * (deadlock, serialization failure, connection lost before the commit, lock timeout), it is retried. Resolves with the new
    * state once the outcome is certain, even if the connection was lost during the commit.
-   * @throws StoreFullError, StoreFailedError: nothing was written, unless `isDoubtful`
+   * @throws StoreFullError, StoreFailedError: nothing was written, unless the error's `isDoubtful` marks the
+   * outcome as unknown
    */
   transact(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState>;
   /** Reads the committed rows of these keys in one statement. */
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows>;
   /** The latest committed state. */
   readState(seen: TransactionRef): Promise<FoundState>;
-  /** See `Shared.forgetRows`. A database that keeps no rows in memory omits it. */
+  /** Drops this process's row cache. A database that caches no rows omits it. */
   forgetRows?(): void;
   /** Closes its connections. Requests in progress get some time to finish. */
   close(): Promise<void>;

@@ -48,6 +48,8 @@ export class SharedStore implements Store {
   /**
    * Tracks the store's state and the other nodes' commits by polling the database. Polling stops while the store is
    * idle (`isResting`). A call made through `shared.ask` counts as use, and fails if the store is closed.
+   * `shared.known` is this node's latest knowledge of the store. `shared.readRecent` runs a read, and fails if the
+   * database has lost commits that this node has seen.
    */
   readonly shared: SharedView;
   readonly #database: SharedDatabase;
@@ -137,12 +139,14 @@ export class SharedStore implements Store {
     const page = await this.shared.whileOpen(() =>
       this.shared.readRecent(() => this.#database.deadRows(atMs, after, limits)),
     );
-    // Dead rows keep the store from going idle. Only an empty first page of deleted rows (`atMs` 0) clears the flag.
+    // Dead rows keep the store from going idle. With `atMs` 0 nothing counts as expired, so only deleted rows are
+    // listed. The flag is cleared only if the first page of that listing is empty.
     const isFirstPage = atMs === 0 && after === undefined;
     this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirstPage);
     return page;
   }
 
+  /** Gives the store a new id. `amend` queues a transaction that changes the store's own state, and no record. */
   async renewId(): Promise<void> {
     await this.#transactions.amend(withRenewedId(this.id, storeIdFor(this.#storeName, this.#random.id(ID_LENGTH))));
     this.shared.known.renewed();

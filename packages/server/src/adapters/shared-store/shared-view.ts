@@ -29,10 +29,11 @@ const POLL_MS = 500;
 const IDLE_AFTER_MS = 60_000;
 /** After this time, an idle store resumes polling for a while, partly to remove expired rows. */
 export const IDLE_MS_MAX = 3_600_000;
-/** The store's other nodes report its sequence with each ping. Without a report within this time, the store does not go idle. */
-const REPORTED_MS = 5_000;
+/** The store's other nodes report its sequence with each ping. The store goes idle only with a report this recent. */
+const REPORT_AGE_MS_MAX = 5_000;
 /**
- * How long a missing commit is awaited before it is read from the index. Usually its node just has not reported it yet.
+ * How long a missing commit is awaited before it is read from the database. Usually its node just has not reported it
+ * yet.
  */
 const GAP_MS = 5;
 /**
@@ -40,14 +41,14 @@ const GAP_MS = 5;
  * unavailable. Polls are counted instead of time, because the response may be waiting while this process is paused.
  */
 const SILENT_POLLS = 3;
-/** The time that another node needs to detect a loss with its next poll, and to give the store a new id. */
+/** The time that another node needs to detect lost commits with its next poll, and to give the store a new id. */
 const LOSS_DETECTION_MS = 2 * POLL_MS;
 const LOSS_CHECK_EVERY_MS = 50;
-/** New ids come from failovers, one at a time, so more attempts are not needed. */
+/** A read is repeated if the store's id changes meanwhile. That takes a failover, so a few attempts are enough. */
 const READ_ATTEMPTS = 3;
-/** How much of the index is read at a time to get other nodes' commits. */
+/** How much of the write-order index is read at a time to get other nodes' commits. */
 const INDEX_PAGE: PageLimits = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
-/** A notice to the other nodes includes the commit's rows only up to these limits. */
+/** A commit is reported to the store's other nodes with its rows only up to these limits. */
 const NOTICE_ROWS_MAX = 512;
 const NOTICE_BYTES_MAX = 512 * 1024;
 
@@ -56,7 +57,9 @@ const NOTICE_BYTES_MAX = 512 * 1024;
  * the database, delivers all commits in order, and detects if the database has lost commits.
  * A *notice* is the message in which a node reports one of its commits to the store's other nodes. The *index* lists
  * the store's rows in write order. A database loses commits by a restore, or a failover to a lagging standby. A node
- * that detects this gives the store a new id. `known.epoch` counts these losses and id changes.
+ * that detects this gives the store a new id. Until then the store is *regressed*, and accepts no writes.
+ * `known.epoch` counts these losses and id changes. `known.seen` is the latest transaction known to this node, and
+ * `known.check` compares a state from the database with the known state, to detect a loss.
  */
 export class SharedView implements Shared {
   readonly #database: SharedDatabase;
@@ -67,17 +70,19 @@ export class SharedView implements Shared {
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
   readonly known: KnownState;
   readonly #caughtUp: CaughtUpTime;
-  /** The latest transaction that the running transaction found in the database. */
-  #found: TransactionRef;
+  /** The transaction that was the database's latest when this node's running transaction got the lock. */
+  #precedingTransaction: TransactionRef;
   #latestOfOthers: () => Promise<readonly (TransactionRef | undefined)[]> = () => Promise.resolve([]);
   /** Whether a request for the database's state is still unanswered, and how many polls have started since it was sent. */
   #isAwaitingState = false;
   #silentPolls = 0;
   #usedAtMs: number;
+  /** The monotonic time as of which the cached metadata entries are current. */
   metadataAsOfMs = Number.NEGATIVE_INFINITY;
+  /** When the machine last woke from a possible suspension. Anything read before then may be arbitrarily stale. */
   wokeAtMs = Number.NEGATIVE_INFINITY;
   /** The latest report from the store's other nodes. */
-  #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
+  #reportOfOthers = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
   /** Whether deleted or expired rows are waiting to be removed. */
   hasDeadRows = false;
   #readingMetadata: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
@@ -99,7 +104,7 @@ export class SharedView implements Shared {
       onLostCommits: () => this.#onLostCommits(),
       guard: (act) => this.#guard(act),
     });
-    this.#found = this.known.seen;
+    this.#precedingTransaction = this.known.seen;
     this.#commits = new OrderedCommits(
       database.state.sequence,
       (commit) => this.#deliver(commit),
@@ -153,7 +158,7 @@ export class SharedView implements Shared {
   }
 
   othersReached(sequence: Sequence, atMs: number): void {
-    this.#others = { sequence, atMs };
+    this.#reportOfOthers = { sequence, atMs };
     this.#caughtUp.reached(sequence, atMs, this.#commits.deliveredTo);
   }
 
@@ -189,8 +194,8 @@ export class SharedView implements Shared {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#usedAtMs >= IDLE_MS_MAX) this.onUse();
     const isNeeded = nowMs - this.#usedAtMs < IDLE_AFTER_MS || this.#isAwaitingState || this.hasDeadRows;
-    const { sequence, atMs } = this.#others;
-    return !isNeeded && sequence <= this.#commits.deliveredTo && nowMs - atMs < REPORTED_MS;
+    const { sequence, atMs } = this.#reportOfOthers;
+    return !isNeeded && sequence <= this.#commits.deliveredTo && nowMs - atMs < REPORT_AGE_MS_MAX;
   }
 
   /** Runs a database request that counts as use of the store. */
@@ -206,23 +211,27 @@ export class SharedView implements Shared {
 
   /** Checks the state that a transaction found after locking the store. Returns whether records may be written. */
   onTransaction(found: FoundState): boolean {
-    this.#found = found;
+    this.#precedingTransaction = found;
     this.known.check(found, this.known.epoch);
     return !this.known.isRegressed;
   }
 
   /** Called when a transaction of this node is durable. Delivers its commit, and emits a notice for the other nodes. */
-  onDone(after: SharedState, changes: CommitChanges | undefined): void {
-    this.known.update(after);
+  onDone(stateAfter: SharedState, changes: CommitChanges | undefined): void {
+    this.known.update(stateAfter);
     if (!changes) return;
     const { before, rows } = changes;
     const { id: store, sequence: upTo } = changes.after;
     if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, isWhole: true });
     const changesState =
       before.id !== store || before.positions !== changes.after.positions || before.notes !== changes.after.notes;
-    const transaction = { version: after.version, name: after.transaction, before: this.#found.transaction };
-    const sent = isSmall(rows) ? rows : undefined;
-    const notice = { store, from: before.sequence, upTo, rows: sent, changesState, transaction };
+    const transaction = {
+      version: stateAfter.version,
+      name: stateAfter.transaction,
+      before: this.#precedingTransaction.transaction,
+    };
+    const rowsToSend = isSmall(rows) ? rows : undefined;
+    const notice = { store, from: before.sequence, upTo, rows: rowsToSend, changesState, transaction };
     for (const listener of this.#changeListeners) this.#guard(() => listener(notice));
   }
 
@@ -243,6 +252,7 @@ export class SharedView implements Shared {
         if (ref.id === this.known.seen.id) this.known.see(ref);
       }
     }
+    // `undefined` stands for a node that did not respond.
     if (responses.includes(undefined)) await this.#awaitLossDetectionByOthers(epoch, beganAtMs + LOSS_DETECTION_MS);
   }
 
@@ -272,6 +282,7 @@ export class SharedView implements Shared {
     if (renewedAt < this.#commits.deliveredTo) this.#commits.reset();
   }
 
+  /** Whether these rows include everything that this node has seen. If not, starts a refresh. */
   isRecent(view: SharedRows): boolean {
     const isRecent = this.known.covers(view);
     if (!isRecent) this.#refreshInBackground();
@@ -309,12 +320,13 @@ export class SharedView implements Shared {
     this.onUse();
     const { state, seen } = this.known;
     const isSameStoreId = store === state.id && store === seen.id;
-    const ahead = transaction.version - seen.version;
-    const isNext = ahead === 1 && transaction.before === seen.transaction;
+    const versionsAhead = transaction.version - seen.version;
+    const isNext = versionsAhead === 1 && transaction.before === seen.transaction;
     // Whether the notice contradicts the latest transaction known to this node. If so, the database has lost one of
     // the two transactions, and a refresh determines which.
-    const isConflicting = (ahead === 1 && !isNext) || (ahead === 0 && transaction.name !== seen.transaction);
-    if (!isSameStoreId || isConflicting || ahead > 1 || changesState || !rows) this.#refreshInBackground();
+    const isConflicting =
+      (versionsAhead === 1 && !isNext) || (versionsAhead === 0 && transaction.name !== seen.transaction);
+    if (!isSameStoreId || isConflicting || versionsAhead > 1 || changesState || !rows) this.#refreshInBackground();
     if (!isSameStoreId || isConflicting) return;
     if (isNext) this.known.see({ id: store, version: transaction.version, transaction: transaction.name });
     if (!rows || upTo <= from) return;

@@ -36,7 +36,7 @@ export interface TransactionQueueOptions {
  */
 const GATHER_MS = 1;
 /**
- * With this many writers or more, a transaction takes half of them. Meanwhile, the others receive their responses and
+ * With this many writing clients or more, a transaction serves half of them. Meanwhile, the others get responses and
  * send their next requests. With fewer writers, a second transaction costs more than it gains.
  */
 const HALVE_BATCH_FROM_WRITERS = 40;
@@ -56,7 +56,8 @@ const FIRST_KEYS_MAX = 32;
 const KEY_LIMIT_CEILING = 2 * COMMIT_KEYS_MAX;
 
 /**
- * A transaction found an older state than this node has since learned of. The transaction is retried, and compared with the newer state.
+ * Thrown if a transaction reads, say, version 7 of the state, while this node has meanwhile heard of version 8.
+ * The transaction is retried, which shows whether the database has version 8.
  */
 class NewerStateKnown extends Error {
   override readonly name = 'NewerStateKnown';
@@ -158,13 +159,13 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     });
   }
 
-  get #hasReady(): boolean {
+  get #hasRunnableRequest(): boolean {
     const next = this.#queue[0];
     return next !== undefined && (next.isFirst || !this.#isPaused);
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#isRunning || !this.#hasReady) return;
+    if (this.#isScheduled || this.#isRunning || !this.#hasRunnableRequest) return;
     if (this.#queue.length < this.#targetBatchSize()) {
       this.#cancelGather ??= this.#options.clock.timer(GATHER_MS, () => {
         this.#expectedWriters = 0;
@@ -177,7 +178,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     this.#isScheduled = true;
     this.#options.clock.soon(() => {
       this.#isScheduled = false;
-      if (this.#hasReady) this.#begin();
+      if (this.#hasRunnableRequest) this.#begin();
     });
   }
 
@@ -189,9 +190,9 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   #begin(): void {
-    const taken = this.#take();
-    const keys = [...taken.keys];
-    let { requests } = taken;
+    const nextBatch = this.#takeBatch();
+    const keys = [...nextBatch.keys];
+    let { requests } = nextBatch;
     const { database, clock, seen, askOthers, onDone } = this.#options;
     const beganAtMs = clock.monotonicMs();
     let changes: CommitChanges | undefined;
@@ -213,18 +214,18 @@ export class DatabaseTransactionQueue implements UpdateQueue {
           onDone(state, changes);
           for (const request of requests) settle(request);
           this.#adapt(keys.length, bytesPerKey);
-          this.#ended(requests.length);
+          this.#onTransactionEnded(requests.length);
         },
         (failure: unknown) => {
           if (failure instanceof NewerStateKnown) {
             this.#requeue(requests);
-            this.#ended(0);
+            this.#onTransactionEnded(0);
             return;
           }
           for (const request of requests) request.reject(failure);
           this.#adapt(keys.length, bytesPerKey);
           if (failure instanceof StoreFailedError) this.#onStoreFailed(failure, clock.monotonicMs() - beganAtMs);
-          this.#ended(0);
+          this.#onTransactionEnded(0);
         },
       );
   }
@@ -251,11 +252,11 @@ export class DatabaseTransactionQueue implements UpdateQueue {
    */
   #adapt(keys: number, bytesPerKey: number | undefined): void {
     if (keys === 0) return;
-    const fitting = bytesPerKey === undefined ? keys / 2 : READ_BYTES_MAX / Math.max(1, bytesPerKey);
-    this.#readKeysMax = Math.min(Math.max(1, Math.floor(fitting)), this.#readKeysMax + keys, KEY_LIMIT_CEILING);
+    const keysThatFit = bytesPerKey === undefined ? keys / 2 : READ_BYTES_MAX / Math.max(1, bytesPerKey);
+    this.#readKeysMax = Math.min(Math.max(1, Math.floor(keysThatFit)), this.#readKeysMax + keys, KEY_LIMIT_CEILING);
   }
 
-  #ended(count: number): void {
+  #onTransactionEnded(count: number): void {
     this.#isRunning = false;
     this.#expectedWriters = count;
     this.#schedule();
@@ -263,7 +264,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     for (const resolve of this.#whenIdle.splice(0)) resolve();
   }
 
-  #take(): { readonly requests: Request[]; readonly keys: ReadonlySet<RecordKey> } {
+  #takeBatch(): { readonly requests: Request[]; readonly keys: ReadonlySet<RecordKey> } {
     const keys = new Set<RecordKey>();
     const batchSize = this.#targetBatchSize();
     let size = 0;
@@ -291,7 +292,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   /** Runs the requests, and returns how many ran. If a request is large, the rest wait for the next transaction. */
   #decide(
     transaction: SharedTransaction,
-    taken: readonly Request[],
+    requests: readonly Request[],
   ): { changes: CommitChanges | undefined; ran: number } {
     // The state includes the latest transaction known when this attempt began (`hasSeen`), but lacks one that this node
     // has learned of since. Either the database has lost commits, or this attempt's session has ended and other nodes
@@ -300,7 +301,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     const isWritable = this.#options.onTransaction(transaction.state);
     const batch = new CommitBatch(transaction, transaction.state);
     let ran = 0;
-    for (const request of taken) {
+    for (const request of requests) {
       if (ran > 0 && batch.isLarge) break;
       request.hasFailed = false;
       request.result = undefined;
@@ -326,16 +327,16 @@ function sizeOf({ keys }: BatchedUpdate): number {
 function bytesPerKeyOf(
   transaction: SharedTransaction,
   keys: readonly RecordKey[],
-  ran: readonly BatchedUpdate[],
+  requestsRun: readonly BatchedUpdate[],
   changes: CommitChanges | undefined,
 ): number {
   let bytesRead = 0;
   for (const key of keys) bytesRead += transaction.read(key)?.record.length ?? 0;
   let bytesWritten = 0;
   for (const { record } of changes?.rows ?? []) bytesWritten += record.length;
-  let keysRan = 0;
-  for (const request of ran) keysRan += request.keys.length;
-  return Math.max(bytesRead / Math.max(1, keys.length), bytesWritten / Math.max(1, keysRan));
+  let keysOfRequestsRun = 0;
+  for (const request of requestsRun) keysOfRequestsRun += request.keys.length;
+  return Math.max(bytesRead / Math.max(1, keys.length), bytesWritten / Math.max(1, keysOfRequestsRun));
 }
 
 function settle(request: Request): void {

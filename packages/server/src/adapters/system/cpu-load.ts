@@ -17,12 +17,12 @@ const SAMPLE_EVERY_MS = 10_000;
 const SAMPLES_KEPT = 6;
 
 function readCounters(): CpuCounters {
-  const [all, { user, system }] = [cpus(), process.cpuUsage()];
+  const [coreInfos, { user, system }] = [cpus(), process.cpuUsage()];
   return {
     cores: availableParallelism(),
     loopMs: performance.eventLoopUtilization().active,
     processMs: (user + system) / 1_000,
-    idleMs: all.length === 0 ? undefined : all.reduce((sum, { times }) => sum + times.idle, 0),
+    idleMs: coreInfos.length === 0 ? undefined : coreInfos.reduce((sum, { times }) => sum + times.idle, 0),
   };
 }
 
@@ -57,16 +57,19 @@ export class CpuLoad {
 
   /** Returns `null` in the first ten seconds, during which every node is busy starting up. */
   stats(): CpuStats | null {
-    const [before] = this.#samples;
+    const [oldestSample] = this.#samples;
     const now = this.#read();
-    if (this.#samples.length < 2 || before?.idleMs === undefined || now.idleMs === undefined) return null;
-    const ms = this.#clock.monotonicMs() - before.atMs;
+    if (this.#samples.length < 2 || oldestSample?.idleMs === undefined || now.idleMs === undefined) return null;
+    const ms = this.#clock.monotonicMs() - oldestSample.atMs;
     // A container may use only a few of the machine's idle cores.
-    const idleCores = Math.min((now.idleMs - before.idleMs) / ms, now.cores - (now.processMs - before.processMs) / ms);
+    const idleCores = Math.min(
+      (now.idleMs - oldestSample.idleMs) / ms,
+      now.cores - (now.processMs - oldestSample.processMs) / ms,
+    );
     return {
       cores: now.cores,
       idleCores: rounded(Math.max(0, idleCores)),
-      busyShare: rounded(Math.min(1, (now.loopMs - before.loopMs) / ms)),
+      busyShare: rounded(Math.min(1, (now.loopMs - oldestSample.loopMs) / ms)),
     };
   }
 }

@@ -10,8 +10,8 @@ const MAC_CHARS = 22;
 
 /**
  * The MAC is a single hash over the key, the purpose and the payload: SHA-256 of `<key><length of
- * purpose>:<purpose><payload text>`, truncated to 132 bits. Every read computes it twice. It takes half the time of
- * HMAC's two nested hashes, and a fifth of the time of a `createHmac` object. It is secure for three reasons:
+ * purpose>:<purpose><payload text>`, truncated to 132 bits. Every client read computes it twice. It takes half the
+ * time of HMAC's two nested hashes, and a fifth of the time of a `createHmac` object. It is secure for three reasons:
  * - A length-extension attack on a hash with a secret prefix needs the hash's whole state. Half of the digest does not
  * reveal that state (Coron et al., *Merkle-Damgård Revisited*, 2005: the chopped construction).
  * - The key has a fixed length, and the length of the purpose is included, so no two pairs of purpose and payload give the same input.
@@ -24,13 +24,16 @@ export function keyedSeal(key: Uint8Array): Seal {
     hash('sha256', `${keyText}${purpose.length}:${purpose}${payloadText}`, 'base64url');
 
   /** Caches the last encoded payload, because a response signs the same payload twice, for two purposes. */
-  let last: { readonly payload: Uint8Array; readonly text: string } = { payload: new Uint8Array(), text: '' };
+  let lastEncoded: { readonly payload: Uint8Array; readonly text: string } = { payload: new Uint8Array(), text: '' };
 
   return {
     seal: (purpose, payload) => {
-      if (last.payload !== payload)
-        last = { payload, text: Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('base64url') };
-      const { text } = last;
+      if (lastEncoded.payload !== payload)
+        lastEncoded = {
+          payload,
+          text: Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('base64url'),
+        };
+      const { text } = lastEncoded;
       return text + mac(purpose, text).slice(0, MAC_CHARS);
     },
     open: (purpose, text) => {

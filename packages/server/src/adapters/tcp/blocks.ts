@@ -24,10 +24,10 @@ const TIME_SHARE_MAX = 0.05;
 const BUDGET_MS_MAX = 20;
 /**
  * Node creates a new zstd context for each block, at both ends. For a short block that costs far more
- * than the compression itself, which saves few bytes. So the time spent on a block of less than `bytes` is multiplied
- * by `cost`, and half of the accumulated budget is reserved for long blocks.
+ * than the compression itself, which saves few bytes. So a block under 8 KiB (`bytes`) is charged ten times (`cost`)
+ * its compression time, and half of the time budget is reserved for longer blocks.
  */
-const SHORT = { bytes: 8 * 1024, cost: 10 };
+const SHORT_BLOCK = { bytes: 8 * 1024, cost: 10 };
 
 export const EMPTY_BLOCK = headerOf(0, false);
 
@@ -76,7 +76,7 @@ export class BlockWriter {
     const nowMs = this.#clock.monotonicMs();
     this.#budgetMs = Math.min(BUDGET_MS_MAX, this.#budgetMs + TIME_SHARE_MAX * (nowMs - this.#budgetUpdatedAtMs));
     this.#budgetUpdatedAtMs = nowMs;
-    const isShort = length < SHORT.bytes;
+    const isShort = length < SHORT_BLOCK.bytes;
     if (length >= COMPRESSED_FROM_BYTES && this.#budgetMs > (isShort ? BUDGET_MS_MAX / 2 : 0)) {
       // `true` adds a checksum. Without it, most corrupt blocks would decompress to wrong data.
       const compressed = compress(
@@ -84,7 +84,7 @@ export class BlockWriter {
         'zstd',
         true,
       );
-      this.#budgetMs -= (this.#clock.monotonicMs() - nowMs) * (isShort ? SHORT.cost : 1);
+      this.#budgetMs -= (this.#clock.monotonicMs() - nowMs) * (isShort ? SHORT_BLOCK.cost : 1);
       if (compressed.length < 0.9 * length) {
         this.#link.bytesSaved += length - compressed.length;
         return [headerOf(compressed.length, true), compressed];
@@ -114,6 +114,6 @@ export function openBlock(bytes: Uint8Array, { isCompressed }: Block): Uint8Arra
   const buffer = expand(bytes, 'zstd', BLOCK_BYTES);
   if (typeof buffer === 'string')
     throw new RangeError(`a compressed block is ${buffer === 'damaged' ? buffer : 'too large'}`);
-  // Return a plain `Uint8Array` view, as in `PeerConnection`.
+  // A plain view, not a Buffer: the message decoder then creates plain byte arrays, which is faster.
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

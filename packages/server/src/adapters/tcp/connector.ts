@@ -14,6 +14,7 @@ export interface DialTarget {
 export interface DialAttempt extends DialTarget {
   /** The node that relays the connection, if any. */
   readonly relay?: DialTarget | undefined;
+  /** What the connection is for, and a check of whether it is still wanted. */
   readonly intent: DialPurpose;
   /** Called when both sides have authenticated. `version` is the protocol version that they agreed on. */
   onProved(connection: PeerConnection, version: number): void;
@@ -26,14 +27,16 @@ export function dial(
   handshake: DialerHandshake,
   dependencies: ConnectionDependencies,
   tls: PeerTls | undefined,
-  through?: Socket,
+  relaySocket?: Socket,
 ): PeerConnection {
   const { host, port } = address;
   const events = {
     onSecure: () => connection.sendFrame(handshake.opening),
     onFailure: (reason: string) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
   };
-  const socket = tls ? tls.connect(address, events, through) : (through ?? connect({ host, port, ...SOCKET_OPTIONS }));
+  const socket = tls
+    ? tls.connect(address, events, relaySocket)
+    : (relaySocket ?? connect({ host, port, ...SOCKET_OPTIONS }));
   const connection = new PeerConnection(socket, `${host}:${port}`, handshake, dependencies);
   if (!tls) connection.sendFrame(handshake.opening);
   return connection;
@@ -68,6 +71,7 @@ export class Connector {
       this.#connect(attempt, attempt, intent);
       return;
     }
+    // First connect to the relay. `other` names the node to which it should forward the connection.
     const purpose = { ...intent.purpose, kind: 'relay', other: address.node } as const;
     this.#connect(attempt, relay, { ...intent, purpose });
   }
@@ -77,13 +81,14 @@ export class Connector {
     for (const connection of this.#unauthenticated) connection.close('this node is stopping');
   }
 
-  #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialPurpose, through?: Socket): void {
+  #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialPurpose, relaySocket?: Socket): void {
     if (this.#isStopped) return;
     const transportOwner = this.#dependencies.owner;
     // Until the connection is authenticated, its events go to this attempt instead of the transport.
     let isHandedOver = false;
     const owner: ConnectionOwner = {
       ...transportOwner,
+      // `onClaimed` could still reject the authenticated peer. Calling `decide` without a rejection admits it.
       onClaimed: (_connection, _peer, decide) => decide(),
       onProved: (connection, _peer, version) => {
         isHandedOver = this.#unauthenticated.delete(connection);
@@ -108,6 +113,6 @@ export class Connector {
     };
     const tls = usesTls || this.#tls?.mode === 'require' ? this.#tls : undefined;
     const handshake = dialerHandshake(this.#self(tls !== undefined), address.node, intent);
-    this.#unauthenticated.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, through));
+    this.#unauthenticated.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, relaySocket));
   }
 }

@@ -17,9 +17,9 @@ export interface TcpPeer extends Address {
 export class Dialer {
   readonly node: NodeName;
   /**
-   * Whether the peer has the smaller name, and so is the side that connects. This node dials it only while the
-   * peer has not connected. The peer ends every such handshake, but its reason reveals whether it rejects this
-   * node. A peer that does not know this node would never connect to report that.
+   * Of two nodes, the one with the smaller name connects: A dials B, and B's dialer for A is *passive*. But if A does
+   * not know B, it never dials, and B would never learn why. So B dials too while A has not connected. A always ends
+   * that handshake, but its reason tells B whether A would reject it.
    */
   readonly isPassive: boolean;
   /** Tried in rotation until an address reaches the peer. The first address is tried next. */
@@ -55,6 +55,7 @@ export class Dialer {
    */
   nextPauseMs(nowMs: number, limits: TcpLimits, random: Random): number {
     const { settledMs, backoffMinMs, backoffMaxMs, passiveDialMs } = limits;
+    // A failed attempt moves on to the next address. A connection that lasted `settledMs` resets the backoff.
     if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
     else if (nowMs - this.provedAtMs >= settledMs) this.failures = 0;
     return this.isPassive ? passiveDialMs : jitteredBackoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
@@ -77,7 +78,7 @@ export function rejectionOf(rejection: Rejection, reason: string): ConnectionRej
 
 /** Whether both lists have the same addresses, in any order. */
 export function isSameList(one: readonly TcpPeer[], other: readonly TcpPeer[]): boolean {
-  const isIn = (place: TcpPeer): boolean => one.some((known) => isSameAddress(known, place));
+  const isIn = (address: TcpPeer): boolean => one.some((known) => isSameAddress(known, address));
   return one.length === other.length && other.every(isIn);
 }
 

@@ -18,17 +18,17 @@ export class FrameReader {
   bytesMax: number;
   /** If unset, a block counts as an oversized frame. */
   takeBlock: TakeBlock | undefined;
-  readonly #take: TakeFrame;
+  readonly #takeFrame: TakeFrame;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
-  #headerFilled = 0;
+  #headerBytesReceived = 0;
   #frame: Uint8Array | undefined;
-  #filled = 0;
+  #frameBytesReceived = 0;
   /** Set while the incoming frame is a block. */
   #block: Block | undefined;
 
   constructor(bytesMax: number, take: TakeFrame) {
     this.bytesMax = bytesMax;
-    this.#take = take;
+    this.#takeFrame = take;
   }
 
   /** @returns the length of a frame that is larger than `bytesMax`. Nothing after it can be read. */
@@ -36,12 +36,12 @@ export class FrameReader {
     let at = 0;
     while (at < chunk.length) {
       if (!this.#frame) {
-        const hasWholeHeader = this.#headerFilled === 0 && chunk.length - at >= FRAME_HEADER_BYTES;
+        const hasWholeHeader = this.#headerBytesReceived === 0 && chunk.length - at >= FRAME_HEADER_BYTES;
         if (!hasWholeHeader) at = this.#fillHeader(chunk, at);
-        if (!hasWholeHeader && this.#headerFilled < FRAME_HEADER_BYTES) return undefined;
+        if (!hasWholeHeader && this.#headerBytesReceived < FRAME_HEADER_BYTES) return undefined;
         const length = hasWholeHeader ? lengthIn(chunk, at) : lengthIn(this.#header, 0);
         if (hasWholeHeader) at += FRAME_HEADER_BYTES;
-        this.#headerFilled = 0;
+        this.#headerBytesReceived = 0;
         this.#block = this.takeBlock && blockIn(length);
         const size = this.#block?.length ?? length;
         if (size > (this.#block ? BLOCK_BYTES : this.bytesMax)) return length;
@@ -51,13 +51,13 @@ export class FrameReader {
           continue;
         }
         this.#frame = new Uint8Array(size);
-        this.#filled = 0;
+        this.#frameBytesReceived = 0;
       }
-      const part = chunk.subarray(at, at + this.#frame.length - this.#filled);
-      this.#frame.set(part, this.#filled);
-      this.#filled += part.length;
+      const part = chunk.subarray(at, at + this.#frame.length - this.#frameBytesReceived);
+      this.#frame.set(part, this.#frameBytesReceived);
+      this.#frameBytesReceived += part.length;
       at += part.length;
-      if (this.#filled < this.#frame.length) return undefined;
+      if (this.#frameBytesReceived < this.#frame.length) return undefined;
       const frame = this.#frame;
       this.#frame = undefined;
       if (!this.#pass(frame, 0, frame.length, true)) return undefined;
@@ -66,13 +66,13 @@ export class FrameReader {
   }
 
   #pass(bytes: Uint8Array, from: number, to: number, isOwned: boolean): boolean {
-    if (!this.#block || !this.takeBlock) return this.#take(bytes, from, to, isOwned);
+    if (!this.#block || !this.takeBlock) return this.#takeFrame(bytes, from, to, isOwned);
     return this.takeBlock(bytes.subarray(from, to), this.#block);
   }
 
   #fillHeader(chunk: Uint8Array, at: number): number {
-    while (at < chunk.length && this.#headerFilled < FRAME_HEADER_BYTES) {
-      this.#header[this.#headerFilled++] = chunk[at++] as number;
+    while (at < chunk.length && this.#headerBytesReceived < FRAME_HEADER_BYTES) {
+      this.#header[this.#headerBytesReceived++] = chunk[at++] as number;
     }
     return at;
   }

@@ -74,8 +74,11 @@ export class Inbound {
   /**
    * Decides whether to admit an authenticated connection. A node that has restarted or moved may have left a dead connection
    * behind. If the existing connection is still alive, it belongs to another node with the same name.
+   * `decide()` admits the connection, and `decide(rejection)` rejects it with a reason for the peer.
    */
   admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
+    // `purpose` comes from the handshake: the connection's `kind`, and a random id of the dialing process (`session`).
+    // `link` has the peer's open connections: `main` for urgent messages, and a second one for bulk data.
     const { purpose } = connection;
     const link = this.#context.live.get(peer);
     const existing = link?.main;
@@ -104,7 +107,7 @@ export class Inbound {
       });
   }
 
-  /** Stops counting the connection against `unprovedMax`. */
+  /** Stops counting the connection against the limit on unauthenticated connections. */
   onHandshakeEnded(connection: PeerConnection): void {
     this.#unauthenticated.delete(connection);
   }

@@ -31,8 +31,8 @@ export interface TcpLimits {
    */
   readonly quietMs: number;
   /**
-   * A node that has been rejected as a duplicate name for this long really is a duplicate: its own
-   * previous connections would have ended by then.
+   * Peers reject a node while its name is already connected, which may just be its own connection from before a
+   * restart. That would have ended within this time, so a node rejected for longer really is a second node of its name.
    */
   readonly secondMs: number;
   /** How long a closing connection may take to send a rejection, or its queued data when this node stops. */
@@ -46,7 +46,8 @@ export interface TcpLimits {
   /**
    * The longest delay between two attempts to connect to a peer. Must be well below `FIRST_HELLO_MS` of
    * node/runtime/limits.ts, the one second for which a restarted node waits to hear from other nodes. The restarted
-   * node may depend on the others to dial it, and if none does so in time, its store takes a new id.
+   * node may depend on the others to dial it. If none does so in time, it cannot rule out that its disk was rolled
+   * back, so its store takes a new id.
    */
   readonly backoffMaxMs: number;
   /**

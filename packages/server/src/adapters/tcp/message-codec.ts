@@ -15,8 +15,8 @@ const SCRATCH_BYTES = 64 * 1024;
 const SLACK_BYTES = 4 * 1024;
 
 const packr = new Packr({ useRecords: false });
-const aliasing = new Unpackr({ useRecords: false });
-const copying = new Unpackr({ useRecords: false, copyBuffers: true });
+const viewUnpacker = new Unpackr({ useRecords: false });
+const copyUnpacker = new Unpackr({ useRecords: false, copyBuffers: true });
 const span = { start: 0, end: 0 };
 
 const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
@@ -31,7 +31,7 @@ export function packSmall(message: Message): Uint8Array {
 }
 
 /**
- * Returns a whole frame in a buffer of its own. `bytesAtMost` comes from `messageBytesAtMost`. Copies the message once.
+ * Returns a whole frame in a buffer of its own, copying the message once. `bytesAtMost` is an upper bound on its size.
  */
 export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
   packr.useBuffer(Buffer.allocUnsafeSlow(bytesAtMost + FRAME_HEADER_BYTES + SLACK_BYTES));
@@ -45,8 +45,8 @@ export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
 }
 
 /**
- * Decodes one message. If `isOwned`, its byte arrays are views on `bytes`. Otherwise they are copies,
- * because a view would keep a whole chunk with other frames in memory.
+ * Decodes one message. `isOwned` means that `bytes` holds only this message, whose byte arrays are then views on
+ * `bytes`. Otherwise they are copies, because a view would keep a whole chunk with other frames in memory.
  * @throws MalformedBytes if the bytes are not a message. The error contains none of the bytes.
  */
 export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwned: boolean): Message {
@@ -55,7 +55,7 @@ export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwn
   try {
     span.start = from;
     span.end = to;
-    value = (isOwned ? aliasing : copying).unpack(bytes, span);
+    value = (isOwned ? viewUnpacker : copyUnpacker).unpack(bytes, span);
   } catch {
     throw new MalformedBytes('a frame that cannot be unpacked');
   }

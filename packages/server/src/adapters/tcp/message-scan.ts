@@ -4,8 +4,8 @@
 const DEPTH_MAX = 16;
 /** More than three times what 100,000 rows of two fields need. */
 const VALUES_MAX = 1_000_000;
-/** The stack of `isPlainMessage`, which all its calls share. */
-const enclosing = new Uint32Array(DEPTH_MAX);
+/** How many values each enclosing list still expects. All calls of `isPlainMessage` share this stack. */
+const enclosingValuesLeft = new Uint32Array(DEPTH_MAX);
 
 /**
  * Whether `bytes[from..to)` is exactly one msgpack list of the plain values that messages consist of:
@@ -17,16 +17,17 @@ export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boo
   let at = from;
   let depth = 0;
   let values = 0;
-  /** The number of values still expected in the current list. `enclosing` has the counts for the enclosing lists. */
-  let missing = 1;
+  /** The number of values still expected in the current list. */
+  let valuesLeft = 1;
   while (true) {
-    while (missing === 0) {
+    while (valuesLeft === 0) {
       if (depth === 0) return at === to;
-      missing = enclosing[--depth] as number;
+      valuesLeft = enclosingValuesLeft[--depth] as number;
     }
     if (at >= to || ++values > VALUES_MAX) return false;
-    missing--;
+    valuesLeft--;
     const token = bytes[at++] as number;
+    /** The length of the list that this token starts, or -1 if it starts no list. */
     let count = -1;
     if (token < 0x80 || token >= 0xe0) {
       if (depth === 0) return false;
@@ -85,8 +86,8 @@ export function isPlainMessage(bytes: Uint8Array, from: number, to: number): boo
       continue;
     }
     if (depth === DEPTH_MAX || count > to - at) return false;
-    enclosing[depth++] = missing;
-    missing = count;
+    enclosingValuesLeft[depth++] = valuesLeft;
+    valuesLeft = count;
   }
 }
 

@@ -3,20 +3,20 @@ import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts
 
 /** Why a connection was rejected or closed, if the peer is at fault. */
 const REJECTIONS = [
-  'garbage',
+  'garbage', // Bytes that are not a valid handshake or message.
   'oversized',
   'version',
   'cluster',
   'secret',
   'unknown-node',
   'wrong-node',
-  'wrong-direction',
-  'second-node',
+  'wrong-direction', // Of two nodes, only the one with the smaller name may connect.
+  'second-node', // Another node with the same name is connected.
   'tls',
   'timeout',
-  'crowded',
-  'stalled',
-  'silent',
+  'crowded', // Too many connections were waiting to authenticate.
+  'stalled', // The peer stopped reading.
+  'silent', // The peer stopped sending.
 ] as const;
 
 export type Rejection = (typeof REJECTIONS)[number];
@@ -52,9 +52,9 @@ export function emptyLinkMetrics(): LinkMetrics {
   return { bytesWritten: 0, bytesSaved: 0 };
 }
 
-type Counted = Exclude<keyof TcpMetrics, 'rejected' | 'links'>;
+type CounterName = Exclude<keyof TcpMetrics, 'rejected' | 'links'>;
 
-const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: string, help: string]>> = {
+const COUNTERS: Readonly<Record<CounterName, readonly [gauge: string, counter: string, help: string]>> = {
   framesIn: ['peer_frames_in', 'peer_received_frames_total', 'Messages received from other nodes'],
   framesOut: ['peer_frames_out', 'peer_sent_frames_total', 'Messages sent to other nodes'],
   bytesIn: ['peer_bytes_in', 'peer_received_bytes_total', 'Bytes received from other nodes, before decompression'],
@@ -74,11 +74,11 @@ const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: strin
 };
 
 export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[] {
-  const counted = Object.entries(COUNTERS).map(([metric, [gauge, counter, help]]) => ({
+  const counterMetrics = Object.entries(COUNTERS).map(([metric, [gauge, counter, help]]) => ({
     gauge,
     counter,
     help,
-    read: () => metrics()[metric as Counted],
+    read: () => metrics()[metric as CounterName],
   }));
   const rejections = REJECTIONS.map((reason) => ({
     gauge: `peer_rejected_${reason.replaceAll('-', '_')}`,
@@ -87,13 +87,13 @@ export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[]
     help: 'Connections rejected or closed because of an error by the remote side',
     read: () => metrics().rejected[reason],
   }));
-  const saved = {
+  const bytesSavedMetric = {
     gauge: 'peer_bytes_saved',
     counter: 'peer_saved_bytes_total',
     help: 'Of the bytes sent to other nodes, those that compression has saved',
     read: () => [...metrics().links.values()].reduce((sum, { bytesSaved }) => sum + bytesSaved, 0),
   };
-  return [...counted, saved, ...rejections];
+  return [...counterMetrics, bytesSavedMetric, ...rejections];
 }
 
 /** The bytes sent to each of these nodes, before and after compression. */

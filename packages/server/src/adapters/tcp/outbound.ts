@@ -33,7 +33,7 @@ export class Outbound {
   #lastNumber = 0;
   #isListening = false;
   /** Whether the layout lists this node at another address, in which case it may be a clone of the real node. */
-  #isElsewhere = false;
+  #isListedAtOtherAddress = false;
 
   constructor(context: TransportContext, onRejected: OnRejected) {
     this.#context = context;
@@ -68,6 +68,7 @@ export class Outbound {
     return this.#dialers;
   }
 
+  /** Whether the node is reachable, but large data does not get through on the current route. */
   isFailing(node: NodeName): boolean {
     const dialer = this.#dialers.get(node);
     return dialer !== undefined && this.#failover.isFailing(dialer);
@@ -77,8 +78,8 @@ export class Outbound {
   follow(nodes: readonly TransportNode[]): void {
     const addressesOfNodes = nodes.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) }));
     const ownAddresses = addressesOfNodes.filter(({ node }) => node === this.#context.node);
-    this.#isElsewhere =
-      ownAddresses.length > 0 && !ownAddresses.some((place) => isSameAddress(place, this.#context.listen));
+    this.#isListedAtOtherAddress =
+      ownAddresses.length > 0 && !ownAddresses.some((address) => isSameAddress(address, this.#context.listen));
     this.connectTo(addressesOfNodes);
   }
 
@@ -113,12 +114,12 @@ export class Outbound {
 
   connectTo(peers: readonly TcpPeer[]): void {
     const self = this.#context.node;
-    const others = Map.groupBy(peers, ({ node }) => node);
-    others.delete(self);
-    for (const [node, dialer] of this.#dialers) if (!others.has(node)) this.#forget(dialer);
+    const addressesByPeer = Map.groupBy(peers, ({ node }) => node);
+    addressesByPeer.delete(self);
+    for (const [node, dialer] of this.#dialers) if (!addressesByPeer.has(node)) this.#forget(dialer);
     for (const [node, { main }] of this.#context.live)
-      if (!others.has(node)) main.finish('it is not in the layout any more');
-    for (const [node, addresses] of others) {
+      if (!addressesByPeer.has(node)) main.finish('it is not in the layout any more');
+    for (const [node, addresses] of addressesByPeer) {
       const dialer = this.#dialers.get(node);
       if (dialer) this.#moveTo(dialer, addresses);
       else this.#add(new Dialer(node, addresses, !isDialer(self, node)));
@@ -143,6 +144,7 @@ export class Outbound {
     this.#dialers.delete(dialer.node);
     this.#failover.forget(dialer);
     dialer.cancelRetry?.();
+    // `provedAtMs` is set once the connection is authenticated.
     if (dialer.provedAtMs === undefined) dialer.connection?.close('it is not in the layout any more');
   }
 
@@ -159,6 +161,7 @@ export class Outbound {
   #dial(dialer: Dialer): void {
     if (this.#context.isStopping() || this.#context.live.has(dialer.node) || (dialer.isPassive && dialer.connection))
       return;
+    // Wait while the connection is being moved to a better route.
     if (dialer.isMoving) {
       dialer.cancelRetry = this.#context.clock.timer(this.#context.limits.backoffMinMs, () => this.#dial(dialer));
       return;
@@ -166,7 +169,9 @@ export class Outbound {
     const { tls } = this.#context;
     const usesTls = tls !== undefined && (tls.mode === 'require' || dialer.offersTls);
     dialer.offersTls = false;
-    const handshake = dialerHandshake(this.#context.self(usesTls), dialer.node, { purpose: this.#nextMain(undefined) });
+    const handshake = dialerHandshake(this.#context.self(usesTls), dialer.node, {
+      purpose: this.#nextMainPurpose(undefined),
+    });
     dialer.connection = dial(dialer.addresses[0] as TcpPeer, handshake, this.#context.parts, usesTls ? tls : undefined);
     dialer.provedAtMs = undefined;
     this.#context.open.add(dialer.connection);
@@ -182,7 +187,8 @@ export class Outbound {
     this.#dial(dialer);
   }
 
-  #nextMain(via: NodeName | undefined): Purpose {
+  /** What the handshake says about a new main connection. `other` is its relay, or empty if it is direct. */
+  #nextMainPurpose(via: NodeName | undefined): Purpose {
     return { kind: 'main', session: this.#session, number: ++this.#lastNumber, other: via ?? '' };
   }
 
@@ -192,11 +198,12 @@ export class Outbound {
     return address && { address, usesTls: this.#context.live.get(node)?.main.isSecure ?? false };
   }
 
+  /** Opens a new main connection, and abandons its handshake if `isNeeded` returns false before authentication. */
   #connectReplacement(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
     this.#connector.connect({
       ...(this.targetOf(dialer.node) as DialTarget),
       relay: via && this.targetOf(via),
-      intent: { purpose: this.#nextMain(via), mayProve: isNeeded },
+      intent: { purpose: this.#nextMainPurpose(via), mayProve: isNeeded },
       onFailed: onEnd,
       onProved: (connection, version) => {
         onEnd();
@@ -264,8 +271,9 @@ export class Outbound {
    * real node as soon as that node restarts.
    */
   #isDuplicateNode({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
+    // `secondSinceMs`: since when the peer has rejected this node because a node of the same name is connected.
     const isDuplicateName = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
-    if (!isDuplicateName || !this.#isElsewhere) return false;
+    if (!isDuplicateName || !this.#isListedAtOtherAddress) return false;
     this.#context.log.error(
       { event: 'node.duplicate_name', peer: node },
       'another node with this name runs at the address in the layout, so this node stops connecting to the peer; to run a copy of a store, use a cluster file with a different cluster name and secret',

@@ -29,9 +29,10 @@ export class Outbox {
   /** Counts the bytes written. */
   link: LinkMetrics = emptyLinkMetrics();
   #chunk: Buffer | undefined;
+  /** The range of `#chunk` that holds frames not yet moved to `#queuedParts`. */
   #chunkFrom = 0;
   #chunkTo = 0;
-  #waiting: Uint8Array[] = [];
+  #queuedParts: Uint8Array[] = [];
   #isWriting = false;
   /** Whether the last write ended within a frame. */
   #isMidFrame = false;
@@ -49,23 +50,23 @@ export class Outbox {
     return this.#bytes;
   }
 
-  /** `bytesAtMost` comes from `messageBytesAtMost`. Nothing is sent before `flush`. */
+  /** `bytesAtMost` is an upper bound on the message's encoded size. Nothing is sent before `flush`. */
   put(message: Message, bytesAtMost: number): void {
     if (bytesAtMost > SMALL_BYTES_MAX) {
       this.#closeChunk();
       const frame = packLarge(message, bytesAtMost);
-      this.#waiting.push(frame);
+      this.#queuedParts.push(frame);
       this.#bytes += frame.length;
       return;
     }
     const packed = packSmall(message);
-    const needed = FRAME_HEADER_BYTES + packed.length;
-    if (!this.#chunk || this.#chunkTo + needed > CHUNK_BYTES) this.#newChunk();
+    const frameBytes = FRAME_HEADER_BYTES + packed.length;
+    if (!this.#chunk || this.#chunkTo + frameBytes > CHUNK_BYTES) this.#newChunk();
     const chunk = this.#chunk as Buffer;
     chunk.writeUInt32BE(packed.length, this.#chunkTo);
     chunk.set(packed, this.#chunkTo + FRAME_HEADER_BYTES);
-    this.#chunkTo += needed;
-    this.#bytes += needed;
+    this.#chunkTo += frameBytes;
+    this.#bytes += frameBytes;
   }
 
   #newChunk(): void {
@@ -77,7 +78,7 @@ export class Outbox {
 
   #closeChunk(): void {
     if (!this.#chunk || this.#chunkTo === this.#chunkFrom) return;
-    this.#waiting.push(this.#chunk.subarray(this.#chunkFrom, this.#chunkTo));
+    this.#queuedParts.push(this.#chunk.subarray(this.#chunkFrom, this.#chunkTo));
     this.#chunkFrom = this.#chunkTo;
   }
 
@@ -85,18 +86,18 @@ export class Outbox {
   flush(): void {
     if (this.#isWriting) return;
     this.#closeChunk();
-    if (this.#waiting.length === 0) return;
+    if (this.#queuedParts.length === 0) return;
     if (!this.#isMidFrame) this.#activeBlocks = this.blocks;
-    const taken = this.#takeParts();
-    const total = taken.reduce((sum, part) => sum + part.length, 0);
+    const plainParts = this.#takeParts();
+    const total = plainParts.reduce((sum, part) => sum + part.length, 0);
     this.link.bytesWritten += total;
-    const parts = this.#activeBlocks?.write(taken) ?? taken;
+    const parts = this.#activeBlocks?.write(plainParts) ?? plainParts;
     const last = parts.pop() as Uint8Array;
     this.#isWriting = true;
     this.#sink.cork();
     for (const part of parts) this.#sink.write(part);
     this.#sink.write(last, (error) => {
-      if (!error) this.#written(total);
+      if (!error) this.#onWritten(total);
     });
     this.#sink.uncork();
   }
@@ -104,21 +105,21 @@ export class Outbox {
   #takeParts(): Uint8Array[] {
     let count = 0;
     let total = 0;
-    while (count < this.#waiting.length && total < WRITE_BYTES_MAX)
-      total += (this.#waiting[count++] as Uint8Array).length;
-    const parts = count === this.#waiting.length ? this.#waiting : this.#waiting.splice(0, count);
-    if (parts === this.#waiting) this.#waiting = [];
+    while (count < this.#queuedParts.length && total < WRITE_BYTES_MAX)
+      total += (this.#queuedParts[count++] as Uint8Array).length;
+    const parts = count === this.#queuedParts.length ? this.#queuedParts : this.#queuedParts.splice(0, count);
+    if (parts === this.#queuedParts) this.#queuedParts = [];
     const last = parts[count - 1] as Uint8Array;
     this.#isMidFrame = total > WRITE_BYTES_MAX;
     if (this.#isMidFrame) {
-      const kept = last.length - (total - WRITE_BYTES_MAX);
-      parts[count - 1] = last.subarray(0, kept);
-      this.#waiting.unshift(last.subarray(kept));
+      const bytesThatFit = last.length - (total - WRITE_BYTES_MAX);
+      parts[count - 1] = last.subarray(0, bytesThatFit);
+      this.#queuedParts.unshift(last.subarray(bytesThatFit));
     }
     return parts;
   }
 
-  #written(total: number): void {
+  #onWritten(total: number): void {
     this.#isWriting = false;
     if (this.#bytes === 0) return;
     this.#bytes -= total;
@@ -131,7 +132,7 @@ export class Outbox {
 
   /** Drops all queued frames. The outbox must not be used afterwards. */
   discard(): void {
-    this.#waiting = [];
+    this.#queuedParts = [];
     this.#chunk = undefined;
     this.#bytes = 0;
   }

@@ -8,6 +8,11 @@ import type { PeerConnection } from './peer-connection.ts';
 /**
  * The open connections to one peer: the main connection, and a bulk data connection that is opened after it. The
  * peer is up as soon as the main connection is up, and down when either connection closes.
+ * A connection's `purpose` is what the dialing node declared in the handshake:
+ * - `session`: a random id of the dialing process.
+ * - `number`: counts that process's attempts to open a main connection.
+ * - `other`: the third node that relays the connection, or an empty string if it is direct.
+ * The handshake allows a dialer to declare no purpose. There is then no bulk connection, and `main` carries everything.
  */
 export class PeerLink {
   readonly main: PeerConnection;
@@ -17,8 +22,8 @@ export class PeerLink {
    * Bulk messages queued until the bulk connection opens. If they were sent on the main connection,
    * later bulk messages could overtake them.
    */
-  #waiting: Message[] = [];
-  #waitingBytes = 0;
+  #queuedBulkMessages: Message[] = [];
+  #queuedBulkBytes = 0;
 
   constructor(main: PeerConnection, bytesMax: number) {
     this.main = main;
@@ -35,12 +40,12 @@ export class PeerLink {
   }
 
   get bufferedBytes(): number {
-    return this.main.bufferedBytes + (this.#bulk?.bufferedBytes ?? this.#waitingBytes);
+    return this.main.bufferedBytes + (this.#bulk?.bufferedBytes ?? this.#queuedBulkBytes);
   }
 
   /**
-   * Whether a new bulk connection is the one that this link is still missing. In its handshake, it must give the same
-   * `session` (the id of the dialing process) and `number` (of the connection attempt) as the main connection.
+   * Whether a new bulk connection is the one that this link is still missing. It must have the same `session` and
+   * `number` as the main connection.
    */
   awaits({ session, number }: Purpose): boolean {
     return !this.#bulk && this.main.purpose?.session === session && this.main.purpose.number === number;
@@ -48,16 +53,16 @@ export class PeerLink {
 
   attach(bulk: PeerConnection): void {
     this.#bulk = bulk;
-    for (const message of this.#waiting) bulk.send(message);
-    this.#waiting = [];
+    for (const message of this.#queuedBulkMessages) bulk.send(message);
+    this.#queuedBulkMessages = [];
   }
 
   send(message: Message, lane: Lane): boolean {
     if (lane === 'urgent' || !this.main.purpose) return this.main.send(message);
     if (this.#bulk) return this.#bulk.send(message);
-    if (this.#waitingBytes >= this.#bytesMax) return false;
-    this.#waiting.push(message);
-    this.#waitingBytes += messageBytesAtMost(message);
+    if (this.#queuedBulkBytes >= this.#bytesMax) return false;
+    this.#queuedBulkMessages.push(message);
+    this.#queuedBulkBytes += messageBytesAtMost(message);
     return true;
   }
 
@@ -66,7 +71,7 @@ export class PeerLink {
    * succeed concurrently, and both ends must keep the same connection.
    */
   supersedes({ purpose }: PeerConnection): boolean {
-    const present = this.main.purpose;
-    return purpose !== undefined && present?.session === purpose.session && present.number > purpose.number;
+    const mainPurpose = this.main.purpose;
+    return purpose !== undefined && mainPurpose?.session === purpose.session && mainPurpose.number > purpose.number;
   }
 }

@@ -10,7 +10,7 @@ const KEYS_MAX = 1_000;
 export class RateLimitedLog {
   readonly #log: Log;
   readonly #clock: Clock;
-  readonly #seen = new BoundedMap<string, { atMs: number; repeats: number }>(KEYS_MAX);
+  readonly #lastLogged = new BoundedMap<string, { atMs: number; repeats: number }>(KEYS_MAX);
 
   constructor(log: Log, clock: Clock) {
     this.#log = log;
@@ -19,12 +19,15 @@ export class RateLimitedLog {
 
   warn(key: string, fields: LogFields, message: string): void {
     const nowMs = this.#clock.monotonicMs();
-    const seen = this.#seen.get(key);
-    if (seen && nowMs - seen.atMs < REPEAT_MS) {
-      seen.repeats++;
+    const lastLogged = this.#lastLogged.get(key);
+    if (lastLogged && nowMs - lastLogged.atMs < REPEAT_MS) {
+      lastLogged.repeats++;
       return;
     }
-    this.#seen.set(key, { atMs: nowMs, repeats: 0 });
-    this.#log.warn(seen && seen.repeats > 0 ? { ...fields, repeatsNotLogged: seen.repeats } : fields, message);
+    this.#lastLogged.set(key, { atMs: nowMs, repeats: 0 });
+    this.#log.warn(
+      lastLogged && lastLogged.repeats > 0 ? { ...fields, repeatsNotLogged: lastLogged.repeats } : fields,
+      message,
+    );
   }
 }

@@ -1,6 +1,6 @@
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 
-const CHECKS = 4;
+const CHECKS_PER_LIMIT = 4;
 
 /**
  * Calls `onStall` once if progress was expected but none occurred for `limitMs`. It counts checks instead of
@@ -11,7 +11,7 @@ export class StallDetector {
   readonly #limitMs: number;
   readonly #isExpected: () => boolean;
   readonly #onStall: () => void;
-  #checks = 0;
+  #checksWithoutProgress = 0;
   #cancelTimer: CancelTimer = () => {};
 
   constructor(clock: Clock, limitMs: number, isExpected: () => boolean, onStall: () => void) {
@@ -22,9 +22,9 @@ export class StallDetector {
   }
 
   watch(): void {
-    this.#cancelTimer = this.#clock.timer(this.#limitMs / CHECKS, () => {
-      if (!this.#isExpected()) this.#checks = 0;
-      else if (this.#checks++ === CHECKS) {
+    this.#cancelTimer = this.#clock.timer(this.#limitMs / CHECKS_PER_LIMIT, () => {
+      if (!this.#isExpected()) this.#checksWithoutProgress = 0;
+      else if (this.#checksWithoutProgress++ === CHECKS_PER_LIMIT) {
         this.#onStall();
         return;
       }
@@ -32,8 +32,9 @@ export class StallDetector {
     });
   }
 
+  /** Reports progress. */
   reset(): void {
-    this.#checks = 0;
+    this.#checksWithoutProgress = 0;
   }
 
   stop(): void {

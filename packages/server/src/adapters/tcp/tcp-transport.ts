@@ -82,8 +82,8 @@ class TcpNode implements TcpTransport {
   readonly #inbound: Inbound;
   readonly #outbound: Outbound;
   readonly #relays: Relays;
-  readonly #wasUp = new Set<NodeName>();
-  readonly #open = new Set<PeerConnection>();
+  readonly #peersEverUp = new Set<NodeName>();
+  readonly #openConnections = new Set<PeerConnection>();
   #handler: TransportHandler | undefined;
   #isStopping = false;
   #regions: ReadonlyMap<NodeName, RegionName> = new Map();
@@ -109,8 +109,8 @@ class TcpNode implements TcpTransport {
         onPartialMessage: (connection) => this.#handlerOf(connection)?.onPartialMessage?.(connection.peer as NodeName),
         onMessage: (connection, message) =>
           this.#handlerOf(connection)?.onMessage(connection.peer as NodeName, message),
-        onTooLarge: (connection, bytes) => this.#tooLarge(connection, bytes),
-        onClosed: (connection, reason, rejection) => this.#closed(connection, reason, rejection),
+        onTooLarge: (connection, bytes) => this.#onTooLarge(connection, bytes),
+        onClosed: (connection, reason, rejection) => this.#onClosed(connection, reason, rejection),
       },
     };
     this.#relays = new Relays(this.#limits, this.#metrics);
@@ -138,7 +138,7 @@ class TcpNode implements TcpTransport {
       tls,
       relayPolicy,
       parts: this.#connectionDependencies,
-      open: this.#open,
+      open: this.#openConnections,
       isStopping: () => this.#isStopping,
       self: (isSecure) => this.#self(isSecure),
     };
@@ -151,6 +151,7 @@ class TcpNode implements TcpTransport {
     this.#outbound.start();
   }
 
+  /** Applies a new layout. */
   follow(nodes: readonly TransportNode[]): void {
     this.#regions = new Map(nodes.map(({ name, region }) => [name, region]));
     this.#outbound.follow(nodes);
@@ -170,7 +171,7 @@ class TcpNode implements TcpTransport {
     this.#outbound.stop();
     this.#relays.stop();
     const serverClosed = this.#inbound.stop();
-    const open = [...this.#open];
+    const open = [...this.#openConnections];
     for (const connection of open) connection.finish('this node is stopping');
     this.#handler = undefined;
     await Promise.all(open.map((connection) => connection.closed()));
@@ -187,10 +188,12 @@ class TcpNode implements TcpTransport {
     return this.#live.has(node);
   }
 
+  /** The third node that relays the connection to `node`, if it is not direct. */
   detourTo(node: NodeName): NodeName | undefined {
     return this.#live.get(node)?.via;
   }
 
+  /** Whether `node` is reachable, but large data does not get through. */
   isFailing(node: NodeName): boolean {
     return this.#outbound.isFailing(node);
   }
@@ -221,6 +224,7 @@ class TcpNode implements TcpTransport {
     return { ...this.#metrics, rejected: { ...this.#metrics.rejected } };
   }
 
+  /** This node's side of a new handshake. */
   #self(isSecure: boolean): HandshakeSelf {
     return {
       tls: isSecure ? 'used' : (this.#options.tls?.mode ?? 'off'),
@@ -242,9 +246,10 @@ class TcpNode implements TcpTransport {
     return isOld ? this.#live.get(node)?.main.remote : undefined;
   }
 
+  /** Forwards the socket of a peer that has asked this node to relay. `purpose.other` names the destination. */
   #relay(connection: PeerConnection, socket: Socket): void {
     this.#inbound.onHandshakeEnded(connection);
-    this.#open.delete(connection);
+    this.#openConnections.delete(connection);
     const target = this.#outbound.targetOf(connection.purpose?.other as NodeName);
     if (target) this.#relays.relay(socket, target.address);
     else socket.destroy();
@@ -268,8 +273,8 @@ class TcpNode implements TcpTransport {
     this.#live.set(peer, link);
     this.#outbound.onUp(peer, link);
     this.#metrics.connects++;
-    if (this.#wasUp.has(peer)) this.#metrics.reconnects++;
-    this.#wasUp.add(peer);
+    if (this.#peersEverUp.has(peer)) this.#metrics.reconnects++;
+    this.#peersEverUp.add(peer);
     this.#options.log.info(
       { event: 'peer.up', peer, remote: connection.remote, ...(link.via && { via: link.via }) },
       'peer is up',
@@ -277,7 +282,7 @@ class TcpNode implements TcpTransport {
     this.#handler?.onUp(peer, version);
   }
 
-  #tooLarge(connection: PeerConnection, bytes: number): void {
+  #onTooLarge(connection: PeerConnection, bytes: number): void {
     const fields = { peer: connection.peer, bytes, bytesMax: this.#limits.frameBytesMax };
     this.#limitedLog.warn(
       `too large ${connection.peer}`,
@@ -287,24 +292,25 @@ class TcpNode implements TcpTransport {
   }
 
   /** Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. */
-  #closed(connection: PeerConnection, reason: string, blamed: Rejection | undefined): void {
+  #onClosed(connection: PeerConnection, reason: string, peerFault: Rejection | undefined): void {
     this.#inbound.onHandshakeEnded(connection);
-    void connection.closed().then(() => this.#open.delete(connection));
+    void connection.closed().then(() => this.#openConnections.delete(connection));
     if (connection.purpose?.kind === 'probe') return;
     const dialer = this.#outbound.dialerOf(connection);
     const { peer, remote } = connection;
     const link = peer && this.#live.get(peer);
     if (peer && connection.purpose?.kind === 'bulk') {
-      if (link?.bulk === connection) link.main.finishSoon(reason, blamed);
+      if (link?.bulk === connection) link.main.finishSoon(reason, peerFault);
       return;
     }
     // The node with the larger name dials only to learn whether it would be accepted (a *passive* dial). The peer then
     // ends the handshake with `wrong-direction`, which is not an error. A timeout on a connection that this node dialed
     // is not blamed on the peer either.
-    const isExpectedClose = blamed === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
-    const rejection = isExpectedClose || (dialer && blamed === 'timeout') ? undefined : blamed;
+    const isExpectedClose =
+      peerFault === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
+    const rejection = isExpectedClose || (dialer && peerFault === 'timeout') ? undefined : peerFault;
     if (rejection) this.#metrics.rejected[rejection]++;
-    else if (blamed === 'wrong-direction' && !dialer) this.#metrics.rejected[blamed]++;
+    else if (peerFault === 'wrong-direction' && !dialer) this.#metrics.rejected[peerFault]++;
     const wasUp = peer !== undefined && link?.main === connection;
     if (wasUp) {
       this.#live.delete(peer);
@@ -314,9 +320,9 @@ class TcpNode implements TcpTransport {
         this.#options.log.warn({ event: 'peer.dropped', ...fields }, `peer is down: ${reason}; waiting to reconnect`);
       else this.#options.log.info({ event: 'peer.down', ...fields }, `peer is down: ${reason}`);
     } else if (rejection) {
-      const party = dialer?.node ?? addressIn(remote);
+      const peerOrAddress = dialer?.node ?? addressIn(remote);
       this.#limitedLog.warn(
-        `${rejection} ${party}`,
+        `${rejection} ${peerOrAddress}`,
         { event: 'peer.connection_rejected', rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
         `a peer connection was rejected: ${reason}`,
       );

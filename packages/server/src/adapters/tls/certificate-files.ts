@@ -86,17 +86,17 @@ export class CertificateFiles {
   }
 
   #poll(): void {
-    const found = read(this.#options.paths);
+    const contentsOnDisk = read(this.#options.paths);
     // The files are written one at a time, so they are used only once they are unchanged between two polls.
-    const isSettled = this.#contentsAtLastPoll !== undefined && areSame(found, this.#contentsAtLastPoll);
-    this.#contentsAtLastPoll = found;
-    if (areSame(found, this.#contentsInUse)) this.#problem = undefined;
-    else if (isSettled) this.#use(found);
+    const isSettled = this.#contentsAtLastPoll !== undefined && areSame(contentsOnDisk, this.#contentsAtLastPoll);
+    this.#contentsAtLastPoll = contentsOnDisk;
+    if (areSame(contentsOnDisk, this.#contentsInUse)) this.#problem = undefined;
+    else if (isSettled) this.#use(contentsOnDisk);
   }
 
-  #use(found: FileContents): void {
-    this.#current = this.#check(found);
-    this.#contentsInUse = found;
+  #use(contentsOnDisk: FileContents): void {
+    this.#current = this.#check(contentsOnDisk);
+    this.#contentsInUse = contentsOnDisk;
     this.#problem = undefined;
     for (const listener of this.#listeners) listener();
     const expiresAt = Math.min(...this.#current.expiries.map(({ expiresAtMs }) => expiresAtMs));

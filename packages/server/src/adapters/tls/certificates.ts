@@ -56,25 +56,25 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 export function checkCertificates(contents: FileContents, isForPeers: boolean, nowMs: number): Certificates {
   const chain = parseAll('certificate', contents.certificate);
   const roots = contents.ca === undefined ? [] : parseAll('ca', contents.ca);
-  const [own, ...others] = chain as [X509Certificate, ...X509Certificate[]];
-  checkDates('certificate', own, nowMs);
+  const [leaf, ...intermediates] = chain as [X509Certificate, ...X509Certificate[]];
+  checkDates('certificate', leaf, nowMs);
   // Files often contain unneeded certificates, such as an old root. Those are allowed to be expired.
-  const valid = chain.filter((certificate) => isValid(certificate, nowMs));
+  const validChain = chain.filter((certificate) => isValid(certificate, nowMs));
   // The issuing intermediate certificate must be valid too, unless a valid one or the CA file can take its place.
-  const issuer = others.find((other) => isIssuer(other, own));
-  if (issuer && ![...valid, ...roots].some((other) => other !== own && isIssuer(other, own)))
+  const issuer = intermediates.find((other) => isIssuer(other, leaf));
+  if (issuer && ![...validChain, ...roots].some((other) => other !== leaf && isIssuer(other, leaf)))
     checkDates('certificate', issuer, nowMs);
-  checkKey(own, parseKey(contents.key));
-  checkUsage(own, isForPeers);
+  checkKey(leaf, parseKey(contents.key));
+  checkUsage(leaf, isForPeers);
   // An expired CA certificate may stay in the file next to its successor. OpenSSL does not trust it.
-  const expired = roots.filter((root) => Date.parse(root.validTo) < nowMs);
-  if (roots.length > 0 && expired.length === roots.length) checkDates('ca', roots[0] as X509Certificate, nowMs);
-  if (isForPeers && !isSignedBy(roots, valid))
+  const expiredRoots = roots.filter((root) => Date.parse(root.validTo) < nowMs);
+  if (roots.length > 0 && expiredRoots.length === roots.length) checkDates('ca', roots[0] as X509Certificate, nowMs);
+  if (isForPeers && !isSignedBy(roots, validChain))
     throw new UnusableFile(
       'certificate',
-      `it is not signed by any certificate in the CA file, so other nodes would reject this node. Its issuer is ${inOneLine(own.issuer)}`,
+      `it is not signed by any certificate in the CA file, so other nodes would reject this node. Its issuer is ${inOneLine(leaf.issuer)}`,
     );
-  return { ...contextOf(contents), expiries: [...expiriesOf('certificate', valid), ...expiriesOf('ca', roots)] };
+  return { ...contextOf(contents), expiries: [...expiriesOf('certificate', validChain), ...expiriesOf('ca', roots)] };
 }
 
 function contextOf({ certificate, key, ca }: FileContents): Pick<Certificates, 'options' | 'context'> {
@@ -111,11 +111,11 @@ function parseKey(pem: Buffer): KeyObject {
   }
 }
 
-function checkKey(own: X509Certificate, key: KeyObject): void {
-  if (!own.checkPrivateKey(key))
+function checkKey(leaf: X509Certificate, key: KeyObject): void {
+  if (!leaf.checkPrivateKey(key))
     throw new UnusableFile(
       'key',
-      `the key does not belong to the certificate of ${inOneLine(own.subject)}. In a file with several certificates, the node's own must be the first`,
+      `the key does not belong to the certificate of ${inOneLine(leaf.subject)}. In a file with several certificates, the node's own must be the first`,
     );
 }
 

@@ -15,12 +15,12 @@ export function certificateMetrics(files: CertificateFiles): {
     read: () =>
       files.current.expiries.map(({ expiresAtMs, ...labels }) => ({ labels, value: Math.floor(expiresAtMs / 1_000) })),
   };
-  const used: AdapterMetric = {
+  const filesInUse: AdapterMetric = {
     gauge: 'tls_files_used',
     help: '0 while the certificate files have changed but cannot be used, so that the old ones stay in use',
     read: () => (files.isUpToDate ? 1 : 0),
   };
-  return { metrics: [used], metricsOfEach: [expiry] };
+  return { metrics: [filesInUse], metricsOfEach: [expiry] };
 }
 
 export function tlsPortMetrics(name: 'http' | 'peer', port: TlsPort): AdapterMetric {

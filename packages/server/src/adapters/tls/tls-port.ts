@@ -49,7 +49,7 @@ export class TlsPort implements ClientCertificates {
   readonly #server: Server;
   readonly #log: RateLimitedLog;
   /** Keyed by the client's address and port. */
-  readonly #unfinished = new Map<string, PendingHandshake>();
+  readonly #pendingHandshakes = new Map<string, PendingHandshake>();
   readonly #certificates = new WeakMap<object, ClientCertificate>();
   #handlers: TlsPortHandlers | undefined;
   /** Failed handshakes since startup. */
@@ -85,14 +85,15 @@ export class TlsPort implements ClientCertificates {
     this.#handlers = handlers;
   }
 
+  /** Handles a new connection: starts its TLS handshake, or passes it to `onPlain`. */
   take(socket: Socket): void {
     const remote = remoteOf(socket);
-    const unfinished = { remote, socket, timer: setTimeout(() => socket.destroy(), this.#options.handshakeMs) };
-    this.#unfinished.set(remote, unfinished);
+    const handshake = { remote, socket, timer: setTimeout(() => socket.destroy(), this.#options.handshakeMs) };
+    this.#pendingHandshakes.set(remote, handshake);
     socket.on('error', ignore);
     socket.once('close', () => {
       // A new connection from this client may have reused the port.
-      if (this.#unfinished.get(remote) === unfinished) this.#finish(remote);
+      if (this.#pendingHandshakes.get(remote) === handshake) this.#finish(remote);
     });
     socket.once('data', (first: Buffer) => {
       if (first[0] === HANDSHAKE_RECORD) {
@@ -106,8 +107,8 @@ export class TlsPort implements ClientCertificates {
         this.#handlers?.onPlain(socket);
       }
     });
-    if (this.#unfinished.size > this.#options.unfinishedMax)
-      oldestOfBusiestAddress(this.#unfinished.values())?.socket.destroy();
+    if (this.#pendingHandshakes.size > this.#options.unfinishedMax)
+      oldestOfBusiestAddress(this.#pendingHandshakes.values())?.socket.destroy();
   }
 
   certificateOf(connection: object): ClientCertificate | undefined {
@@ -129,12 +130,12 @@ export class TlsPort implements ClientCertificates {
 
   /** Closes the connections whose handshake is not finished. */
   closeUnfinished(): void {
-    for (const { socket } of this.#unfinished.values()) socket.destroy();
+    for (const { socket } of this.#pendingHandshakes.values()) socket.destroy();
   }
 
   #finish(remote: string): void {
-    clearTimeout(this.#unfinished.get(remote)?.timer);
-    this.#unfinished.delete(remote);
+    clearTimeout(this.#pendingHandshakes.get(remote)?.timer);
+    this.#pendingHandshakes.delete(remote);
   }
 
   #fail(error: NodeJS.ErrnoException, socket: TLSSocket): void {

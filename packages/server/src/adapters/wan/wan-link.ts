@@ -7,7 +7,7 @@ const RETRY_MS = 10;
 /** The minimum delay. Adding less to a large timestamp could leave it unchanged, which would stall a simulated clock. */
 const STEP_MS_MIN = 0.01;
 /** How many delivered entries the queue's array accumulates before it is compacted. */
-const HEAD_MAX = 1_024;
+const DELIVERED_KEPT_MAX = 1_024;
 
 interface DelayedMessage {
   readonly message: Message;
@@ -62,10 +62,10 @@ export class WanLink {
 
   #wait(delayMs: number): void {
     this.#cancelTimer?.();
-    this.#cancelTimer = this.#clock.timer(delayMs, () => this.#release());
+    this.#cancelTimer = this.#clock.timer(delayMs, () => this.#deliverDue());
   }
 
-  #release(): void {
+  #deliverDue(): void {
     this.#cancelTimer = undefined;
     const nowMs = this.#clock.monotonicMs();
     let first = this.#queue[this.#head];
@@ -86,7 +86,7 @@ export class WanLink {
 
   #compact(): void {
     const isDrained = this.#head === this.#queue.length;
-    if (!isDrained && (this.#head < HEAD_MAX || this.#head * 2 < this.#queue.length)) return;
+    if (!isDrained && (this.#head < DELIVERED_KEPT_MAX || this.#head * 2 < this.#queue.length)) return;
     this.#queue = this.#queue.slice(this.#head);
     this.#head = 0;
   }

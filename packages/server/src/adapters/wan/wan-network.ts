@@ -21,15 +21,16 @@ export interface WanStatus {
 
 type Pair = readonly [RegionName, RegionName];
 
-type ByLink = readonly (readonly [string, number])[];
+type ValuesByLink = readonly (readonly [string, number])[];
 
+/** A validated request to change the links. `isHeal` ends all partitions and cuts. `isOneWay` applies to `split`. */
 interface WanChange {
   readonly isHeal: boolean;
   readonly isOneWay: boolean;
   readonly split: readonly Pair[];
   readonly cut: readonly Pair[];
-  readonly rtt: ByLink;
-  readonly mbit: ByLink;
+  readonly rtt: ValuesByLink;
+  readonly mbit: ValuesByLink;
   readonly loss: number | undefined;
 }
 
@@ -61,7 +62,7 @@ export class WanNetwork {
     this.#regions = regions;
     for (const [key, ms] of Object.entries(rtt)) {
       const pair = this.#pairIn(key);
-      if (pair) this.#rttMs.set(bothWays(pair), ms);
+      if (pair) this.#rttMs.set(linkKey(pair), ms);
     }
   }
 
@@ -74,7 +75,7 @@ export class WanNetwork {
       for (const name of valuesByLink.keys()) if (isGone(name.split('|') as unknown as Pair)) valuesByLink.delete(name);
     for (const region of regions.filter((name) => !this.#regions.includes(name)))
       for (const other of regions)
-        if (other !== region) this.#rttMs.set(bothWays([region, other]), rttMs(region, other));
+        if (other !== region) this.#rttMs.set(linkKey([region, other]), rttMs(region, other));
     this.#regions = regions;
   }
 
@@ -83,27 +84,27 @@ export class WanNetwork {
   }
 
   rttMs(other: RegionName, from = this.region): number {
-    return this.#rttMs.get(bothWays([from, other])) ?? 0;
+    return this.#rttMs.get(linkKey([from, other])) ?? 0;
   }
 
   mbit(other: RegionName, from = this.region): number {
-    return this.#mbit.get(bothWays([from, other])) ?? Number.POSITIVE_INFINITY;
+    return this.#mbit.get(linkKey([from, other])) ?? Number.POSITIVE_INFINITY;
   }
 
   /** Whether the direct link between two regions works in both directions. */
   isLinkUp(one: RegionName, other: RegionName): boolean {
-    const name = bothWays([one, other]);
+    const name = linkKey([one, other]);
     return (
       !this.#split.has(name) && !this.#cut.has(name) && !this.isCutOneWay(one, other) && !this.isCutOneWay(other, one)
     );
   }
 
   isLinkCut(other: RegionName): boolean {
-    return this.#cut.has(bothWays([this.region, other]));
+    return this.#cut.has(linkKey([this.region, other]));
   }
 
   isSplit(other: RegionName): boolean {
-    return this.#split.has(bothWays([this.region, other]));
+    return this.#split.has(linkKey([this.region, other]));
   }
 
   isCutOneWay(from: RegionName, to: RegionName): boolean {
@@ -125,28 +126,28 @@ export class WanNetwork {
 
   /** Applies the whole change, or returns why it is invalid. `heal` is applied before any new partitions. */
   apply(change: unknown): string | undefined {
-    const read = this.#read(change);
-    if (typeof read === 'string') return read;
-    if (read.isHeal) {
+    const parsedChange = this.#parseChange(change);
+    if (typeof parsedChange === 'string') return parsedChange;
+    if (parsedChange.isHeal) {
       this.#split.clear();
       this.#oneWay.clear();
       this.#cut.clear();
     }
-    for (const pair of read.split) {
-      if (read.isOneWay) this.#oneWay.set(oneWay(pair), pair);
-      else this.#split.set(bothWays(pair), pair);
+    for (const pair of parsedChange.split) {
+      if (parsedChange.isOneWay) this.#oneWay.set(oneWay(pair), pair);
+      else this.#split.set(linkKey(pair), pair);
     }
-    for (const [key, ms] of read.rtt) this.#rttMs.set(key, ms);
-    for (const pair of read.cut) this.#cut.set(bothWays(pair), pair);
-    for (const [key, mbit] of read.mbit) {
+    for (const [key, ms] of parsedChange.rtt) this.#rttMs.set(key, ms);
+    for (const pair of parsedChange.cut) this.#cut.set(linkKey(pair), pair);
+    for (const [key, mbit] of parsedChange.mbit) {
       if (mbit === 0) this.#mbit.delete(key);
       else this.#mbit.set(key, mbit);
     }
-    this.#loss = read.loss ?? this.#loss;
+    this.#loss = parsedChange.loss ?? this.#loss;
     return undefined;
   }
 
-  #read(change: unknown): WanChange | string {
+  #parseChange(change: unknown): WanChange | string {
     if (!isObject(change)) return 'The change must be an object.';
     const unknown = Object.keys(change).find((field) => !FIELDS.includes(field));
     if (unknown !== undefined) return `The field ${JSON.stringify(unknown)} is unknown. Use ${FIELDS.join(', ')}.`;
@@ -173,7 +174,7 @@ export class WanNetwork {
     for (const names of split as readonly unknown[]) {
       if (!Array.isArray(names) || names.length !== 2) return problem;
       const [from, to] = names as readonly unknown[];
-      const unknown = this.#unknownOf(from, to);
+      const unknown = this.#unknownRegionProblem(from, to);
       if (unknown) return unknown;
       if (from === to) return `A ${field} needs two different regions, not ${JSON.stringify(from)} twice.`;
       pairs.push([from as RegionName, to as RegionName]);
@@ -181,7 +182,7 @@ export class WanNetwork {
     return pairs;
   }
 
-  #readLinkParameter(field: keyof typeof LINK_PARAMETERS, valuesByLink: unknown): ByLink | string {
+  #readLinkParameter(field: keyof typeof LINK_PARAMETERS, valuesByLink: unknown): ValuesByLink | string {
     const { what, units, unit, example, max } = LINK_PARAMETERS[field];
     if (!isObject(valuesByLink))
       return `The field "${field}" must contain ${units} for pairs of regions, such as {"us-east|eu-central": ${example}}.`;
@@ -192,22 +193,22 @@ export class WanNetwork {
         const [from, to, ...more] = key.split('|');
         if (to === undefined || more.length > 0)
           return `${JSON.stringify(key)} is not a pair of regions. Write it as "a|b".`;
-        return this.#unknownOf(from, to) as string;
+        return this.#unknownRegionProblem(from, to) as string;
       }
       if (!isWithin(value, max))
         return `The ${what} of ${JSON.stringify(key)} must be a number from 0 to ${max} ${unit}.`;
-      entries.push([bothWays(pair), value]);
+      entries.push([linkKey(pair), value]);
     }
     return entries;
   }
 
   #pairIn(key: string): Pair | undefined {
     const names = key.split('|');
-    return names.length === 2 && !this.#unknownOf(...names) ? (names as unknown as Pair) : undefined;
+    return names.length === 2 && !this.#unknownRegionProblem(...names) ? (names as unknown as Pair) : undefined;
   }
 
   /** Returns an error message if one of the names is not a region of the cluster. */
-  #unknownOf(...names: readonly unknown[]): string | undefined {
+  #unknownRegionProblem(...names: readonly unknown[]): string | undefined {
     const at = names.findIndex((name) => !(this.#regions as readonly unknown[]).includes(name));
     if (at < 0) return undefined;
     return `This cluster has no region ${JSON.stringify(names[at])}. Its regions are ${this.#regions.join(', ')}.`;
@@ -215,7 +216,7 @@ export class WanNetwork {
 }
 
 /** The map key of a link, which is the same for both directions. */
-function bothWays(pair: Pair): string {
+function linkKey(pair: Pair): string {
   return [...pair].sort().join('|');
 }
 

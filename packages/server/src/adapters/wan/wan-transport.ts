@@ -13,7 +13,7 @@ import { type RttTable, WanNetwork, type WanStatus } from './wan-network.ts';
 export interface WanOptions {
   /** This node's region. */
   readonly region: RegionName;
-  /** All regions of the cluster. A change may only name these. */
+  /** All regions of the cluster. A request to change the simulated links may only name these. */
   readonly regions: readonly RegionName[];
   readonly regionOf: (node: NodeName) => RegionName;
   /** The initial round-trip times. Unlisted region pairs have no delay. */
@@ -28,6 +28,7 @@ export interface WanOptions {
   readonly bytesMax?: number;
 }
 
+/** A link of 1 Mbit/s carries this many bytes per millisecond. */
 const BYTES_PER_MS_OF_MBIT = 125;
 const BYTES_MAX = 64 * 1024 * 1024;
 /** TCP's minimum retransmission timeout. RFC 6298 specifies one second, but Linux uses 200 ms. */
@@ -56,11 +57,11 @@ export class WanTransport implements Transport {
   /** For each region, the time at which its link will have sent everything that is queued. */
   readonly #freeAtMs = new Map<RegionName, number>();
   /** The relay of each peer that is reported as up although its link is cut. */
-  readonly #detours = new Map<NodeName, NodeName>();
-  /** The regions of the nodes that have joined. */
-  readonly #joined = new Map<NodeName, RegionName>();
+  readonly #relayByPeer = new Map<NodeName, NodeName>();
+  /** The regions of the nodes in the layouts passed to `follow`. */
+  readonly #regionByNode = new Map<NodeName, RegionName>();
   /** The protocol version of each peer that the inner transport reports as up. */
-  readonly #connected = new Map<NodeName, number>();
+  readonly #connectedVersions = new Map<NodeName, number>();
   /** The connected peers that this transport reports as up. */
   readonly #reportedUp = new Set<NodeName>();
   #handler: TransportHandler | undefined;
@@ -75,11 +76,11 @@ export class WanTransport implements Transport {
     this.#handler = handler;
     return this.#inner.start({
       onUp: (node, version) => {
-        this.#connected.set(node, version);
+        this.#connectedVersions.set(node, version);
         this.#updateRoutes();
       },
       onDown: (node, reason) => {
-        this.#connected.delete(node);
+        this.#connectedVersions.delete(node);
         this.#reportDown(node, reason);
         this.#updateRoutes();
       },
@@ -89,6 +90,7 @@ export class WanTransport implements Transport {
         if (this.#canReceiveFrom(from)) handler.onPartialMessage?.(from);
       },
       onMessage: (from, message) => {
+        // A pong may carry a change of the simulated links that was requested at another node (see `apply`).
         const links = message[KIND] === PONG ? extraOf(message, EXTRA.links, changedLinks) : undefined;
         if (links !== undefined) this.#change(JSON.parse(links));
         else if (this.#canReceiveFrom(from)) handler.onMessage(from, message);
@@ -115,7 +117,7 @@ export class WanTransport implements Transport {
   }
 
   detourTo(node: NodeName): NodeName | undefined {
-    return this.#detours.get(node) ?? this.#inner.detourTo(node);
+    return this.#relayByPeer.get(node) ?? this.#inner.detourTo(node);
   }
 
   isUp(node: NodeName): boolean {
@@ -128,9 +130,9 @@ export class WanTransport implements Transport {
   }
 
   follow(nodes: readonly TransportNode[]): void {
-    for (const { name, region } of nodes) this.#joined.set(name, region);
-    const { region: own, rttMs = () => 0 } = this.#options;
-    this.#network.follow([...new Set([own, ...nodes.map(({ region }) => region)])], rttMs);
+    for (const { name, region } of nodes) this.#regionByNode.set(name, region);
+    const { region: ownRegion, rttMs = () => 0 } = this.#options;
+    this.#network.follow([...new Set([ownRegion, ...nodes.map(({ region }) => region)])], rttMs);
     this.#inner.follow(nodes);
   }
 
@@ -163,18 +165,19 @@ export class WanTransport implements Transport {
     // The change travels as an extra field of a pong, on the real transport, so that no simulated failure can block it.
     const pong: Pong = [PONG, 0];
     const message = withExtras(pong, [[EXTRA.links, JSON.stringify(links)]]);
-    for (const node of this.#connected.keys()) this.#inner.send(node, message);
+    for (const node of this.#connectedVersions.keys()) this.#inner.send(node, message);
     return undefined;
   }
 
   #change(change: unknown): string | undefined {
-    const cutBefore = new Set([...this.#reportedUp].filter((node) => this.#isCutOneWay(node)));
+    const peersCutOneWayBefore = new Set([...this.#reportedUp].filter((node) => this.#isCutOneWay(node)));
     const problem = this.#network.apply(change);
     if (problem !== undefined) return problem;
-    for (const node of [...this.#connected.keys()]) {
+    for (const node of [...this.#connectedVersions.keys()]) {
       const isSplit = this.#network.isSplit(this.#regionOf(node));
       if (isSplit) this.#reportDown(node, 'split');
-      else if (cutBefore.has(node) && !this.#isCutOneWay(node)) this.#reportDown(node, 'the link was cut one way');
+      else if (peersCutOneWayBefore.has(node) && !this.#isCutOneWay(node))
+        this.#reportDown(node, 'the link was cut one way');
     }
     this.#updateRoutes();
     return undefined;
@@ -182,13 +185,13 @@ export class WanTransport implements Transport {
 
   /** Reports every connected peer that has a route as up. A peer whose route has changed is first reported as down. */
   #updateRoutes(): void {
-    for (const node of [...this.#connected.keys()]) {
+    for (const node of [...this.#connectedVersions.keys()]) {
       const isCut = this.#network.isLinkCut(this.#regionOf(node));
       const via = isCut ? this.#relayTo(node) : undefined;
-      if (via !== this.#detours.get(node) || (isCut && !via))
+      if (via !== this.#relayByPeer.get(node) || (isCut && !via))
         this.#reportDown(node, isCut ? 'the link is cut' : 'the link is back');
       if (!this.#isOpen(node) || (isCut && !via)) continue;
-      if (via) this.#detours.set(node, via);
+      if (via) this.#relayByPeer.set(node, via);
       this.#reportUp(node);
     }
   }
@@ -196,7 +199,7 @@ export class WanTransport implements Transport {
   /** Both ends choose the same relay, provided that they reach the same nodes. */
   #relayTo(node: NodeName): NodeName | undefined {
     const ends = [this.#network.region, this.#regionOf(node)] as const;
-    return [...this.#connected.keys()].sort().find((relay) => {
+    return [...this.#connectedVersions.keys()].sort().find((relay) => {
       const region = this.#regionOf(relay);
       const reachesBoth = !ends.includes(region) && ends.every((end) => this.#network.isLinkUp(end, region));
       return reachesBoth && mayRelay(region, ends, this.#options.relayRegions);
@@ -204,22 +207,26 @@ export class WanTransport implements Transport {
   }
 
   #delayMs(to: NodeName, message: Message): number {
-    const [region, via] = [this.#regionOf(to), this.#detours.get(to)];
-    const next = via ? this.#regionOf(via) : region;
-    const rttMs = this.#network.rttMs(next) + (via ? this.#network.rttMs(region, next) : 0);
-    const mbit = Math.min(this.#network.mbit(next), via ? this.#network.mbit(region, next) : Number.POSITIVE_INFINITY);
+    const [region, via] = [this.#regionOf(to), this.#relayByPeer.get(to)];
+    const nextHopRegion = via ? this.#regionOf(via) : region;
+    const rttMs = this.#network.rttMs(nextHopRegion) + (via ? this.#network.rttMs(region, nextHopRegion) : 0);
+    const mbit = Math.min(
+      this.#network.mbit(nextHopRegion),
+      via ? this.#network.mbit(region, nextHopRegion) : Number.POSITIVE_INFINITY,
+    );
     const { loss } = this.#network;
     const isLost = loss > 0 && region !== this.#network.region && this.#options.random.uint32() / 2 ** 32 < loss;
-    return this.#queueMs(next, mbit, message) + rttMs / 2 + (isLost ? RETRANSMISSION_MS + rttMs : 0);
+    return this.#queueMs(nextHopRegion, mbit, message) + rttMs / 2 + (isLost ? RETRANSMISSION_MS + rttMs : 0);
   }
 
   /** The time until the last byte of the message has been sent. */
-  #queueMs(next: RegionName, mbit: number, message: Message): number {
+  #queueMs(nextHopRegion: RegionName, mbit: number, message: Message): number {
     if (mbit === Number.POSITIVE_INFINITY) return 0;
     const nowMs = this.#options.clock.monotonicMs();
     const freeAtMs =
-      Math.max(nowMs, this.#freeAtMs.get(next) ?? nowMs) + messageBytes(message) / (mbit * BYTES_PER_MS_OF_MBIT);
-    this.#freeAtMs.set(next, freeAtMs);
+      Math.max(nowMs, this.#freeAtMs.get(nextHopRegion) ?? nowMs) +
+      messageBytes(message) / (mbit * BYTES_PER_MS_OF_MBIT);
+    this.#freeAtMs.set(nextHopRegion, freeAtMs);
     return freeAtMs - nowMs;
   }
 
@@ -239,7 +246,7 @@ export class WanTransport implements Transport {
   }
 
   #reportUp(node: NodeName): void {
-    const version = this.#connected.get(node);
+    const version = this.#connectedVersions.get(node);
     if (version === undefined || this.#reportedUp.has(node)) return;
     this.#reportedUp.add(node);
     this.#handler?.onUp(node, version);
@@ -247,7 +254,7 @@ export class WanTransport implements Transport {
 
   #reportDown(node: NodeName, reason: string): void {
     this.#clear(node);
-    this.#detours.delete(node);
+    this.#relayByPeer.delete(node);
     if (this.#reportedUp.delete(node)) this.#handler?.onDown(node, reason);
   }
 
@@ -259,8 +266,9 @@ export class WanTransport implements Transport {
     const known = this.#links.get(node);
     if (known) return known;
     const { clock, bytesMax = BYTES_MAX } = this.#options;
-    const of = (lane: Lane): WanLink => new WanLink(clock, bytesMax, (message) => this.#deliver(node, message, lane));
-    const link = { urgent: of('urgent'), bulk: of('bulk') };
+    const newLink = (lane: Lane): WanLink =>
+      new WanLink(clock, bytesMax, (message) => this.#deliver(node, message, lane));
+    const link = { urgent: newLink('urgent'), bulk: newLink('bulk') };
     this.#links.set(node, link);
     return link;
   }
@@ -274,6 +282,6 @@ export class WanTransport implements Transport {
   }
 
   #regionOf(node: NodeName): RegionName {
-    return this.#joined.get(node) ?? this.#options.regionOf(node);
+    return this.#regionByNode.get(node) ?? this.#options.regionOf(node);
   }
 }

@@ -27,7 +27,7 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
     .requiredOption(
       '--role <ROLE>',
       'admin, writer, reader, monitor, or a role made with "meridian role set"; may be repeated',
-      (role: string, before: readonly string[] | undefined) => [...(before ?? []), role],
+      (role: string, earlierValues: readonly string[] | undefined) => [...(earlierValues ?? []), role],
     )
     .option('--expires <TIME>', 'the validity period, such as 12h or 90d (default: no expiry)', seconds)
     .option('--save <FILE>', 'write the token to a new file that only you can read, and do not print it')
@@ -77,7 +77,7 @@ A grant is written VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX. It allows the verb
     .requiredOption(
       '--grant <GRANT>',
       'what the role allows, such as "read,list:shop-*:cart/"; may be repeated',
-      (text: string, before: readonly object[] | undefined) => [...(before ?? []), parseGrant(text)],
+      (text: string, earlierValues: readonly object[] | undefined) => [...(earlierValues ?? []), parseGrant(text)],
     )
     .addHelpText(
       'after',

@@ -53,8 +53,8 @@ async function printCreated(
   if (json) return printLine(stdout, JSON.stringify(file === undefined ? { ...created, token } : created));
   const { id, name, expiresAt } = created;
   const expiry = expiresAt === null ? 'never expires' : `expires at ${momentText(expiresAt)}`;
-  const place = file === undefined ? 'Save it now, because it cannot be shown again:' : `It is in ${file}.`;
-  await printLine(stderr, `Created the token ${name} (id ${id}), which ${expiry}. ${place}`);
+  const whereToFindIt = file === undefined ? 'Save it now, because it cannot be shown again:' : `It is in ${file}.`;
+  await printLine(stderr, `Created the token ${name} (id ${id}), which ${expiry}. ${whereToFindIt}`);
   if (file === undefined) await printLine(stdout, token);
 }
 

@@ -10,7 +10,7 @@ import { listValues, readValues } from './running-cluster.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
-/** Nodes of release 0.4.0 reject a restore that sends anything other than values. */
+/** Nodes of release 0.4.0 restore only keys and values, and reject metadata such as idempotency keys. */
 const isLegacyRelease = (version: string | null): boolean => version === '0.4.0';
 
 /** Makes a restore's calls over HTTP, to the node specified by the flags and settings. Only listings are retried here. */
@@ -35,9 +35,12 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       for await (const { expiresAt } of keys) if (expiresAt) return true;
       return false;
     },
+    // With `quickly`, the listing fails at the first error instead of retrying.
     list: (namespace, quickly) => listValues(client, namespace, quickly),
+    // The number of stores per region.
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
+    /** Returns the unreachable parts of the cluster (`away`), and the nodes that run 0.4.0 (`earlierNodes`). */
     async condition() {
       const regions = await client.regions();
       // Lists the unreachable nodes, or just their region if all its nodes are unreachable.
@@ -58,22 +61,24 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
+    /** Creates a namespace that clients do not see until `swap`. `formerIds`: its ids in the backed-up cluster. */
     async prepare(name, { formerIds, ...settings }) {
       return client.prepareRestore(name, {
         ...settings,
         ...(formerIds && !(await hasLegacyNode()) && { formerIds }),
       });
     },
-    async write(into, all, how) {
+    async write(targetNamespace, allRecords, writeOptions) {
       const records = (await hasLegacyNode())
-        ? all.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
-        : all;
-      return client.restoreRecords(into, records, how);
+        ? allRecords.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
+        : allRecords;
+      return client.restoreRecords(targetNamespace, records, writeOptions);
     },
     async swap(name, id) {
       await client.restoreNamespace(name, id, { replace: true });
     },
     droppedNamespaces: () => client.droppedNamespaces(),
+    // `undefined` if the cluster has no access control.
     roleNames: async () =>
       (await client.health()).access === 'open' ? undefined : (await client.roles()).map(({ name }) => name),
     addAccess: (access) => client.restoreAccess(access),
@@ -89,9 +94,9 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const health = stores.some(({ state }) => state === 'none')
         ? await client.health().catch(recordProblem)
         : undefined;
-      const waiting = [...stores.filter(({ state }) => state !== 'done'), ...(health?.backups ?? [])];
+      const backupsNotDone = [...stores.filter(({ state }) => state !== 'done'), ...(health?.backups ?? [])];
       // Only targets from the cluster file have names. Other targets are URLs.
-      const names = new Set(waiting.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
+      const names = new Set(backupsNotDone.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
       for (const name of names) await client.startBackup(name, { takeOver: true }).catch(recordProblem);
       return problems;
     },

@@ -8,7 +8,10 @@ import { placementOf } from '../input/placement.ts';
 const TARGET =
   'a directory shared by all nodes (file:///backups), a bucket (s3://bucket/prefix), or a target name from the cluster file';
 
-const repeated = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
+const collectValues = (value: string, earlierValues: readonly string[] = []): readonly string[] => [
+  ...earlierValues,
+  value,
+];
 
 export function addBackupCommands(root: Command, dependencies: Dependencies): void {
   const group = root
@@ -31,7 +34,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     addSettings(one, ['cluster']).option(
       '--key-file <FILE>',
       'a private key file for an encrypted backup; can be repeated',
-      repeated,
+      collectValues,
     );
   const withRestorePointOptions = (one: Command): Command =>
     one
@@ -46,7 +49,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       .option(
         '--without-store <NAME>',
         'exclude this store, or the disk or writer with this id; can be repeated',
-        repeated,
+        collectValues,
       )
       .option('--with-retired', 'also read retired stores, which may resurrect deleted keys')
       .option('--allow-missing', 'continue even if keys may be missing, stale or resurrected');

@@ -17,11 +17,14 @@ export function get(target: string, wantedKey: string, flags: GetFlags, dependen
   return inScratchDirectory(dependencies.signals, async (directory) => {
     const { namespace } = flags;
     const source = await openSource(target, directory, flags, dependencies);
-    const { rows: merged, from } = await readOrAdvise(source, warningObserver(flags, dependencies), (one, observer) =>
-      readKey(one, namespace, wantedKey, observer),
+    // If the restore point is unsafe to read, `readOrAdvise` adds other restore points that work to the error.
+    const { rows: mergedRows, from: backupNamespace } = await readOrAdvise(
+      source,
+      warningObserver(flags, dependencies),
+      (candidateSource, observer) => readKey(candidateSource, namespace, wantedKey, observer),
     );
     try {
-      for await (const { values } of merged.keys(from)) {
+      for await (const { values } of mergedRows.keys(backupNamespace)) {
         if (flags.json) {
           const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({
             body: Buffer.from(body ?? []).toString('base64'),
@@ -40,7 +43,7 @@ export function get(target: string, wantedKey: string, flags: GetFlags, dependen
       }
       throw new CommandFailure(EXIT.notFound, `The backup has no value of ${wantedKey} in ${namespace} at that time.`);
     } finally {
-      await merged.close();
+      await mergedRows.close();
     }
   }).catch(explainBackupErrors(target, flags));
 }
@@ -51,14 +54,14 @@ export function get(target: string, wantedKey: string, flags: GetFlags, dependen
  * @throws RestoreRejected
  */
 async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {
-  const { rows, named, check } = await readBackup(
-    { ...source, isOneKey: true },
-    (name, key) => name === namespace && key === wantedKey,
-    observer,
-  );
+  const {
+    rows,
+    named: findNamespace,
+    check: checkRestorable,
+  } = await readBackup({ ...source, isOneKey: true }, (name, key) => name === namespace && key === wantedKey, observer);
   try {
-    const from = await named(namespace);
-    await check(from);
+    const from = await findNamespace(namespace);
+    await checkRestorable(from);
     return { rows, from };
   } catch (error) {
     await rows.close();

@@ -14,16 +14,17 @@ import { asFailure, secondText } from './backup-target.ts';
  * Each store is backed up separately, and a store's backup is called its *copy*. A *cut* is a consistent snapshot
  * across stores, in which no transaction is partial. `doubts` are the risks that restored keys are missing, stale or
  * resurrected. `ways` are other options with which the restore can be run. A *second writer* is another machine, such
- * as a clone, that has written to the backup as the same store.
+ * as a clone, that has written to the backup as the same store. A *loss* means that disks failed, and the cluster
+ * continued without the writes that only they had.
  */
 
 const REPLACE_EFFECT = 'That drops the current keys, which can be restored like a dropped namespace.';
-const MOMENTS = {
+const RESTORE_POINT_TEXTS = {
   earlier: 'that earlier restore point, which lacks the later writes',
   later: 'that later restore point',
   latest: 'the latest moment',
 };
-const WITHOUT_DISKS = {
+const WITHOUT_DISKS_TEXTS = {
   'without-lost-disks': 'what the cluster had left after the loss, even parts of transactions',
   'without-new-disks': 'the old disk in place of the new one, with the later writes that other stores have',
 };
@@ -169,20 +170,20 @@ function riskText(risk: RestoreRisk): string {
 
 /**
  * Returns a `catch` handler that converts backup and restore errors into a message and an exit code,
- * and rethrows other errors. `given` is the target as the user specified it.
+ * and rethrows other errors. `targetArgument` is the target as the user specified it.
  */
-export function explainBackupErrors(given: string, flags: ReportFlags): (error: unknown) => never {
+export function explainBackupErrors(targetArgument: string, flags: ReportFlags): (error: unknown) => never {
   return (error) => {
-    if (error instanceof RestoreRejected) throw rejectionFailure(error, given, flags);
+    if (error instanceof RestoreRejected) throw rejectionFailure(error, targetArgument, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
     const text = `The restore of ${error.namespace} has failed: ${errorLine(error.cause)}`;
     throw new CommandFailure(exitCodeOf(error.cause), text);
   };
 }
 
-/** `--allow-missing` is suggested only if there is no alternative. `accepted` describes its effect. */
-function adviceText(ways: readonly RestoreAlternative[], accepted: string): string {
-  if (ways.length === 0) return `No other time was found that works. --allow-missing ${accepted}.`;
+/** `--allow-missing` is suggested only if there is no alternative. `allowMissingEffect` describes what it would do. */
+function adviceText(ways: readonly RestoreAlternative[], allowMissingEffect: string): string {
+  if (ways.length === 0) return `No other time was found that works. --allow-missing ${allowMissingEffect}.`;
   return alternativesText(ways).trimStart();
 }
 
@@ -192,16 +193,16 @@ function alternativesText(ways: readonly RestoreAlternative[]): string {
 
 function alternativeText(alternative: RestoreAlternative): string {
   if ('stores' in alternative)
-    return ` with "${alternative.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS[alternative.kind]}`;
+    return ` with "${alternative.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS_TEXTS[alternative.kind]}`;
   const at = `--at ${new Date(alternative.atMs).toISOString()}`;
   if (alternative.kind === 'earlier-in-part')
     return ` with "${at} --allow-missing" for the last copies before the loss, even parts of transactions`;
-  return ` with "${at}" for ${MOMENTS[alternative.kind]}`;
+  return ` with "${at}" for ${RESTORE_POINT_TEXTS[alternative.kind]}`;
 }
 
 function rejectionFailure(
   { rejection, alternatives }: RestoreRejected,
-  given: string,
+  targetArgument: string,
   flags: ReportFlags,
 ): CommandFailure {
   switch (rejection.kind) {
@@ -210,7 +211,7 @@ function rejectionFailure(
       const since = rejection.firstMs === undefined ? '' : ` The first one is of ${secondText(rejection.firstMs)}.`;
       return new CommandFailure(
         EXIT.notFound,
-        `${given} has no complete backup${when}.${since}${alternativesText(alternatives)}`,
+        `${targetArgument} has no complete backup${when}.${since}${alternativesText(alternatives)}`,
       );
     }
     case 'keys-missing':
@@ -242,7 +243,7 @@ function rejectionFailure(
     case 'never-held':
       return new CommandFailure(
         EXIT.notFound,
-        `${given} gets only namespaces with replicas in ${rejection.region}, so it never held ${rejection.namespace}. Use a target in its region.`,
+        `${targetArgument} gets only namespaces with replicas in ${rejection.region}, so it never held ${rejection.namespace}. Use a target in its region.`,
       );
     case 'no-such-store':
       return new CommandFailure(
@@ -267,7 +268,7 @@ function rejectionFailure(
     case 'two-clusters':
       return new CommandFailure(
         EXIT.conflict,
-        `The clusters ${rejection.numbers.join(' and ')} have written to ${given} at the same time. "meridian backup list" shows them. Choose one with --cluster-number.`,
+        `The clusters ${rejection.numbers.join(' and ')} have written to ${targetArgument} at the same time. "meridian backup list" shows them. Choose one with --cluster-number.`,
       );
     case 'two-writers': {
       const pairs = rejection.pairs.map((pair) =>
@@ -277,7 +278,7 @@ function rejectionFailure(
       );
       return new CommandFailure(
         EXIT.conflict,
-        `Two machines, such as a node and its clone, have written to ${given} as the same store: ${pairs.join('; ')}. Omit the wrong one with --without-store NAME, or permanently with "meridian backup exclude ${given} NAME". "meridian status" and the log of the production node show its name.`,
+        `Two machines, such as a node and its clone, have written to ${targetArgument} as the same store: ${pairs.join('; ')}. Omit the wrong one with --without-store NAME, or permanently with "meridian backup exclude ${targetArgument} NAME". "meridian status" and the log of the production node show its name.`,
       );
     }
     case 'no-such-writer':

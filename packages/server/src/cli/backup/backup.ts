@@ -26,16 +26,16 @@ interface CreateFlags extends ClientFlags {
   readonly takeOver?: boolean;
 }
 
-export async function create(given: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
+export async function create(targetArgument: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
-  const target = targetText(given, dependencies);
+  const target = targetText(targetArgument, dependencies);
   const { stores, missing } = await backUp(target, flags, dependencies);
   const records = stores.reduce((sum, store) => sum + store.records, 0);
   const bytes = stores.reduce((sum, store) => sum + store.bytes, 0);
-  const endsMs = stores.map((store) => store.completeAtMs ?? 0);
+  const completionTimesMs = stores.map((store) => store.completeAtMs ?? 0);
   // Stores finish at different times. The backup has all writes up to the earliest, but `--at` needs the latest to include every store.
-  const completeAtMs = Math.min(...endsMs);
-  const restoreAt = new Date(Math.max(...endsMs)).toISOString();
+  const completeAtMs = Math.min(...completionTimesMs);
+  const restoreAt = new Date(Math.max(...completionTimesMs)).toISOString();
   const what = `${plural(stores.length, 'store')} to ${target} as of ${secondText(completeAtMs)}`;
   const statistics = `${plural(records, 'record')} had changed, ${bytesText(bytes)}, in ${durationText(performance.now() - startedMs)}`;
   await printOutcome(
@@ -63,7 +63,8 @@ async function backUp(
   };
   const take = () => takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
   const first = await take();
-  // The request may have joined a scheduled backup that started before the takeover and was therefore rejected.
+  // `--take-over` claims a target that another cluster has used. A scheduled backup that was already running lacks that
+  // permission and fails. This request may have joined that backup, so it is tried once more.
   const { stores, missing } = takeOver && first.stores.some(({ state }) => state === 'failed') ? await take() : first;
   if (stores.length === 0)
     throw new CommandFailure(EXIT.unreachable, 'No store was copied, because none can be reached. Try again later.');
@@ -98,25 +99,28 @@ export async function list(target: string, flags: ReadingFlags, dependencies: De
   const backup = await openForReading(target, flags, dependencies);
   const stores = await listStores(backup).catch(asFailure);
   const timeOf = (timeMs: number | null): string => (timeMs === null ? 'not complete' : secondText(timeMs));
-  const hasSeveral = stores.some(({ clusterNumber }) => clusterNumber > 1);
+  // Clusters that have used this target one after another are numbered from 1. `moments` counts restore points.
+  const hasSeveralClusters = stores.some(({ clusterNumber }) => clusterNumber > 1);
   const rows = stores.map(({ clusterNumber, store, fromMs, untilMs, moments, bytes }) => [
-    ...(hasSeveral ? [String(clusterNumber)] : []),
+    ...(hasSeveralClusters ? [String(clusterNumber)] : []),
     store,
     timeOf(fromMs),
     timeOf(untilMs),
     countText(moments),
     bytesText(bytes),
   ]);
-  await printAll(stores, hasSeveral ? [{ title: 'CLUSTER' }, ...COLUMNS] : COLUMNS, rows, flags, dependencies);
+  await printAll(stores, hasSeveralClusters ? [{ title: 'CLUSTER' }, ...COLUMNS] : COLUMNS, rows, flags, dependencies);
 }
 
-export async function verify(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
-  const backup = await openForReading(given, flags, dependencies);
+export async function verify(targetArgument: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
+  const backup = await openForReading(targetArgument, flags, dependencies);
   const observer = printingObserver(flags, dependencies);
-  const { damage: corruption, ...read } = await verifyBackup(backup, observer).catch(explainBackupErrors(given, flags));
+  const { damage: corruption, ...totals } = await verifyBackup(backup, observer).catch(
+    explainBackupErrors(targetArgument, flags),
+  );
   if (corruption.length > 0) throw new CommandFailure(EXIT.failed, corruptionText(corruption));
-  const text = `The backup is intact: ${plural(read.objects, 'object')} with ${plural(read.records, 'record')}, ${bytesText(read.bytes)}.`;
-  await printOutcome(text, read, flags, dependencies);
+  const text = `The backup is intact: ${plural(totals.objects, 'object')} with ${plural(totals.records, 'record')}, ${bytesText(totals.bytes)}.`;
+  await printOutcome(text, totals, flags, dependencies);
 }
 
 function corruptionText(corruption: readonly CorruptCopy[]): string {
@@ -129,22 +133,24 @@ function corruptionText(corruption: readonly CorruptCopy[]): string {
 }
 
 function corruptionAdvice(corruption: readonly CorruptCopy[]): string {
-  const current = corruption.filter(({ untilMs }) => untilMs === undefined);
-  if (current.length === 0)
+  // A *copy* is one store's backup. `untilMs` is when an intact copy replaced the corrupt one, if any has.
+  // `isReported`: a marker that asks the store's node for a new copy was written to the backup.
+  const unrepairedCopies = corruption.filter(({ untilMs }) => untilMs === undefined);
+  if (unrepairedCopies.length === 0)
     return 'Later restore points are intact, and a new backup would not repair the earlier ones. This command fails until they are pruned.';
-  return current.every(({ isReported }) => isReported)
+  return unrepairedCopies.every(({ isReported }) => isReported)
     ? 'A node that still appends to a corrupt copy will soon start a new one. To start it now, run "meridian backup create".'
     : 'To ask the nodes for a new copy, run this again with permission to write to the backup.';
 }
 
 export async function prune(
-  given: string,
+  targetArgument: string,
   flags: ReadingFlags & ConfirmFlags & { readonly keep: string },
   dependencies: Dependencies,
 ): Promise<void> {
   const keepSeconds = secondsOf(flags.keep);
   if (!keepSeconds) throw new SettingError('keep', 'expected a time such as 35d');
-  const backup = await openForReading(given, flags, dependencies);
+  const backup = await openForReading(targetArgument, flags, dependencies);
   const textOf = ({ objects, bytes }: Pruned): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
   const pruned = await pruneBackup(
     backup,
@@ -155,21 +161,24 @@ export async function prune(
   await printOutcome(`Removed ${textOf(pruned)}.`, pruned, flags, dependencies);
 }
 
+/** A *writer* is a machine that backs up a store. If a clone has written as the same store, restores must omit one. */
 export async function exclude(
-  given: string,
+  targetArgument: string,
   writers: readonly string[],
   flags: ReadingFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const backup = await openForReading(given, flags, dependencies);
-  for (const { excluded, kept } of await excludeWriters(backup, writers).catch(explainBackupErrors(given, flags)))
+  const backup = await openForReading(targetArgument, flags, dependencies);
+  for (const { excluded, kept } of await excludeWriters(backup, writers).catch(
+    explainBackupErrors(targetArgument, flags),
+  ))
     await printNotice(
       dependencies.stderr,
-      `Warning: ${excluded} wrote to the backup more recently than ${kept}, so it may be the running store. If it is production, run: meridian backup exclude ${given} ${kept}`,
+      `Warning: ${excluded} wrote to the backup more recently than ${kept}, so it may be the running store. If it is production, run: meridian backup exclude ${targetArgument} ${kept}`,
       flags,
     );
   await printOutcome(
-    `Restores from ${given} now omit ${writers.join(', ')}.`,
+    `Restores from ${targetArgument} now omit ${writers.join(', ')}.`,
     { excluded: writers },
     flags,
     dependencies,

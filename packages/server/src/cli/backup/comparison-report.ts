@@ -13,12 +13,12 @@ const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [
 
 /**
  * Builds the output of `backup drill --compare`, and the failure that the command then ends with, if any.
- * `recovered` lists the namespaces with writes recovered from lost disks. `clusterNumber` identifies the
- * cluster that was read, among those that have written to the target.
+ * In `recoveredNamespaces`, the backup has writes that the cluster lost when disks failed. Clusters that have used the
+ * backup target one after another are numbered from 1, and `clusterNumber` is the one that was read.
  */
 export function comparisonReport(
   { namespaces, notCompared }: LiveComparison,
-  recovered: readonly string[] = [],
+  recoveredNamespaces: readonly string[] = [],
   clusterNumber = 1,
 ): {
   readonly lines: readonly string[];
@@ -45,12 +45,12 @@ export function comparisonReport(
   // Every cluster has the namespace `default`, so a namespace that is empty, or has only keys written after the backup, proves nothing.
   const hasEqualKeys = sum('equal') > 0;
   const hasCompared = hasEqualKeys || (namespaces.length > 0 && notCompared.length === 0);
-  const differing = namespaces.filter(
+  const differingNamespaces = namespaces.filter(
     ({ counts }) => counts.missing + counts.extra + counts.different + counts.undecided > 0,
   );
-  const namespacesWithLostWrites = differing
+  const namespacesWithLostWrites = differingNamespaces
     .map(({ namespace }) => namespace)
-    .filter((name) => recovered.includes(name));
+    .filter((name) => recoveredNamespaces.includes(name));
   const problem =
     namespacesWithLostWrites.length > 0
       ? `The backup differs from the cluster, and has writes to ${namespacesWithLostWrites.join(', ')} that the cluster lost with its disks. Keep the backup, bring them back with "meridian backup restore", and compare again.`
@@ -65,9 +65,9 @@ function linesOf({ namespace, counts, examples }: ComparedNamespace): readonly s
   });
 }
 
-function problemOf(wrong: number, undecided: number, hasCompared: boolean): string | undefined {
-  if (wrong > 0)
-    return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep this backup, create another in an empty location, and compare the new one.`;
+function problemOf(wrongKeys: number, undecided: number, hasCompared: boolean): string | undefined {
+  if (wrongKeys > 0)
+    return `The backup differs from the cluster in ${plural(wrongKeys, 'key')} that no client has changed since. Keep this backup, create another in an empty location, and compare the new one.`;
   if (undecided > 0)
     return `It is not known whether the backup is correct for ${plural(undecided, 'key')}. A node does not respond at its own address, or stores were replaced or moved since. If the cluster was rebuilt, restore it first. Otherwise run "meridian backup create" when all nodes are up, and compare again.`;
   return hasCompared

@@ -33,7 +33,7 @@ interface DrillFlags extends ClientFlags, ReadingFlags {
  * Implements `meridian backup drill`: restores everything into a temporary single-node cluster, and
  * reads each key back. `--compare` also reads the running cluster.
  */
-export function drill(given: string, flags: DrillFlags, dependencies: Dependencies): Promise<void> {
+export function drill(targetArgument: string, flags: DrillFlags, dependencies: Dependencies): Promise<void> {
   return inScratchDirectory(dependencies.signals, async (directory) => {
     // Reading a large backup takes a long time, so fail early on a wrong endpoint or a token without the `admin` permission.
     if (flags.compare) await clientOf(flags, dependencies).backups();
@@ -43,11 +43,11 @@ export function drill(given: string, flags: DrillFlags, dependencies: Dependenci
     };
     const { node, access } = await startCluster(directory, dependencies).catch(explainFull);
     try {
-      await drillAt(access, directory, given, flags, dependencies).catch(explainFull);
+      await drillAt(access, directory, targetArgument, flags, dependencies).catch(explainFull);
     } finally {
       await node.stop();
     }
-  }).catch(explainBackupErrors(given, flags));
+  }).catch(explainBackupErrors(targetArgument, flags));
 }
 
 function isStoreFull(error: unknown): boolean {
@@ -56,30 +56,32 @@ function isStoreFull(error: unknown): boolean {
   return ('code' in error && error.code === 'STORE_FULL') || isStoreFull(error.cause);
 }
 
+/** Runs the drill. `access` has the endpoint and token of the temporary cluster, and `flags` those of the real one. */
 async function drillAt(
   access: ClientFlags,
   directory: string,
-  given: string,
+  targetArgument: string,
   flags: DrillFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const startedMs = performance.now();
-  const source = await openSource(given, directory, flags, dependencies);
+  const source = await openSource(targetArgument, directory, flags, dependencies);
   const isLatest = source.atMs === undefined && source.clusterNumber === undefined && !source.withoutStores?.length;
-  const copies = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
+  const storeStatuses = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
   // The running stores' reports on their latest backups. They reveal whether the target has lost its newest objects.
-  const reports = copies.filter(({ target }) => target === targetText(given, dependencies));
+  const reports = storeStatuses.filter(({ target }) => target === targetText(targetArgument, dependencies));
   const cluster = restoreClusterOf(access, dependencies);
-  const printing = printingObserver(flags, dependencies);
+  const basePrinter = printingObserver(flags, dependencies);
   let clusterNumber = source.clusterNumber ?? 1;
   const observer: Observer = {
-    ...printing,
+    ...basePrinter,
     async warn(warning) {
       if (warning.kind === 'one-of-several') clusterNumber = warning.number;
       // The warning about restoring keys that may be locks is omitted, because no client uses the drill's cluster.
-      if (warning.kind !== 'locks') await printing.warn(warning);
+      if (warning.kind !== 'locks') await basePrinter.warn(warning);
     },
   };
+  // If the restore point is unsafe, `planOrAdvise` fails and suggests others. `from` is a namespace as backed up.
   const plan = await planOrAdvise(source, { kind: 'all' }, { cluster, observer });
   try {
     // The printed plan shows the backup's placement, because that of the drill's single node is irrelevant to the user.
@@ -95,17 +97,17 @@ async function drillAt(
     const compared = flags.compare
       ? await compareLive(plan, runningClusterOf(flags, dependencies), observer)
       : undefined;
-    const restoringMs = performance.now();
+    const restoreStartedMs = performance.now();
     // The cluster belongs to the drill, so no confirmation is needed, and only the result of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
-    const tookMs = Math.round(readMs + performance.now() - restoringMs);
-    const found = await compareReads(plan, readingClusterOf(access, dependencies), observer);
-    if (!found.isEqual)
+    const tookMs = Math.round(readMs + performance.now() - restoreStartedMs);
+    const readBack = await compareReads(plan, readingClusterOf(access, dependencies), observer);
+    if (!readBack.isEqual)
       throw new CommandFailure(
         EXIT.failed,
-        `The key ${found.key} of ${found.namespace} was not restored correctly: it differs from the backup when read back from the drill's cluster.`,
+        `The key ${readBack.key} of ${readBack.namespace} was not restored correctly: it differs from the backup when read back from the drill's cluster.`,
       );
-    const { keys } = found;
+    const { keys } = readBack;
     const missingKeysNote = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
       ? ''
       : ' But it may lack keys, as the plan says.';
@@ -122,6 +124,7 @@ async function drillAt(
       dependencies,
     );
     if (failure) throw failure;
+    // The stores that report a newer backup than the one that was read from the target.
     const truncatedStores = storesWithLostEnd(reports, plan.rows.point);
     if (truncatedStores.length > 0)
       throw new CommandFailure(

@@ -32,9 +32,11 @@ export async function printPlan(output: Output, plan: CountedPlan): Promise<void
 }
 
 function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKeys }: CountedPlan): Generator<string> {
+  // Stores are backed up at different times. All are covered up to `atMs`, and some up to `rows.atMs`.
   const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
   yield `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`;
   for (const planned of namespaces) {
+    // `from` is the namespace in the backup, and `into` is the name that it gets in the cluster.
     const { from, into, keys, bytes } = planned;
     yield `  ${from.name}${into === from.name ? '' : ` into ${into}`}: ${plural(keys, 'key')}, ${bytesText(bytes)}`;
     const changes = liveKeys?.get(into);
@@ -42,6 +44,7 @@ function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKey
     for (const remark of remarksOn(planned)) yield `    ${remark}`;
   }
   for (const one of skipped) yield `  ${skippedText(one)}`;
+  // `withAccess`: roles and tokens are restored too.
   if (!withAccess) return;
   yield `  ${accessText(access.roles.length, access.tokens.length)}`;
   if (access.tokens.length > 0)
@@ -57,15 +60,15 @@ function keyChangesText(changes: KeyChanges): string {
 
 function* remarksOn(planned: PlannedNamespace): Generator<string> {
   const { from, hasEveryKey, placement, keepsPlacement, newRegions, changes, expired, withLedger } = planned;
-  const before = from.definition.placement;
+  const backupPlacement = from.definition.placement;
   if (planned.replacesKeys) yield 'It replaces the keys that the namespace has now.';
   if (!hasEveryKey) yield 'Keys may be missing or old, or may have been deleted.';
   if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has expired since.`;
   if (withLedger > 0) yield ledgerText(withLedger);
-  if (!isSamePlacement(before, placement))
+  if (!isSamePlacement(backupPlacement, placement))
     yield keepsPlacement
-      ? `It keeps the current placement ${placementText(placement)}. The backup has ${placementText(before)}, and --placement chooses another.`
-      : `Its placement was ${placementText(before)}, and will be ${placementText(placement)}. --placement chooses another.`;
+      ? `It keeps the current placement ${placementText(placement)}. The backup has ${placementText(backupPlacement)}, and --placement chooses another.`
+      : `Its placement was ${placementText(backupPlacement)}, and will be ${placementText(placement)}. --placement chooses another.`;
   if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
   if (changes.length > 0) yield `Its settings change: ${changesText(changes)}.`;
 }

@@ -41,11 +41,12 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
  * Implements `meridian backup restore`: parses the flags, shows the plan, asks for confirmation, and
  * prints each result. The restore itself is in `restore/write/restore.ts`.
  */
-export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
+export function restoreBackup(targetArgument: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
+  // If the restore is interrupted, this tells the user how to continue it.
   const unfinished = new UnfinishedRestore(flags, dependencies);
   const inDirectory = async (directory: string): Promise<void> => {
     const wanted = wantedOf(flags);
-    const source = await openSource(given, directory, flags, dependencies);
+    const source = await openSource(targetArgument, directory, flags, dependencies);
     const cluster = restoreClusterOf(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
     const clusterIfReachable = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
@@ -55,33 +56,39 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
       await showPlan(await withLiveKeyCounts(plan, clusterIfReachable, flags), flags, dependencies);
       await showAssumedRestorePoint(plan, flags, dependencies);
       if (flags.plan) return;
-      let [postponed, beganMs] = [0, 0];
-      const added = await restore(plan, {
+      // Postponed keys are left out for now (see `postponedFailure`).
+      let [postponedKeys, precedingMs] = [0, 0];
+      const addedAccess = await restore(plan, {
         cluster,
         observer,
         time: REAL_TIME,
         confirm: async () => {
           await confirm(questionOf(wanted), flags, dependencies);
-          unfinished.onStarted(given, source.atMs ?? Math.max(source.nowMs, plan.rows.atMs), plan.namespaces);
+          unfinished.onStarted(targetArgument, source.atMs ?? Math.max(source.nowMs, plan.rows.atMs), plan.namespaces);
         },
         onRestored: async (restored) => {
           unfinished.onRestored(restored.namespace);
-          postponed += restored.counts.postponed ?? 0;
-          await showRestored(restored, beganMs, flags, dependencies);
-          beganMs = restored.tookMs;
+          postponedKeys += restored.counts.postponed ?? 0;
+          await showRestored(restored, precedingMs, flags, dependencies);
+          precedingMs = restored.tookMs;
         },
       });
       if (withAccess)
-        await printOutcome(`Restored ${accessText(added.roles, added.tokens)}.`, added, flags, dependencies);
+        await printOutcome(
+          `Restored ${accessText(addedAccess.roles, addedAccess.tokens)}.`,
+          addedAccess,
+          flags,
+          dependencies,
+        );
       await showLeftOut(plan, flags, dependencies);
-      if (postponed > 0) throw postponedFailure(postponed);
+      if (postponedKeys > 0) throw postponedFailure(postponedKeys);
     } finally {
       await plan.rows.close();
     }
   };
   return unfinished
     .run(() => inScratchDirectory(dependencies.signals, inDirectory))
-    .catch(explainBackupErrors(given, flags));
+    .catch(explainBackupErrors(targetArgument, flags));
 }
 
 async function withLiveKeyCounts(
@@ -109,7 +116,10 @@ async function showAssumedRestorePoint(
   await printNotice(stderr, note, flags);
 }
 
-/** A key is *postponed* if its backup includes changes, such as increments, that the cluster may still receive. */
+/**
+ * Say a counter's backup includes an increment that only an unreachable store has. Restored now, the increment would
+ * count twice when that store is back. Such a key is *postponed*: it is left out of this restore.
+ */
 function postponedFailure(keys: number): CommandFailure {
   return new CommandFailure(
     EXIT.failed,
@@ -148,6 +158,7 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
   }
 }
 
+/** Validates the flags, and returns what to restore. The kind `none` restores no keys, only roles and tokens. */
 function wantedOf({
   all,
   at,
@@ -221,17 +232,20 @@ function questionOf(wanted: WantedRestore): string {
     : 'Restore this?';
 }
 
-/** `beganMs` is the time taken by the preceding namespaces. */
+/**
+ * `tookMs` is the time since the restore began, of which the preceding namespaces took `precedingMs`. `former` is the
+ * namespace that was replaced, and `withLedger` counts the keys whose ledger is not restored.
+ */
 function showRestored(
   { namespace, counts, changes, withLedger, former, tookMs }: RestoredNamespace,
-  beganMs: number,
+  precedingMs: number,
   flags: RestoreFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const kept = counts.kept > 0 ? ` ${plural(counts.kept, 'key')} had a value and kept it.` : '';
   const expired = counts.expired > 0 ? ` ${plural(counts.expired, 'key')} had expired.` : '';
   const lines = [
-    `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs - beganMs)}.${kept}${expired}`,
+    `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs - precedingMs)}.${kept}${expired}`,
     ...(counts.kept > 0 ? ['To overwrite existing values too, add --replace.'] : []),
     ...(withLedger > 0 ? [ledgerText(withLedger)] : []),
     ...(changes.length > 0

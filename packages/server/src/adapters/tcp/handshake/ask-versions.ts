@@ -20,21 +20,22 @@ export function askVersions(
   tls: PeerTls | undefined,
 ): Promise<SpokenVersions | undefined> {
   return new Promise((resolve) => {
-    const never = (): void => {};
+    const ignoreEvent = (): void => {};
     const dependencies = {
       clock,
       limits: { ...limits, handshakeMs: RESPONSE_MS_MAX },
       metrics: emptyMetrics(),
+      // Whether to compress traffic. This connection carries no messages.
       isFar: () => false,
       owner: {
         onClosed: () => resolve(undefined),
-        onClaimed: never,
-        onProved: never,
-        onTlsNeeded: never,
-        onPartialMessage: never,
-        onMessage: never,
-        onTooLarge: never,
-        onRelay: never,
+        onClaimed: ignoreEvent,
+        onProved: ignoreEvent,
+        onTlsNeeded: ignoreEvent,
+        onPartialMessage: ignoreEvent,
+        onMessage: ignoreEvent,
+        onTooLarge: ignoreEvent,
+        onRelay: ignoreEvent,
       },
     };
     dial(address, versionQueryHandshake(self, address.node, resolve), dependencies, tls);

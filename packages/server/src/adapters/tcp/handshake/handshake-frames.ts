@@ -60,7 +60,7 @@ export interface Purpose {
    * connection has its main connection's number.
    */
   readonly number: number;
-  /** For a main connection or a probe, the node that relays it. Empty if there is no relay. */
+  /** For `relay`, the destination node. Otherwise the node that relays the connection, or empty if it is direct. */
   readonly other: string;
 }
 
@@ -83,8 +83,9 @@ function startFrame(kind: number): ByteWriter {
 }
 
 /**
- * A hello has the sender's oldest version as a field, and appends the newest version to the nonce. Every release reads this
- * format. The proofs cover both versions, so a man in the middle cannot force a downgrade to an older version.
+ * A hello has the sender's oldest protocol version as a field, and its newest appended to the nonce, as in
+ * `<nonce>~012`. Every release reads this format. The proofs cover both versions, so a man in the middle cannot force a
+ * downgrade to an older version.
  */
 export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
   const writer = startFrame(HELLO);

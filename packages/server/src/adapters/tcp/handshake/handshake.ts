@@ -98,8 +98,8 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
     opening,
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      const rejected = rejectionStep(frame, self);
-      if (rejected) return rejected;
+      const peerRejection = rejectionStep(frame, self);
+      if (peerRejection) return peerRejection;
       if (!listenerHello) {
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
@@ -130,8 +130,8 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
   return {
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      const rejected = rejectionStep(frame, self);
-      if (rejected) return rejected;
+      const peerRejection = rejectionStep(frame, self);
+      if (peerRejection) return peerRejection;
       if (!hello || !opening || !listenerHello) {
         if (frame?.kind !== 'hello') return unexpected(frame, self);
         if (frame.cluster !== self.cluster) return otherCluster(frame, self);
@@ -155,9 +155,9 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
 function keyOf(
   proof: Uint8Array,
   { key, otherKeys = [] }: HandshakeSelf,
-  covered: readonly [Uint8Array, Uint8Array, Purpose | undefined],
+  signedParts: readonly [Uint8Array, Uint8Array, Purpose | undefined],
 ): Uint8Array | undefined {
-  return [key, ...otherKeys].find((one) => timingSafeEqual(proof, proofOf(one, 'dialer', ...covered)));
+  return [key, ...otherKeys].find((one) => timingSafeEqual(proof, proofOf(one, 'dialer', ...signedParts)));
 }
 
 /** Checks the node names only after the proof, so that a client without the secret cannot learn which nodes exist. */
@@ -180,8 +180,8 @@ function admit(
     return { kind: 'proved', peer, version: newestOfBoth(self, hello), purpose, reply: proof() };
   // The peer has the larger name, so it dials only to learn whether it would be accepted (`Dialer.isPassive`). No node
   // does that while it is connected. So if a connection under its name exists, two nodes have that name.
-  const former = self.connectedAt?.(peer);
-  if (former !== undefined) return secondNode(self, peer, former);
+  const existingAddress = self.connectedAt?.(peer);
+  if (existingAddress !== undefined) return secondNode(self, peer, existingAddress);
   return rejectionWithReply(
     self,
     'wrong-direction',
@@ -189,9 +189,9 @@ function admit(
   );
 }
 
-/** The rejection for an authenticated node while another node with the same name is connected from the address `former`. */
-export function secondNode(self: HandshakeSelf, name: NodeName, former: string): HandshakeStep {
-  return rejectionWithReply(self, 'second-node', `another node ${quoted(name)} is connected from ${former}`);
+/** The rejection for an authenticated node while another node of that name is connected from `existingAddress`. */
+export function secondNode(self: HandshakeSelf, name: NodeName, existingAddress: string): HandshakeStep {
+  return rejectionWithReply(self, 'second-node', `another node ${quoted(name)} is connected from ${existingAddress}`);
 }
 
 /**
@@ -239,6 +239,7 @@ function proofOf(
 }
 
 function unexpected(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep {
+  // A `foreign-hello` comes from a node that shares no protocol version with this node.
   if (frame?.kind === 'foreign-hello') return rejectionWithReply(self, 'version', otherVersion(frame.version, self));
   return failed('garbage', 'it did not send a handshake');
 }
@@ -254,7 +255,8 @@ function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
 /** The prefix of the text for a rejection that the other side has sent. */
 export const PEER_REJECTED = 'the peer refused: ';
 
-const REJECTED: Readonly<Record<RejectionReason, string>> = {
+const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
+  // Unused: `otherVersion` builds this text.
   version: '',
   cluster: 'it belongs to another cluster',
   secret: 'this node does not know its secret',
@@ -265,13 +267,14 @@ const REJECTED: Readonly<Record<RejectionReason, string>> = {
   'second-node': 'another node of the same name as this one is connected to it',
 };
 
+/** If the frame is a rejection from the peer, returns the failed step with the peer's reason. */
 function rejectionStep(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep | undefined {
   if (frame?.kind !== 'refusal') return undefined;
   const reason = (Object.keys(REJECTION_CODES) as RejectionReason[]).find(
     (name) => REJECTION_CODES[name] === frame.code,
   );
   if (!reason) return failed('garbage', `the peer refused, for reason ${frame.code}`);
-  const because = reason === 'version' ? otherVersion(frame.version, self) : REJECTED[reason];
+  const because = reason === 'version' ? otherVersion(frame.version, self) : REJECTION_TEXTS[reason];
   return failed(reason, `${PEER_REJECTED}${because}`);
 }
 

@@ -1,11 +1,14 @@
-/** Returns the oldest connection of the address that has the most connections, so that one address cannot displace the others. */
+/**
+ * Chooses the connection to close when too many are in their handshake: the oldest from the address that has the most,
+ * so that one address cannot displace the others. `connections` must be ordered oldest first.
+ */
 export function oldestOfBusiestAddress<Connection extends { readonly remote: string }>(
   connections: Iterable<Connection>,
 ): Connection | undefined {
   const byAddress = Map.groupBy(connections, ({ remote }) => addressIn(remote));
-  let most: readonly Connection[] = [];
-  for (const ofOne of byAddress.values()) if (ofOne.length > most.length) most = ofOne;
-  return most[0];
+  let largestGroup: readonly Connection[] = [];
+  for (const group of byAddress.values()) if (group.length > largestGroup.length) largestGroup = group;
+  return largestGroup[0];
 }
 
 /** The address without the port. */

@@ -20,8 +20,8 @@ const PATTERN_OUTAGES = 3;
 const WATCHED_OUTAGE_TICKS = 20;
 
 /**
- * Transitions: `blame` leads to `probation` or `avoided`. From there, enough good ticks lead to
- * `recovered`, and `MEMORY_TICKS` quiet ticks lead to `clean`.
+ * Transitions: `blame` leads to `probation` or `avoided`. From there, enough ticks in which the link works ("good
+ * ticks") lead to `recovered`. After `MEMORY_TICKS` without a new outage or the need for a relay, the state is `clean`.
  */
 type TrustState =
   /** No recent outage was blamed on the link. */
@@ -35,18 +35,19 @@ type TrustState =
 
 /**
  * Tracks outages of the direct link to one peer, and waits longer after each before trusting the link again. A flapping link must
- * work for twice as long as it did between its outages, so that it gets no traffic during its brief good periods.
+ * work for twice as long as it did between its outages, so that it gets no traffic during its brief good periods:
+ * a link that keeps failing after 10 seconds must work for at least 20.
  */
 export class LinkTrust {
   #state: TrustState = 'clean';
   /** The number of consecutive good ticks required to reach `recovered`. */
-  #stableTicks = 0;
+  #requiredGoodTicks = 0;
   #goodTicks = 0;
   #badTicks = 0;
   /** The number of ticks of the latest outage during which a relay worked. */
   #relayedTicks = 0;
   #outages = 0;
-  /** The ordinal of the first outage that was blamed on the link. */
+  /** The value of `#outages` when the link was first blamed. Infinite if it has not been. */
   #blamedOutage = Number.POSITIVE_INFINITY;
   #longestGoodTicks = 0;
   /** Ticks since an outage last started or a relay last outperformed the link. */
@@ -73,7 +74,7 @@ export class LinkTrust {
     if (++this.#quietTicks > MEMORY_TICKS) this.#becomeClean();
     if (works) {
       this.#badTicks = 0;
-      if (++this.#goodTicks >= this.#stableTicks && this.#state !== 'clean') this.#state = 'recovered';
+      if (++this.#goodTicks >= this.#requiredGoodTicks && this.#state !== 'clean') this.#state = 'recovered';
       return;
     }
     if (this.#badTicks++ === 0) this.#onOutage();
@@ -87,8 +88,10 @@ export class LinkTrust {
   blame(): void {
     const { min, factor, max } = STABLE_TICKS;
     const isRepeated = this.#outages >= PATTERN_OUTAGES || (this.#outages > 1 && this.#blamedOutage < this.#outages);
-    const grown = this.#state === 'recovered' ? factor * this.#stableTicks : this.#stableTicks;
-    this.#stableTicks = isRepeated ? Math.min(max, Math.max(factor * min, grown, this.#patternTicks)) : min;
+    const scaledWaitTicks = this.#state === 'recovered' ? factor * this.#requiredGoodTicks : this.#requiredGoodTicks;
+    this.#requiredGoodTicks = isRepeated
+      ? Math.min(max, Math.max(factor * min, scaledWaitTicks, this.#patternTicks))
+      : min;
     this.#blamedOutage = Math.min(this.#blamedOutage, this.#outages);
     this.#state = isRepeated ? 'avoided' : 'probation';
     [this.#goodTicks, this.#quietTicks] = [0, 0];
@@ -101,7 +104,7 @@ export class LinkTrust {
 
   #becomeClean(): void {
     this.#state = 'clean';
-    [this.#outages, this.#longestGoodTicks, this.#stableTicks, this.#quietTicks] = [0, 0, 0, 0];
+    [this.#outages, this.#longestGoodTicks, this.#requiredGoodTicks, this.#quietTicks] = [0, 0, 0, 0];
     this.#blamedOutage = Number.POSITIVE_INFINITY;
   }
 }

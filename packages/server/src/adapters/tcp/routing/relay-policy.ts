@@ -8,7 +8,9 @@ interface RelayPolicyDependencies {
   readonly node: NodeName;
   readonly clock: Clock;
   readonly limits: TcpLimits;
+  /** The links to the peers that are up. A link's `via` is its relay, if it has one. */
   readonly live: ReadonlyMap<NodeName, PeerLink>;
+  /** The regions whose nodes may relay. `undefined` means all. */
   readonly relayRegions: readonly string[] | undefined;
   readonly regionOf: (node: NodeName) => RegionName;
   /** Rates how well a node has been delivering messages. Lower is better. */
@@ -17,7 +19,10 @@ interface RelayPolicyDependencies {
   readonly hasRoom: () => boolean;
 }
 
-/** Decides which nodes may relay a connection, and in which order they are tried. */
+/**
+ * If the direct link between two nodes fails, a third node can *relay* their connection. This class decides which nodes
+ * may do so, and in which order they are tried.
+ */
 export class RelayPolicy {
   readonly #dependencies: RelayPolicyDependencies;
 
@@ -55,7 +60,10 @@ export class RelayPolicy {
     );
   }
 
-  /** Whether data was recently received from the node on a direct connection, so that the connection can be one hop of a relayed route. */
+  /**
+   * Whether the connection to the node can be one hop of a relayed route: it is direct, and either awaits no response
+   * or has received data recently.
+   */
   #isDirect(node: NodeName): boolean {
     const link = this.#dependencies.live.get(node);
     if (!link || link.via) return false;

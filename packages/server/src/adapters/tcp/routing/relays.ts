@@ -22,10 +22,10 @@ export class Relays {
     return this.#sockets.size < 2 * this.#limits.relayedMax;
   }
 
-  relay(near: Socket, { host, port }: Address): void {
-    const far = connect({ host, port, ...SOCKET_OPTIONS });
-    this.#forward(near, far);
-    this.#forward(far, near);
+  relay(callerSocket: Socket, { host, port }: Address): void {
+    const targetSocket = connect({ host, port, ...SOCKET_OPTIONS });
+    this.#forward(callerSocket, targetSocket);
+    this.#forward(targetSocket, callerSocket);
   }
 
   stop(): void {

@@ -5,7 +5,9 @@ import type { RouteProbe } from './route-probe.ts';
 
 // A *route* to a peer is either the direct link, or a *relay*: a third node that forwards the bytes. A *probe* tests a
 // route on a connection of its own, by sending *echoes*, which the peer returns. A route *delivers* if they come back
-// in time. The direct link is *avoided* after it has failed repeatedly. Time is counted in ticks, two per second.
+// in time, and its probe is *stable* after several such ticks in a row (`goodTicks`). The direct link is *avoided*
+// after it has failed repeatedly. A peer has a *main* connection for urgent messages, and one for *bulk* data.
+// Time is counted in ticks, two per second.
 
 /** After this many ticks without a response, the route is probed. */
 const STUCK_TICKS = 2;
@@ -34,6 +36,7 @@ export interface RouteChoiceDependencies {
 export class RouteChoice {
   readonly #dependencies: RouteChoiceDependencies;
   readonly #probes = new Map<Via, RouteProbe>();
+  /** The outage history of the direct link. `isSuspect`: another outage is likely. `blame`: a relay did better. */
   readonly #trust = new LinkTrust();
   #ticks = 0;
   #link: PeerLink | undefined;
@@ -46,8 +49,8 @@ export class RouteChoice {
   /** For how many ticks the probed relay has delivered while the current route has not. */
   #relayLeadTicks = 0;
   /**
-   * Failure counts of the current route's probe: the total, and those since its last delivery that
-   * occurred while data was still arriving from the peer.
+   * How often the current route's probe has failed. `whileReceiving` counts only the failures during which the main
+   * connection still worked, and is reset when the probe is stable.
    */
   readonly #failures = { all: 0, whileReceiving: 0 };
 
@@ -66,8 +69,8 @@ export class RouteChoice {
    */
   tick(link: PeerLink | undefined, mainStuckTicks: number): { readonly via: Via } | undefined {
     this.#ticks += 1;
-    if (link !== this.#link) this.#onChange(link);
-    if (link) this.#watch(link, mainStuckTicks);
+    if (link !== this.#link) this.#onLinkChange(link);
+    if (link) this.#watchForStalls(link, mainStuckTicks);
     const isSuspect = !this.#via && this.#trust.isSuspect && this.#dependencies.relays().length > 0;
     const shouldProbe = isSuspect || this.#ticks < this.#probeUntilTick;
     const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
@@ -98,13 +101,14 @@ export class RouteChoice {
 
   /** Tells `#trust` whether the direct link, and a relay, worked during this tick. */
   #judgeDirect(mainStuckTicks: number, relayProbe: RouteProbe | undefined): void {
-    const direct = this.#probes.get(undefined);
+    const directProbe = this.#probes.get(undefined);
     const isFlowing = this.#link !== undefined && Math.max(mainStuckTicks, this.#bulkStuckTicks) < STUCK_TICKS;
     if (this.#via) {
       // While traffic moves back to the direct link, there is briefly no connection. That is not an outage.
       if (this.#link || this.#ticks - this.#disconnectedAtTick > STUCK_TICKS)
-        this.#trust.tick(Boolean(direct?.goodTicks), isFlowing);
-    } else this.#trust.tick(isFlowing && !direct?.isFailing, Boolean(relayProbe?.goodTicks) && !relayProbe?.isWaiting);
+        this.#trust.tick(Boolean(directProbe?.goodTicks), isFlowing);
+    } else
+      this.#trust.tick(isFlowing && !directProbe?.isFailing, Boolean(relayProbe?.goodTicks) && !relayProbe?.isWaiting);
   }
 
   /**
@@ -115,11 +119,11 @@ export class RouteChoice {
     return isStable(this.#probes.get(undefined)) && (!this.#trust.isAvoided || currentProbe?.isFailing === true);
   }
 
-  #onChange(link: PeerLink | undefined): void {
-    const former = this.#link;
+  #onLinkChange(link: PeerLink | undefined): void {
+    const previousLink = this.#link;
     this.#link = link;
     this.#bulkStuckTicks = 0;
-    if (former) {
+    if (previousLink) {
       if (this.#ticks - this.#disconnectedAtTick < PROBING_TICKS) this.#probeUntilTick = this.#ticks + PROBING_TICKS;
       this.#disconnectedAtTick = this.#ticks;
     }
@@ -132,7 +136,7 @@ export class RouteChoice {
    * Requests an echo on every tick, even while earlier echoes are outstanding. Echoes thus keep arriving
    * through a queue of any length, as long as the queue moves.
    */
-  #watch({ bulk }: PeerLink, mainStuckTicks: number): void {
+  #watchForStalls({ bulk }: PeerLink, mainStuckTicks: number): void {
     this.#bulkStuckTicks = bulk && bulk.echoes === this.#lastBulkEchoes ? this.#bulkStuckTicks + 1 : 0;
     this.#lastBulkEchoes = bulk?.echoes;
     bulk?.askForEcho();
@@ -151,6 +155,7 @@ export class RouteChoice {
     }
   }
 
+  /** Whether the probed relay has delivered for `LEAD_TICKS` in which the current route has not. */
   #isRelayAhead(relayProbe: RouteProbe | undefined, currentProbe: RouteProbe | undefined): boolean {
     if (relayProbe?.failures) this.#relaysTried += 1;
     if (!relayProbe?.goodTicks) this.#relayLeadTicks = 0;

@@ -11,7 +11,7 @@ import { RouteProbe } from './route-probe.ts';
  * The number of ticks per `redialMs`, the silence after which a peer is redialed. A tick is half a second by default.
  * Time is counted in ticks, so that a process that was paused does not blame its peers.
  */
-const TICKS = 4;
+const REDIAL_TICKS = 4;
 /** A relay is tried after this many ticks of silence. By then a new direct connection would have been established. */
 const RELAY_AFTER_TICKS = 7;
 /**
@@ -31,7 +31,7 @@ export interface RouteFailoverDependencies {
   relaysTo(node: NodeName): readonly NodeName[];
   /** Opens a new main connection to replace the current one, unless `isNeeded` returns false by then. Calls `onEnd` in either case. */
   connect(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void;
-  /** Opens a connection that carries only echoes. On failure, `onEnd` is called without a connection. */
+  /** Opens a connection that only tests a route. On failure, `onEnd` is called without a connection. */
   connectProbe(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
 }
 
@@ -53,12 +53,13 @@ interface FailoverState {
   relaysTried: number;
   readonly direct: Route;
   readonly relayed: Route;
-  /** Created with the first connection. */
+  /** Probes the routes to the peer, and picks one that delivers data. Created with the first connection. */
   choice?: RouteChoice;
 }
 
 /**
- * Finds another route to a peer that this node is responsible for dialing:
+ * Finds another route to a peer that this node is responsible for dialing (its dialer is not *passive*). A route is
+ * direct, or `via` a third node that relays the connection:
  * - If the connection is silent in either direction, redials while the old connection is still open. A
  * firewall may have dropped its state.
  * - If that does not help, or there is no connection, asks a third node to relay one.
@@ -74,7 +75,7 @@ export class RouteFailover {
   }
 
   start(): void {
-    this.#cancelTimer = this.#dependencies.clock.timer(this.#dependencies.limits.redialMs / TICKS, () => {
+    this.#cancelTimer = this.#dependencies.clock.timer(this.#dependencies.limits.redialMs / REDIAL_TICKS, () => {
       this.start();
       for (const dialer of this.#dependencies.dialers()) if (!dialer.isPassive) this.#tick(dialer);
     });
@@ -118,7 +119,7 @@ export class RouteFailover {
       return isMissingPongs ? main?.pongs === pongs : main?.receivedAtMs === lastReceivedAtMs;
     };
     // If there is no connection, the dialer itself retries the direct route.
-    if (link && state.ticks >= TICKS && state.direct.pause <= 0)
+    if (link && state.ticks >= REDIAL_TICKS && state.direct.pause <= 0)
       this.#try(dialer, state.direct, undefined, PAUSE_TICKS.direct, isUnchanged);
     if (state.ticks < RELAY_AFTER_TICKS || state.relayed.pause > 0) return;
     const relays = this.#dependencies.relaysTo(dialer.node);
@@ -135,18 +136,18 @@ export class RouteFailover {
         relays: () => this.#dependencies.relaysTo(dialer.node),
         newProbe: (via) => new RouteProbe((onEnd) => this.#dependencies.connectProbe(dialer.node, via, onEnd)),
       });
-    const better = state.choice?.tick(link, Math.max(state.ticks, state.unansweredTicks));
-    if (!better || dialer.isMoving || dialer.rejection !== undefined) return;
+    const betterRoute = state.choice?.tick(link, Math.max(state.ticks, state.unansweredTicks));
+    if (!betterRoute || dialer.isMoving || dialer.rejection !== undefined) return;
     dialer.isMoving = true;
     const onEnd = (): void => {
       dialer.isMoving = false;
     };
     // An earlier attempt may connect first. Replacing its connection would fail the requests in flight on it.
     const isNeeded = (): boolean => {
-      const present = this.#dependencies.linkTo(dialer.node);
-      return !present || present === link || present.via !== better.via;
+      const currentLink = this.#dependencies.linkTo(dialer.node);
+      return !currentLink || currentLink === link || currentLink.via !== betterRoute.via;
     };
-    this.#dependencies.connect(dialer, better.via, isNeeded, onEnd);
+    this.#dependencies.connect(dialer, betterRoute.via, isNeeded, onEnd);
   }
 
   #try(dialer: Dialer, route: Route, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {
