@@ -7,7 +7,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/watcher.ts',
-        find: 'at === entries.length ? end : before?.(entries[at] as PageEntry)',
+        find: 'at === entries.length ? end : checkpointBefore?.(entries[at] as PageEntry)',
         replacement: 'end',
       },
     ],
@@ -291,8 +291,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/unshown-values.ts',
-        find: 'before && this.#reads < READS_MAX',
-        replacement: 'before && this.#reads < 0',
+        find: 'keyAtLastScan && this.#reads < READS_MAX',
+        replacement: 'keyAtLastScan && this.#reads < 0',
       },
     ],
     foundBy: scenario('watch', 'busyKeyIsFresh'),
@@ -318,7 +318,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'offsetBefore(left, offsetIn(before, page.source), page.to)',
+        find: 'offsetBefore(firstUnsent, offsetIn(startProgress, page.source), page.to)',
         replacement: 'page.to',
       },
     ],

@@ -22,10 +22,10 @@ export class LogOutput {
   #waiting: string[] = [];
   #waitingChars = 0;
   /** The remainder of a partially written line. */
-  #rest: Buffer | undefined;
+  #lineRemainder: Buffer | undefined;
   #lostLines = 0;
   /** Whether the last write ended within a line. */
-  #isTorn = false;
+  #isMidLine = false;
   #isPipeClosed = false;
 
   constructor(options: LogOutputOptions) {
@@ -34,7 +34,7 @@ export class LogOutput {
 
   write(line: string): void {
     if (this.#isPipeClosed) return;
-    const isIdle = this.#waiting.length === 0 && !this.#rest;
+    const isIdle = this.#waiting.length === 0 && !this.#lineRemainder;
     if (this.#waitingChars + line.length > WAITING_CHARS_MAX) {
       this.#lostLines += 1;
       return;
@@ -48,35 +48,36 @@ export class LogOutput {
   /** Writes as many queued lines as the output accepts. */
   flush(): void {
     try {
-      while (this.#rest || this.#waiting.length > 0) this.#writeNext();
+      while (this.#lineRemainder || this.#waiting.length > 0) this.#writeNext();
     } catch (error) {
-      this.#failed((error as NodeJS.ErrnoException).code);
+      this.#onWriteError((error as NodeJS.ErrnoException).code);
       return;
     }
-    const lost = this.#lostLines;
+    const droppedLines = this.#lostLines;
     this.#lostLines = 0;
-    if (lost > 0) this.#options.onLost(lost);
+    if (droppedLines > 0) this.#options.onLost(droppedLines);
   }
 
   #writeNext(): void {
-    if (!this.#rest) {
+    if (!this.#lineRemainder) {
       const line = this.#waiting.shift() as string;
       this.#waitingChars -= line.length;
-      this.#rest = Buffer.from(this.#isTorn ? `\n${line}` : line);
+      this.#lineRemainder = Buffer.from(this.#isMidLine ? `\n${line}` : line);
     }
-    const writtenBytes = this.#options.write(this.#rest);
-    this.#rest = writtenBytes < this.#rest.length ? this.#rest.subarray(writtenBytes) : undefined;
-    this.#isTorn = this.#rest !== undefined;
+    const writtenBytes = this.#options.write(this.#lineRemainder);
+    this.#lineRemainder =
+      writtenBytes < this.#lineRemainder.length ? this.#lineRemainder.subarray(writtenBytes) : undefined;
+    this.#isMidLine = this.#lineRemainder !== undefined;
   }
 
-  #failed(code: string | undefined): void {
+  #onWriteError(code: string | undefined): void {
     if (code === 'EAGAIN') {
       this.#options.retryLater(() => this.flush());
       return;
     }
     this.#isPipeClosed = code === 'EPIPE';
-    this.#lostLines += this.#waiting.length + (this.#rest ? 1 : 0);
-    this.#rest = undefined;
+    this.#lostLines += this.#waiting.length + (this.#lineRemainder ? 1 : 0);
+    this.#lineRemainder = undefined;
     this.#waiting = [];
     this.#waitingChars = 0;
   }

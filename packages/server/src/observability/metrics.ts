@@ -207,10 +207,11 @@ export class Metrics {
       quotas,
       ({ bytes }) => bytes,
     );
+    // A value that only grows is exported twice: as a counter, and as a gauge that older dashboards still use.
     for (const { gauge: name, counter, help, read } of adapterMetrics)
       this.#readOne(name, counter === undefined ? help : `Use meridian_${counter}`, read);
-    const counted = adapterMetrics.filter(({ counter }) => counter !== undefined);
-    for (const [name = '', sources] of Map.groupBy(counted, ({ counter }) => counter))
+    const counterMetrics = adapterMetrics.filter(({ counter }) => counter !== undefined);
+    for (const [name = '', sources] of Map.groupBy(counterMetrics, ({ counter }) => counter))
       this.#readCounters(name, sources);
     for (const labeledMetric of labeledMetrics) this.#readEach(labeledMetric);
   }

@@ -9,7 +9,7 @@ export interface AlertNews {
 }
 
 /**
- * Sends JSON to an alert receiver. Without a message, it only calls the receiver. `signal` aborts the call.
+ * Sends JSON to an alert receiver. A call without a message is a heartbeat. `signal` aborts the call.
  * @throws Error, whose message is logged and so never includes the receiver's URL, which may contain a secret
  */
 export type CallReceiver = (signal: AbortSignal, message?: object) => Promise<void>;

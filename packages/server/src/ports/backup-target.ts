@@ -97,16 +97,16 @@ export interface BackupWriter {
   /** Whether the store with this id belongs, or once belonged, to the same cluster. */
   readonly knows: (store: StoreId) => boolean;
   /**
-   * Whether this writer may initialize the backup. If not, another node has already done so, and if this
-   * node does not find the backup, the two do not share the location.
+   * Whether this writer may initialize the backup. `false` if another node has already done so. If this node then finds
+   * no backup there, the two nodes are not using the same storage, as when each has its own local `/backups`.
    */
   readonly mayBegin: boolean;
   /**
-   * Whether the writer may take over a location used by a former cluster of the same name, or by its own
-   * cluster under a former name. Only one node at a time may be given this flag.
+   * Whether the writer may become the successor at a location used by a former cluster of the same name, or by its
+   * own cluster under a former name. Only one node at a time may be given this flag.
    */
   readonly maySucceed?: boolean;
-  /** Whether another disk with the writer's store name has written a backup to `place` since the writer last did. */
+  /** Whether another disk with the writer's store name has backed up to this target since the writer last did. */
   readonly isBehind?: (place: BackupTarget) => Promise<boolean>;
 }
 

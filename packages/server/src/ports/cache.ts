@@ -6,8 +6,8 @@ export interface CacheEntry {
   /** `undefined`: there was no record. */
   readonly record: Uint8Array | undefined;
   /**
-   * The sequence of the record's row. Without a record, a sequence that the store had reached at the
-   * time: the key's rows up to that sequence are gone.
+   * The sequence of the key's last write. Without a record, a sequence that the store had reached when the key was
+   * found absent: 90 means that any record written up to sequence 90 has been removed.
    */
   readonly sequence: Sequence;
   /**
@@ -66,8 +66,8 @@ export class CacheDemotedError extends CacheFailedError {}
  * - a key without an entry can only be filled with a lease, which ends with the first entry, removal or expiry. So a
  * node that was paused between its read and its fill cannot store a record from before a write
  * - an older entry never replaces a newer one. The higher `sequence` wins, then "no record", then the later claims and time
- * - a record never replaces "no record", because the record may have been removed before "no record"
- * was read. The entry is dropped instead
+ * - a record never replaces a cached "no record", even with a higher sequence. The record may have been written and
+ * removed again before the key was found absent. The entry is dropped instead
  * - entries may disappear at any time, which only causes a miss
  * Each call is one round trip, however many keys it has, and returns results in the order of the keys.
  * Callers set their own timeouts. An abandoned call may still take effect.

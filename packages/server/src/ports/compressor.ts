@@ -11,10 +11,11 @@ export interface Compressor {
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Decompresses a client's bytes, and stops as soon as the output exceeds `bytesMax`. */
   expand(bytes: Uint8Array, coding: Coding, bytesMax: number): Expanded | Promise<Expanded>;
-  /** Decompresses frames that a node has produced. */
+  /** Decompresses stored values (zstd *frames*), which a node has compressed itself. */
   decompress(frames: readonly Frame[]): readonly Uint8Array[] | Promise<readonly Uint8Array[]>;
   /** Synchronous variants, for callers that cannot wait. They block the event loop, however large the input is. */
   readonly atOnce: { readonly zstd: (bytes: Uint8Array) => Uint8Array; readonly decompress: Decompress };
 }
 
+/** The decompressed bytes, or why there are none: they exceed `bytesMax`, or the input is corrupt. */
 export type Expanded = Uint8Array | 'too-large' | 'damaged';

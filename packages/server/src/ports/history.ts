@@ -26,7 +26,7 @@ export interface HistoryPeriod {
   readonly meanMs: number | null;
   /** The 99th percentile of latency, rounded up to the bound of a histogram bucket. The highest bound also stands for all longer times. */
   readonly p99Ms: number | null;
-  /** The highest lag to each region. A region is left out if its lag is unknown. */
+  /** The highest replication lag to each region. A region is left out if its lag is unknown. */
   readonly lagMs: Readonly<Record<string, number>>;
 }
 

@@ -4,8 +4,9 @@ import type { Claims } from '@meridian/core/cluster/access/claimed-roles';
 export interface VerifiedJwt {
   /** The rule that the token satisfies. */
   readonly rule: IssuerRule;
+  /** The token's payload: claims in the JWT sense, not replication watermarks. */
   readonly claims: Claims;
-  /** The time from which the token is rejected, including the rule's tolerance. */
+  /** The time from which the token is rejected, including the rule's tolerance for clock skew. */
   readonly expiresAtMs: number;
 }
 

@@ -29,6 +29,7 @@ export interface ScriptHost {
   readonly owner: object;
   /** Used to keep the long scripts of one namespace from taking all threads. */
   readonly namespace?: string | undefined;
+  /** The script's time limit. */
   readonly msMax: number;
   /**
    * Runs a command of the script, and returns the reply in the given version of RESP. The engine calls this exactly once for each command,
@@ -43,5 +44,6 @@ export type ScriptLimit = 'time' | 'memory' | 'stack' | 'reply' | 'busy';
 export type ScriptEnd =
   /** An error raised by the script is also a reply. `logged` has the first messages that the script passed to `redis.log`. */
   | { readonly kind: 'replied'; readonly reply: string; readonly logged: readonly string[] }
+  /** The script does not compile. */
   | { readonly kind: 'invalid'; readonly message: string }
   | { readonly kind: 'stopped'; readonly limit: ScriptLimit };

@@ -63,7 +63,7 @@ export interface StoreCommit {
   readonly upTo: Sequence;
   /** The rows written, in the order of their sequences. A key that was written twice occurs once, with its last value. */
   readonly rows: readonly StoredRow[];
-  /** Whether a listener that has seen this commit and all earlier ones has seen every row that the store holds up to `upTo`. */
+  /** `true` if this commit and the earlier ones together have reported every row that the store holds up to `upTo`. */
   readonly isWhole: boolean;
 }
 
@@ -97,7 +97,7 @@ export interface ChangesPage extends RowPage {
   readonly upTo: Sequence;
 }
 
-/** A position in the order of `deadRows` (see dead-place.ts). It stays valid after a restart. */
+/** A paging cursor of `Store.deadRows`, which lists deleted and expired (*dead*) rows. It survives a restart. */
 export type DeadPlace = string;
 
 export interface DeadPage {
@@ -261,7 +261,10 @@ export interface Shared {
   readonly timeline: Timeline | undefined;
   /** Reports that another node of the store has seen this timeline. No later read or write uses a server that the timeline has replaced. */
   followTimeline(timeline: Timeline): void;
-  /** Set while this process could abandon a timeline and return to the previous primary, and after it has returned. */
+  /**
+   * Set if a standby was promoted and then vanished, while the previous primary still has every known transaction. It
+   * stays set after this process has returned to that primary.
+   */
   readonly unusedTimeline?: UnusedTimeline | undefined;
   /** Drops this process's row cache, which may hold values that the database no longer has. */
   forgetRows(): void;
@@ -340,7 +343,7 @@ export interface Store {
   readonly id: StoreId;
   /** Whether the disk was empty when the store was opened. */
   readonly isNew: boolean;
-  /** Identifies the store's file. A copy of the file has a different value. `undefined` if copies cannot be detected. */
+  /** A fingerprint of the store's file, which differs on a cloned disk. `undefined` if clones cannot be detected. */
   readonly birth?: string | undefined;
   /** Set if several nodes share the store. This process's view of the store may then be stale until `refresh`. */
   readonly shared?: Shared;
@@ -386,8 +389,8 @@ export interface Store {
   /**
    * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/replication/stored-record`) defines it. They are ordered
    * by their time of death and then by sequence, so deleted rows come first. Pages are not one consistent view: a row that is written
-   * during the paging may be missed. No other row after the first page's start is missed, except that rows written by
-   * an earlier release may be missing until the store has scanned all of its records.
+   * during the paging may be missed. So may rows written by an earlier release, until the store has scanned all of its
+   * records. Every other row beyond the cursor `after` is returned.
    */
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage>;
   /** Gives the store a new id before the next update. Sequences continue, and the store records that it has all writes of its old id. */

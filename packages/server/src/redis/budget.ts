@@ -38,7 +38,7 @@ export class Budget {
   readonly #frontEnd: Pick<FrontEnd, 'limits' | 'memory'>;
   readonly #connectionMemory: ByteSemaphore;
   #unsentBytes = 0;
-  #waiting = 0;
+  #attemptsWaitingForMemory = 0;
 
   constructor(frontEnd: Pick<FrontEnd, 'limits' | 'memory'>) {
     const { workMsMax, connectionBytesMax } = frontEnd.limits;
@@ -54,7 +54,7 @@ export class Budget {
 
   /** Whether commands are waiting for time or memory. No further commands should start then. */
   get isSpent(): boolean {
-    return this.#waiting > 0 || this.queue.isBusy;
+    return this.#attemptsWaitingForMemory > 0 || this.queue.isBusy;
   }
 
   /** Adds to `gatheredBytes`. A negative number releases bytes. */
@@ -91,7 +91,7 @@ export class Budget {
     }
     if (!(result instanceof Promise)) return this.#release(reservation, result);
     return result.then(
-      (later) => this.#release(reservation, later),
+      (resolvedResult) => this.#release(reservation, resolvedResult),
       (thrown: unknown) => this.#retryOrThrow(attempt, reservation, thrown),
     );
   }
@@ -122,13 +122,13 @@ export class Budget {
   }
 
   async #retryWithMemory<Result>(attempt: BudgetedWork<Result>, reservation: Reservation): Promise<Result> {
-    this.#waiting += 1;
+    this.#attemptsWaitingForMemory += 1;
     const beganAtMs = performance.now();
     await this.#connectionMemory.take(reservation.wantedBytes);
     const queuedAtMs = performance.now();
     await this.#frontEnd.memory.take(reservation.wantedBytes);
     reservation.bytes = reservation.wantedBytes;
-    this.#waiting -= 1;
+    this.#attemptsWaitingForMemory -= 1;
     // A client that is still connected expects to wait for its own earlier commands, so that time does not count.
     if (performance.now() - (this.isGone ? beganAtMs : queuedAtMs) > this.#frontEnd.limits.operationTimeoutMs)
       throw this.#release(reservation, tooManyValues());

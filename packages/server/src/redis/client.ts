@@ -40,6 +40,7 @@ export class Client {
   readonly id: number;
   /** The options for all of this client's requests. */
   readonly options: RequestOptions;
+  /** Limits the CPU time and memory that this connection's commands use. */
   readonly budget: Budget;
   /** Changes only while no other command runs. */
   protocol: Protocol = 2;
@@ -118,7 +119,7 @@ export class Client {
   /** Resolves the client's current permissions. Connections outlive tokens, so this runs before each batch of commands. Never rejects. */
   identify(): Promise<void> | undefined {
     const identity = this.frontEnd.access.identify(this.#authorization, this.#certificate);
-    if (identity instanceof Promise) return identity.then((later) => this.#setIdentity(later));
+    if (identity instanceof Promise) return identity.then((resolvedIdentity) => this.#setIdentity(resolvedIdentity));
     this.#setIdentity(identity);
     return undefined;
   }
@@ -129,7 +130,9 @@ export class Client {
    */
   reidentify(): Service | Promise<Service> {
     const identity = this.frontEnd.access.identify(this.#authorization, this.#certificate);
-    return identity instanceof Promise ? identity.then((later) => this.#serviceOf(later)) : this.#serviceOf(identity);
+    return identity instanceof Promise
+      ? identity.then((resolvedIdentity) => this.#serviceOf(resolvedIdentity))
+      : this.#serviceOf(identity);
   }
 
   #serviceOf(identity: Identity): Service {
@@ -159,7 +162,10 @@ export class Client {
     return namespaceOf(this.#user, this.#database);
   }
 
-  /** @throws UNAUTHENTICATED, or REPLICA_UNAVAILABLE if the client's token cannot be verified */
+  /**
+   * The key operations of the selected namespace, with this client's permissions.
+   * @throws UNAUTHENTICATED, or REPLICA_UNAVAILABLE if the client's token cannot be verified
+   */
   keyspace(): Keyspace {
     const service = this.#serviceOf(this.#identity);
     this.#keyspace ??= new Keyspace(this.frontEnd, this.budget, service, this.namespace, this.options);

@@ -42,6 +42,7 @@ export interface ConnectionHost {
 /** Reads one client's commands, and writes their replies. It applies backpressure when the node or the client cannot keep up. */
 export class Connection implements LimitedConnection, Outlet {
   readonly address: string;
+  /** The memory that this connection holds for input, commands and replies. */
   heldBytes = 0;
   readonly #socket: Socket;
   readonly #client: Client;
@@ -54,7 +55,7 @@ export class Connection implements LimitedConnection, Outlet {
   /** Whether the connection is waiting to be scheduled, or for a token check. */
   #isScheduled = false;
   /** The size of the command whose arguments are being checked, if any. */
-  #plannedBytes = 0;
+  #bytesBeingChecked = 0;
   #isFlushDue = false;
   /** Whether the parser has no complete command. */
   #needsInput = true;
@@ -101,7 +102,7 @@ export class Connection implements LimitedConnection, Outlet {
   }
 
   get #isIdle(): boolean {
-    return this.#pipeline.isIdle && this.#plannedBytes === 0;
+    return this.#pipeline.isIdle && this.#bytesBeingChecked === 0;
   }
 
   /** Handles a failure that no reply can report. Only this connection is closed. */
@@ -133,7 +134,7 @@ export class Connection implements LimitedConnection, Outlet {
   push(parts: readonly OutputPart[]): boolean {
     if (this.#isEnding) return false;
     if (this.#unsentBytes > this.#client.frontEnd.limits.unreadMessageBytesMax) {
-      this.#dropReader();
+      this.#dropSlowReader();
       return false;
     }
     for (const part of parts) this.#pipeline.ready.add(part);
@@ -142,7 +143,7 @@ export class Connection implements LimitedConnection, Outlet {
   }
 
   /** Closes the connection of a client that does not read. */
-  #dropReader(): void {
+  #dropSlowReader(): void {
     const { frontEnd, options, isSubscribed } = this.#client;
     if (isSubscribed)
       frontEnd.log.warn(
@@ -163,7 +164,7 @@ export class Connection implements LimitedConnection, Outlet {
     const isHalfSent = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
     this.#stalledMs = isHalfSent || this.#isBlocked ? this.#stalledMs + sinceMs : 0;
     if (this.#stalledMs <= this.#client.frontEnd.limits.stallTimeoutMs) return;
-    if (this.#isBlocked) this.#dropReader();
+    if (this.#isBlocked) this.#dropSlowReader();
     else this.#fail(new ProtocolError('the rest of the command has not arrived in time'));
   }
 
@@ -183,13 +184,18 @@ export class Connection implements LimitedConnection, Outlet {
 
   get #canBegin(): boolean {
     return (
-      !this.#needsInput && !this.#isEnding && !this.#isBlocked && this.#plannedBytes === 0 && this.#pipeline.hasRoom
+      !this.#needsInput &&
+      !this.#isEnding &&
+      !this.#isBlocked &&
+      this.#bytesBeingChecked === 0 &&
+      this.#pipeline.hasRoom
     );
   }
 
   #wake(): void {
     if (this.#isScheduled || !this.#canBegin) return;
     this.#isScheduled = true;
+    // After a stall of this process, first let the event loop report whether the client has closed its side meanwhile.
     if (!this.#client.frontEnd.pauses.wasPaused()) this.#host.schedule(this);
     else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#host.schedule(this)));
   }
@@ -222,6 +228,7 @@ export class Connection implements LimitedConnection, Outlet {
     let untilMs = Infinity;
     try {
       for (let count = 0; count < COMMANDS_PER_SLICE && this.#canBegin; count++) {
+        // The time slice (`TURN_MS`) starts at the second command, so that a single command never reads the clock.
         if (count === 1) untilMs = performance.now() + TURN_MS;
         else if (count % CLOCK_EVERY === 1 && performance.now() >= untilMs) break;
         const command = this.#parser.next(this.#client.isLoggedIn);
@@ -246,11 +253,11 @@ export class Connection implements LimitedConnection, Outlet {
       this.#pipeline.add(work, bytes, this.#parser.unreadBytes > 0);
       return;
     }
-    this.#plannedBytes = bytes + queuedBytes;
+    this.#bytesBeingChecked = bytes + queuedBytes;
     work
-      .then((later) => {
-        this.#plannedBytes = 0;
-        this.#pipeline.add(later, bytes);
+      .then((plannedWork) => {
+        this.#bytesBeingChecked = 0;
+        this.#pipeline.add(plannedWork, bytes);
         this.#flushSoon();
       })
       .catch(this.#abort);
@@ -335,7 +342,7 @@ export class Connection implements LimitedConnection, Outlet {
     const queued = this.#client.transaction?.bytes ?? 0;
     this.heldBytes = this.#socket.destroyed
       ? 0
-      : this.#parser.heldBytes + this.#pipeline.heldBytes + this.#part.length + this.#plannedBytes + queued;
+      : this.#parser.heldBytes + this.#pipeline.heldBytes + this.#part.length + this.#bytesBeingChecked + queued;
     this.#client.budget.setUnsent(this.#socket.destroyed ? 0 : this.#unsentBytes);
     if (this.heldBytes !== before) this.#host.hold(this.heldBytes - before);
   }

@@ -84,6 +84,8 @@ export class WatcherCatchUp {
   async #step(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
     const { views, moves, pages } = this.#dependencies;
+    // `own` is the watcher's progress. Before it has any, it is a string: the reason why it needs the full state, or
+    // `now` if it wants only future changes. A *detour* is a view whose sources are not the nearest replicas.
     const { namespace, own } = watcher;
     const { scope } = watcher.asked;
     const next =
@@ -91,12 +93,14 @@ export class WatcherCatchUp {
         ? views.of(namespace, scope)
         : moves.next(namespace, scope, own.checkpoint, watcher.view);
     if (next instanceof Promise) return next.then(() => 'again');
+    // `focus` is set if all watched keys are in one partition.
     const { view, focus } = next;
     watcher.view = view;
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
     const startProgress = await this.#begin(watcher, view, keys, focus);
     if (!startProgress) return 'later';
     // New or restarted sources do not know when parts of the watcher's keys, such as single siblings, will expire.
+    // `knownTo` identifies the source processes that do know, and `view.servers` those that serve the watcher now.
     if (
       watcher.knownTo !== view.servers &&
       view.of.mode === 'eventual' &&
@@ -105,27 +109,29 @@ export class WatcherCatchUp {
       return this.#review(watcher, view, keys, startProgress);
     watcher.knownTo = view.servers;
     watcher.review = undefined;
-    const fetched = await Promise.all(
+    const fetchedPages = await Promise.all(
       view.sources.map((source) => pages.fetch(view, source, keys, offsetIn(startProgress, source))),
     );
-    for (const page of fetched) {
+    for (const page of fetchedPages) {
       if (page?.reset) {
         watcher.own = page.reset;
         return 'later';
       }
       if (page && !(await this.#deliver(watcher, view, page, keys))) return 'blocked';
     }
-    if (fetched.includes(undefined)) return 'later';
-    if (!fetched.every((page) => page?.isComplete)) return 'again';
+    if (fetchedPages.includes(undefined)) return 'later';
+    if (!fetchedPages.every((page) => page?.isComplete)) return 'again';
     const progress = watcher.own as WatchProgress;
     if (!watcher.isReady) {
       // A store that has just restarted may lag. At `ready`, the client would treat the keys that it lacks as absent.
+      // So wait while a source does not know how stale it is (`freshAtMs` is `null`).
       const mayLackKeys = watcher.getsAllKeys && views.hasJustRestarted;
-      if (mayLackKeys && fetched.some((page) => page?.freshAtMs === null)) return 'later';
+      if (mayLackKeys && fetchedPages.some((page) => page?.freshAtMs === null)) return 'later';
       watcher.sendReady(progress);
     }
+    // `shownAtMs` is ahead of the source's clock (`clockMs`) if the watcher's offset came from a faster clock.
     // Join the feed only once no source's clock is behind the time in the watcher's offset.
-    if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
+    if (fetchedPages.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
     if (!watcher.isOver) this.#dependencies.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
@@ -153,12 +159,13 @@ export class WatcherCatchUp {
     keys: WantedKeys,
     focus?: Focus,
   ): Promise<WatchProgress | undefined> {
-    const { own } = watcher;
-    if (typeof own === 'string') return this.#beginAnew(watcher, view, keys, own);
-    const step = cursorActionFor(own.checkpoint, view, focus);
+    const { own: progressOrReason } = watcher;
+    if (typeof progressOrReason === 'string') return this.#beginAnew(watcher, view, keys, progressOrReason);
+    const step = cursorActionFor(progressOrReason.checkpoint, view, focus);
     if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
-    assertValidContinuation(own.checkpoint, step, view);
-    watcher.own = step.kind === 'stays' ? { ...own, checkpoint: step.checkpoint } : progressAt(step.checkpoint);
+    assertValidContinuation(progressOrReason.checkpoint, step, view);
+    watcher.own =
+      step.kind === 'stays' ? { ...progressOrReason, checkpoint: step.checkpoint } : progressAt(step.checkpoint);
     if (step.kind === 'moves') watcher.sendControl({ type: 'moved' }, step.checkpoint);
     return watcher.own;
   }
@@ -174,9 +181,11 @@ export class WatcherCatchUp {
   ): Promise<WatchProgress | undefined> {
     const offsets = new Map<StoreId, SourceOffset>();
     for (const page of await Promise.all(
+      // With an offset of `null`, the page has only the source's current offset (`to`).
       view.sources.map((source) => this.#dependencies.pages.fetch(view, source, keys, null)),
     )) {
       if (!page) return undefined;
+      // `walkFrom: ''` starts a scan of all keys at the first key. `null` means no scan.
       offsets.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
     }
     const progress = progressAt({ ...basisOf(view), offsets, watermark: undefined, partsUntilMs: 0 });
@@ -191,19 +200,20 @@ export class WatcherCatchUp {
   /** Returns whether the client accepted the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
     const entries = await this.#dependencies.pages.entriesOf(view, page, keys, watcher.asked.withValues);
-    const before = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
-    const after = afterPage(before, page, view.epoch);
-    const upTo = (entry: PageEntry): WatchProgress =>
-      withOffset(before, page.source, offsetBefore(entry, offsetIn(before, page.source), page.to));
+    // `partsUntilMs` is the latest time at which part of a delivered key, such as one sibling, expires.
+    const startProgress = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
+    const endProgress = afterPage(startProgress, page, view.epoch);
+    const progressBefore = (entry: PageEntry): WatchProgress =>
+      withOffset(startProgress, page.source, offsetBefore(entry, offsetIn(startProgress, page.source), page.to));
     // Until `ready`, each event gets its own cursor, so that a client that accepts only a few events per connection
     // still makes progress. The exception is the scan of all keys: the full state must be received in one go.
-    const hasCursorPerEvent = !watcher.isReady && !isWalking(before.checkpoint);
+    const hasCursorPerEvent = !watcher.isReady && !isWalking(startProgress.checkpoint);
     const firstUnsent = watcher.deliver(
       entries,
-      after.checkpoint,
-      hasCursorPerEvent ? (entry) => upTo(entry).checkpoint : undefined,
+      endProgress.checkpoint,
+      hasCursorPerEvent ? (entry) => progressBefore(entry).checkpoint : undefined,
     );
-    watcher.own = firstUnsent ? upTo(firstUnsent) : after;
+    watcher.own = firstUnsent ? progressBefore(firstUnsent) : endProgress;
     return !firstUnsent;
   }
 }

@@ -47,9 +47,10 @@ export class Cursors {
    * @throws INVALID_CURSOR if the text is not a cursor, or is a cursor for other keys
    */
   open(text: string, tag: string): Checkpoint | undefined {
-    const [, signed, tagInCursor] = CURSOR.exec(text) ?? [];
-    if (signed === undefined) throw invalid('This is not the cursor of a watch. Send the "id" of an event, or "now".');
-    const bytes = this.#seal.open(PURPOSE, signed);
+    const [, signedCheckpoint, tagInCursor] = CURSOR.exec(text) ?? [];
+    if (signedCheckpoint === undefined)
+      throw invalid('This is not the cursor of a watch. Send the "id" of an event, or "now".');
+    const bytes = this.#seal.open(PURPOSE, signedCheckpoint);
     if (bytes && tagInCursor !== tag)
       throw invalid('This cursor belongs to a watch of another namespace, prefix or key.');
     return bytes && decoded(new ByteReader(bytes));
@@ -60,7 +61,16 @@ function invalid(detail: string): MeridianError {
   return new MeridianError('INVALID_CURSOR', `${detail} Omit the cursor to get the full state.`);
 }
 
-/** Optional numbers are written plus one, so that 0 means absent. */
+/**
+ * Serializes a checkpoint. Optional numbers are written plus one, so that 0 means absent.
+ * - `file`, `epoch`, `assignment`: a hash of the cluster file, the layout's version, and a hash of which store the
+ *   watcher reads for each partition. They tell a node whether the offsets are still valid.
+ * - `watermark`: for each store in `ids`, the sequence at which the watcher could resume if it switched to that store.
+ * - `offsets`: for each store being read, the position among its writes (`sequence`), among its expiries (`timeMs`,
+ *   `expiredUpTo`), and in the initial key scan (`walkFrom`). `untraced` changes when the store removes a value without
+ *   leaving a tombstone.
+ * - `partsUntilMs`: the latest time at which part of a delivered key, such as one sibling, expires.
+ */
 function encoded({
   namespace,
   isLww,
@@ -96,7 +106,7 @@ function encoded({
 }
 
 function decoded(reader: ByteReader): Checkpoint {
-  const optional = (): number | null => {
+  const readOptionalNumber = (): number | null => {
     const number = reader.varint();
     return number === 0 ? null : number - 1;
   };
@@ -108,19 +118,22 @@ function decoded(reader: ByteReader): Checkpoint {
     epoch: reader.varint(),
     assignment: reader.varint(),
   };
-  const watermarkEpoch = optional();
+  const watermarkEpoch = readOptionalNumber();
   const [ids, sequences, offsets] = [[] as StoreId[], new Map<StoreId, Sequence>(), new Map<StoreId, SourceOffset>()];
-  for (let left = reader.count(); left > 0; left--) {
+  for (let storesLeft = reader.count(); storesLeft > 0; storesLeft--) {
     const id = reader.shortText() as StoreId;
-    const [inWatermark, sequence] = [optional(), optional()] as [Sequence | null, Sequence | null];
+    const [watermarkSequence, sequence] = [readOptionalNumber(), readOptionalNumber()] as [
+      Sequence | null,
+      Sequence | null,
+    ];
     ids.push(id);
-    if (inWatermark !== null) sequences.set(id, inWatermark);
+    if (watermarkSequence !== null) sequences.set(id, watermarkSequence);
     if (sequence === null) continue;
     const offset = {
       sequence,
       timeMs: reader.varint(),
       expiredUpTo: reader.varint() as Sequence,
-      untraced: optional(),
+      untraced: readOptionalNumber(),
     };
     offsets.set(id, { ...offset, walkFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
   }

@@ -42,7 +42,7 @@ interface Member {
   readonly watcher: Watcher;
   /** The number of watchers that joined before this member. */
   readonly number: number;
-  /** The member's own progress, until it reaches the feed's offsets in all sources. */
+  /** The member's own progress. `undefined` once it has reached the feed's offsets in all sources, and shares them. */
   own: WatchProgress | undefined;
   /** The sources from which the member has not yet received a complete page of the feed. */
   unserved: Set<StoreId> | undefined;
@@ -78,8 +78,9 @@ export class Feed {
 
   constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
-    // A watermark says where a watcher could resume in other stores. In a view for single-partition watchers, the first
-    // watcher's watermark may omit stores that hold the keys of later watchers, so the feed starts without one.
+    // A watermark says where a watcher could resume in other stores. `unrelated` is set only in a view for watchers of
+    // a single partition. There, the first watcher's watermark may omit stores that hold the keys of later watchers, so
+    // the feed starts without one.
     this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
     this.#dependencies = dependencies;
   }
@@ -102,7 +103,7 @@ export class Feed {
     this.#members.add(member);
     this.#joining.add(member);
     this.#byScope.add(scope, member);
-    if (!this.#scopes?.some((asked) => covers(asked, scope))) this.#scopes = undefined;
+    if (!this.#scopes?.some((requestedScope) => covers(requestedScope, scope))) this.#scopes = undefined;
     watcher.membership = { progress: () => member.own ?? this.#progress, leave: () => this.#remove(member) };
     for (const interrupt of this.#interrupts.values()) interrupt();
   }
@@ -166,21 +167,22 @@ export class Feed {
 
   async #deliver(page: FetchedPage, entries: readonly PageEntry[], joining: ReadonlySet<Member>): Promise<void> {
     const { clock, watchersInTurn } = this.#dependencies;
+    // `partsUntilMs` is the latest time at which part of a delivered key, such as one sibling, expires.
     this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
-    const after = afterPage(this.#progress, page, this.view.epoch);
-    let served = 0;
+    const endProgress = afterPage(this.#progress, page, this.view.epoch);
+    let membersServed = 0;
     for (const [member, memberEntries] of this.#batchesOf(page, entries, joining)) {
-      if (++served % watchersInTurn === 0) await yieldToOthers(clock);
-      if (this.#members.has(member)) this.#serve(member, page, memberEntries, after);
+      if (++membersServed % watchersInTurn === 0) await yieldToOthers(clock);
+      if (this.#members.has(member)) this.#serve(member, page, memberEntries, endProgress);
     }
-    this.#progress = after;
+    this.#progress = endProgress;
     // A joining member that has reached the feed's offsets in all sources shares the feed's progress from now on.
     for (const member of joining) {
       const { own, unserved } = member;
       if (
         !own ||
         unserved?.size ||
-        !this.view.sources.every((id) => isSameOffset(offsetIn(own, id), offsetIn(after, id)))
+        !this.view.sources.every((id) => isSameOffset(offsetIn(own, id), offsetIn(endProgress, id)))
       )
         continue;
       this.#progress = withPartsUntil(this.#progress, own.checkpoint.partsUntilMs ?? 0);
@@ -199,9 +201,9 @@ export class Feed {
     const batches = new Map<Member, PageEntry[]>([...joining].map((member) => [member, []]));
     const offset = offsetIn(this.#progress, source);
     for (const entry of entries) {
-      const newFrom = isBeyond(entry, offset) ? this.#firstMemberLacking(entry) : this.#joins;
+      const firstMemberLacking = isBeyond(entry, offset) ? this.#firstMemberLacking(entry) : this.#joins;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
-        const isNew = member.number >= newFrom;
+        const isNew = member.number >= firstMemberLacking;
         if (!(member.own ? joining.has(member) && isBeyond(entry, offsetIn(member.own, source)) : isNew)) continue;
         const batch = batches.get(member);
         if (batch) batch.push(entry);
@@ -229,34 +231,40 @@ export class Feed {
     return isRepeated ? last.joins : 0;
   }
 
-  #serve(member: Member, page: FetchedPage, entries: readonly PageEntry[], ofFeed: WatchProgress): void {
+  #serve(member: Member, page: FetchedPage, entries: readonly PageEntry[], feedEndProgress: WatchProgress): void {
     const { watcher } = member;
-    const own = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
-    const before = own ?? this.#progress;
-    if (own && isBehind(page, own)) {
+    const memberProgress = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
+    const startProgress = memberProgress ?? this.#progress;
+    if (memberProgress && isBehind(page, memberProgress)) {
       this.#remove(member);
       this.#dependencies.catchUp.add(watcher);
       return;
     }
-    const after = own ? afterPage(own, page, this.view.epoch) : ofFeed;
-    const left = watcher.deliver(entries, after.checkpoint);
-    if (left && !watcher.isOver) {
-      const offset = offsetBefore(left, offsetIn(before, page.source), page.to);
-      invariant(isBeyond(left, offset), 'rule 10 of watch: a watcher leaves its feed before its first unsent event');
-      this.#remove(member, withOffset(before, page.source, offset));
+    const endProgress = memberProgress ? afterPage(memberProgress, page, this.view.epoch) : feedEndProgress;
+    const firstUnsent = watcher.deliver(entries, endProgress.checkpoint);
+    if (firstUnsent && !watcher.isOver) {
+      const offset = offsetBefore(firstUnsent, offsetIn(startProgress, page.source), page.to);
+      invariant(
+        isBeyond(firstUnsent, offset),
+        'rule 10 of watch: a watcher leaves its feed before its first unsent event',
+      );
+      this.#remove(member, withOffset(startProgress, page.source, offset));
       this.#dependencies.catchUp.addWhenItTakesEvents(watcher);
-    } else if (own) {
-      member.own = after;
+    } else if (memberProgress) {
+      member.own = endProgress;
       if (page.isComplete) member.unserved?.delete(page.source);
     }
   }
 }
 
-function covers(asked: WatchScope, scope: WatchScope): boolean {
-  return isInScope(scope.text, asked) && (asked.isPrefix || !scope.isPrefix);
+function covers(outerScope: WatchScope, scope: WatchScope): boolean {
+  return isInScope(scope.text, outerScope) && (outerScope.isPrefix || !scope.isPrefix);
 }
 
-/** Whether the page may show values that have already expired for a reader, because the source's clock has moved backward. */
+/**
+ * Whether the page may show values that have already expired for a reader, because the source's clock has moved
+ * backward. The page's TTLs were evaluated at `shownAtMs`, and the reader has seen all expiries before `timeMs`.
+ */
 function isBehind({ source, shownAtMs }: FetchedPage, progress: WatchProgress): boolean {
   return shownAtMs < offsetIn(progress, source).timeMs - 1;
 }

@@ -17,7 +17,7 @@ const RUNNING_MAX = 8;
 const OPTIONS = { requestId: 'watch', level: 'eventual', timeoutMs: 5_000 } as const;
 
 /** The state of one namespace's checks. */
-interface Checked {
+interface CheckState {
   /** When the last successful check began. */
   freshAtMs: number;
   /** The earliest start of the next check. */
@@ -33,9 +33,9 @@ interface Checked {
 export class MajorityChecks {
   readonly #context: MajorityContext;
   readonly #comparison: Repair['comparison'];
-  /** The check results are valid only for one store id and one layout epoch. */
+  /** The check results are valid only for one store id and one layout version (`epoch`). This names both. */
   #basis = '';
-  readonly #checked = new Map<NamespaceId, Checked>();
+  readonly #checked = new Map<NamespaceId, CheckState>();
   #running = 0;
 
   constructor(context: MajorityContext, comparison: Repair['comparison']) {
@@ -44,43 +44,49 @@ export class MajorityChecks {
   }
 
   /**
-   * Returns a time (by `Sleeps.uptimeMs`) such that this store has accepted every value acknowledged by
-   * then, or a later value. Starts the next check if it is due.
+   * Returns when the last successful check began, or `-Infinity` if there is none. For each value acknowledged before
+   * then, this store has accepted that value or a later one. The time is by `uptimeMs`, a monotonic clock that keeps
+   * running while the machine is suspended. Starts the next check if it is due.
    */
   freshAtMs(id: NamespaceId): number {
     const { catalog, clock, log, store } = this.#context;
     const basis = `${store.id} ${catalog.layout.epoch}`;
     if (basis !== this.#basis) this.#checked.clear();
     this.#basis = basis;
-    const checked = this.#checked.get(id) ?? { freshAtMs: Number.NEGATIVE_INFINITY, dueAtMs: Number.NEGATIVE_INFINITY };
-    this.#checked.set(id, checked);
+    const checkState = this.#checked.get(id) ?? {
+      freshAtMs: Number.NEGATIVE_INFINITY,
+      dueAtMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#checked.set(id, checkState);
     const namespace = catalog.byId(id);
-    const isDue = checked.dueAtMs <= clock.monotonicMs() && this.#running < RUNNING_MAX && !catalog.layout.isChanging;
+    const isDue =
+      checkState.dueAtMs <= clock.monotonicMs() && this.#running < RUNNING_MAX && !catalog.layout.isChanging;
     if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#isStreamComplete))
-      inBackground(log, 'comparing a watched namespace', this.#check(namespace, checked));
-    return checked.freshAtMs;
+      inBackground(log, 'comparing a watched namespace', this.#check(namespace, checkState));
+    return checkState.freshAtMs;
   }
 
   forget(id: NamespaceId): void {
     this.#checked.delete(id);
   }
 
-  async #check(namespace: Namespace, checked: Checked): Promise<void> {
+  async #check(namespace: Namespace, checkState: CheckState): Promise<void> {
     const { clock, sleeps } = this.#context;
     const beganAtMs = clock.monotonicMs();
     const freshAtMs = sleeps.uptimeMs(beganAtMs);
-    checked.dueAtMs = Number.POSITIVE_INFINITY;
+    checkState.dueAtMs = Number.POSITIVE_INFINITY;
     this.#running += 1;
     try {
-      if (await this.#compare(namespace, beganAtMs)) checked.freshAtMs = freshAtMs;
+      if (await this.#compare(namespace, beganAtMs)) checkState.freshAtMs = freshAtMs;
     } finally {
       this.#running -= 1;
-      checked.dueAtMs = clock.monotonicMs() + Math.max(PAUSE_MS, 2 * (clock.monotonicMs() - beganAtMs));
+      checkState.dueAtMs = clock.monotonicMs() + Math.max(PAUSE_MS, 2 * (clock.monotonicMs() - beganAtMs));
     }
   }
 
   async #compare(namespace: Namespace, beganAtMs: number): Promise<boolean> {
     // A store that has just started may still discover that its disk was rolled back to an old snapshot.
+    // It waits up to `OLD_COPY_HELLOS_MS` for its peers to tell it. `upAtMs` is when the peer connected.
     const countsForMajority = (peer: Peer): boolean =>
       this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
     const queriedPeers = this.#holders(namespace).filter(countsForMajority);
@@ -99,7 +105,10 @@ export class MajorityChecks {
     return quorumProblem(this.#context, { namespace }, stores) === undefined;
   }
 
-  /** A store with a failing disk still serves reads, but its stream no longer delivers the values that it proposed. */
+  /**
+   * A store with a failing disk still serves reads, but its stream no longer delivers the values that it proposed
+   * (`unstreamed.registers`). That matters only if its announcements of chosen values (*notices*) may be missing.
+   */
   readonly #isStreamComplete = (peer: Peer): boolean =>
     this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);
 

@@ -36,25 +36,32 @@ export class Moves {
   }
 
   /**
-   * The view that a watcher reads next, after `former` on this node. A promise means that stores are
-   * being probed: call again once it settles.
+   * The view that a watcher reads next. `formerView` is the one that it last read on this node, if any. A promise means
+   * that stores are being probed: call again once it settles.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
-  next(name: string, scope: WatchScope, checkpoint: Checkpoint, former?: NamespaceView): ScopedView | Promise<unknown> {
-    const stepTo = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
+  next(
+    name: string,
+    scope: WatchScope,
+    checkpoint: Checkpoint,
+    formerView?: NamespaceView,
+  ): ScopedView | Promise<unknown> {
+    // What switching to a view would do to the watcher: it `stays` at its read positions, `moves`, or gets a `reset`.
+    const actionFor = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
     const nearest = this.#views.of(name, scope);
-    const step = stepTo(nearest);
+    const step = actionFor(nearest);
     const detours = step === 'stays' ? undefined : this.#views.detoursIn(name);
     if (!detours) return nearest;
     const allBut = (ids: readonly StoreId[]) => detours.usable.filter((id) => !ids.includes(id));
-    // Look for a detour on which the watcher keeps its sources. A watcher that comes from another node, and would be
-    // reset, tries the sources in its cursor. That works if this node assigns them the same partitions. It is not tried
-    // in an eventual namespace, where a store gets a watermark within seconds unless it lags.
-    const resumes = !former && step === 'reset' && nearest.view.of.mode === 'strong';
-    const formerSourcesView = resumes
+    // Look for a detour on which the watcher keeps its sources. Say it has read store A through another node, and
+    // switching to this node's nearest store B would reset it. It then stays with A, which its cursor names, provided
+    // that this node assigns A the same partitions. Only strong namespaces try this: in an eventual namespace, a store
+    // gets a watermark within seconds unless it lags.
+    const triesCursorSources = !formerView && step === 'reset' && nearest.view.of.mode === 'strong';
+    const formerSourcesView = triesCursorSources
       ? this.#views.avoiding(name, scope, allBut([...checkpoint.offsets.keys()]))
-      : former && this.#views.keeping(former, scope);
-    const unchangedView = formerSourcesView && stepTo(formerSourcesView) === 'stays' ? formerSourcesView : undefined;
+      : formerView && this.#views.keeping(formerView, scope);
+    const unchangedView = formerSourcesView && actionFor(formerSourcesView) === 'stays' ? formerSourcesView : undefined;
     if (step === 'reset') return unchangedView ?? nearest;
     // Do not move voluntarily while stores are still coming and going.
     if (unchangedView && !detours.isCalm) return unchangedView;
@@ -64,10 +71,10 @@ export class Moves {
     this.#probes.set(detours, probes);
     const storesWith = (outcome: Probe['outcome']) =>
       [...probes].flatMap(([id, probe]) => (probe.outcome === outcome ? id : []));
-    const unsafe = [...storesWith('no watermark'), ...storesWith('no response')];
-    const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafe.includes(id));
+    const unsafeStores = [...storesWith('no watermark'), ...storesWith('no response')];
+    const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafeStores.includes(id));
     if (unchangedView && !isSafe(nearest)) return unchangedView;
-    const safest = isSafe(nearest) ? nearest : this.#views.avoiding(name, scope, unsafe);
+    const safest = isSafe(nearest) ? nearest : this.#views.avoiding(name, scope, unsafeStores);
     // Without safe sources, the watcher cannot move again. It then picks the stores that have no watermark: they have
     // just restarted, and so are the least likely to stop next.
     const target = isSafe(safest) ? safest : this.#views.avoiding(name, scope, allBut(storesWith('no watermark')));
@@ -77,14 +84,14 @@ export class Moves {
       return probe.outcome ? [] : probe.ended;
     });
     if (runningProbes.length > 0) return Promise.all(runningProbes);
-    return stepTo(target) === 'reset' ? nearest : target;
+    return actionFor(target) === 'reset' ? nearest : target;
   }
 
   /** Checks whether a store's watermark would let a watcher move on to any of the usable stores. */
   #probe(view: NamespaceView, source: StoreId, usable: readonly StoreId[]): Probe {
     const ask = async (): Promise<void> => {
-      const present = await this.#pages.fetch(view, source, NO_KEYS, null);
-      const page = present && (await this.#pages.fetch(view, source, NO_KEYS, present.to));
+      const currentOffsetPage = await this.#pages.fetch(view, source, NO_KEYS, null);
+      const page = currentOffsetPage && (await this.#pages.fetch(view, source, NO_KEYS, currentOffsetPage.to));
       if (!page) probe.outcome = 'no response';
       else probe.outcome = usable.every((id) => id === source || page.watermark.has(id)) ? 'watermark' : 'no watermark';
     };

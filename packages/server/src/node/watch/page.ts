@@ -49,10 +49,11 @@ export interface WatchPage {
    * complete page, a watcher can resume in the other stores at these sequences.
    */
   readonly watermark: VersionVector;
-  /** The store's layout epoch before it read the page. */
+  /** The store's layout epoch (the layout's version number) before it read the page. */
   readonly epoch: number;
+  /** How long the store waited before it read the page. */
   readonly waitedMs: number;
-  /** How stale the store was after the wait. */
+  /** How stale the store was after the wait. `null` if unknown. */
   readonly stalenessMs: number | null;
 }
 
@@ -64,9 +65,10 @@ export function keysIn(scopes: readonly WatchScope[]): WantedKeys {
 
 export function callOf({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
   const scopes = keys.scopes.map(({ text, isPrefix }) => [text, isPrefix] as const);
-  return [WATCH, namespace, store, scopes, from && sentOffset(from), waitMs];
+  return [WATCH, namespace, store, scopes, from && wireOffsetOf(from), waitMs];
 }
 
+/** Fields that are sent next to the call, and not in its tuple. */
 export function extrasOf({ unrelated }: PageRequest): Extras {
   return unrelated?.length ? [[EXTRA.unrelated, unrelated]] : [];
 }
@@ -88,13 +90,25 @@ export function resultOf({
   waitedMs,
   stalenessMs,
 }: WatchPage): WatchResult {
-  const sent = rows.map(({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const);
-  return [reset, sent, sentOffset(to), isComplete, clockMs, vectorEntries(watermark), epoch, waitedMs, stalenessMs];
+  const wireRows = rows.map(
+    ({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const,
+  );
+  return [
+    reset,
+    wireRows,
+    wireOffsetOf(to),
+    isComplete,
+    clockMs,
+    vectorEntries(watermark),
+    epoch,
+    waitedMs,
+    stalenessMs,
+  ];
 }
 
 export function pageIn([
   reset,
-  sent,
+  wireRows,
   to,
   isComplete,
   clockMs,
@@ -103,7 +117,7 @@ export function pageIn([
   waitedMs,
   stalenessMs,
 ]: WatchResult): WatchPage {
-  const rows = sent.map(([list, key, sequence, timeMs, record]) => ({
+  const rows = wireRows.map(([list, key, sequence, timeMs, record]) => ({
     list: list as RowOffset['list'],
     key,
     sequence,
@@ -123,7 +137,11 @@ export function pageIn([
   };
 }
 
-function sentOffset({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: SourceOffset): WatchOffset {
+/**
+ * An offset has a position among the store's writes (`sequence`), among its expiries (`timeMs`, `expiredUpTo`), and in
+ * the initial key scan (`walkFrom`). `untraced` changes when the store removes a value without leaving a tombstone.
+ */
+function wireOffsetOf({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: SourceOffset): WatchOffset {
   return [sequence, timeMs, expiredUpTo, untraced, walkFrom];
 }
 

@@ -37,7 +37,10 @@ export interface FetchedPage extends WatchPage {
   readonly from: SourceOffset | null;
   /** The time at which the expiry of the page's values is evaluated. */
   readonly shownAtMs: number;
-  /** The time as of which the source had all writes, by this node's `Sleeps.uptimeMs`. */
+  /**
+   * The source had all writes made before this time. `null` if unknown. The time is by this node's `uptimeMs`, a
+   * monotonic clock that keeps running while the machine is suspended.
+   */
   readonly freshAtMs: number | null;
 }
 
@@ -45,10 +48,14 @@ export interface FetchedPage extends WatchPage {
 export interface PageEntry extends RowOffset {
   readonly event: KeyEvent;
   readonly bytes: number;
-  /** The time of the row's last partial expiry (one part expires while the rest remains), or 0. */
+  /**
+   * The last time at which a part of the key expires while the rest remains, or 0 if that never happens. If one sibling
+   * expires at noon and another has no TTL, this is noon.
+   */
   readonly partsUntilMs: number;
 }
 
+/** The latest `partsUntilMs` of these entries. */
 export function partsUntilMsOf(entries: readonly PageEntry[]): number {
   return entries.reduce((lastMs, { partsUntilMs }) => Math.max(lastMs, partsUntilMs), 0);
 }
@@ -76,6 +83,7 @@ export class Pages {
     waitMs = 0,
   ): Promise<FetchedPage | undefined> {
     const askedAtMs = this.#context.sleeps.uptimeMs();
+    // `unrelated` names unavailable stores that hold none of the watched keys. The source ignores how far it lags them.
     const { namespace, unrelated } = view;
     const page = await this.#ask({ namespace, store: source, keys, from, waitMs, unrelated }).catch(
       (error: unknown) => {
@@ -86,7 +94,9 @@ export class Pages {
         );
       },
     );
-    // A store that is two layout phases ahead may have deleted keys that it has handed over.
+    // The `epoch` rises by one with each phase of a layout change. A page is discarded if the source and this node are
+    // two or more phases apart, in either direction. A source that is that far ahead, for example, may already have
+    // deleted the keys that it handed over to their new replicas.
     if (!page || Math.abs(page.epoch - view.epoch) > 1) {
       this.#views.onFailure(source);
       return undefined;
@@ -136,31 +146,42 @@ export class Pages {
     const values = withValues ? entries.flatMap(({ event }) => valuesOf(event)) : [];
     if (values.every(({ plainBytes }) => plainBytes === undefined)) return entries;
     // Some values are compressed. Decompress them in one batch, and put them back into their events in order.
-    const plain = (await this.#context.valueCompressor.decompress(values))[Symbol.iterator]();
+    const decompressedValues = (await this.#context.valueCompressor.decompress(values))[Symbol.iterator]();
     return entries.map((entry) => {
       const { event } = entry;
       return event.type === 'put'
-        ? { ...entry, event: { ...event, values: event.values.map(() => plain.next().value as SeenValue) } }
+        ? {
+            ...entry,
+            event: { ...event, values: event.values.map(() => decompressedValues.next().value as SeenValue) },
+          }
         : entry;
     });
   }
 
+  /** Builds the put or delete event for a record, with its TTLs evaluated at `nowMs`. */
   #eventOf({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
     const viewOptions = { ...viewOptionsOf(this.#context, namespace, record), nowMs };
     const values = seenValues(this.#context, this.#tokens, key, record, viewOptions);
-    const [first] = record.siblings;
+    const [firstSibling] = record.siblings;
     const isStrong = namespace.mode === 'strong';
     // For a deleted strong key, `ABSENT_ENTRY` marks the context token as coming from a read that found no value.
-    const seen =
-      isStrong && first?.body === null
+    const seenWrites =
+      isStrong && firstSibling?.body === null
         ? { vector: new Map([...record.vector, [ABSENT_ENTRY, 1 as Sequence]]) }
         : contextOfAll(record);
-    const context = this.#tokens.context(key, seen);
+    const context = this.#tokens.context(key, seenWrites);
+    // `bareContext` is for clients that may list the key but not read it. Unlike `context`, it hides counter values.
+    // A *plain* record has no CRDT entries, and so no counters to hide.
     const bareContext = isPlainRecord(record) ? context : this.#tokens.context(key, contextOfAll(record, false));
-    const ofKey = { key: plainKeyOf(key), context, bareContext, version: isStrong ? first?.dot.sequence : undefined };
-    if (values.length > 0) return { type: 'put', ...ofKey, values };
+    const commonFields = {
+      key: plainKeyOf(key),
+      context,
+      bareContext,
+      version: isStrong ? firstSibling?.dot.sequence : undefined,
+    };
+    if (values.length > 0) return { type: 'put', ...commonFields, values };
     // A record that has no value now, but would have had one at time 0, has expired and was not deleted.
-    return { type: 'delete', ...ofKey, isExpired: isShown(record, { ...viewOptions, nowMs: 0 }) };
+    return { type: 'delete', ...commonFields, isExpired: isShown(record, { ...viewOptions, nowMs: 0 }) };
   }
 }
 

@@ -8,13 +8,14 @@ import { EXPIRED, type RowOffset } from '@meridian/core/replication/watch/offset
 import type { StoredRow } from '../../ports/store.ts';
 
 /**
- * The times of a record's partial expiries, at which one part expires while the rest remains: one of
- * several concurrent values, or a value that has a ledger.
+ * The times of a record's partial expiries, at which one part expires while the rest remains. For example, one of two
+ * siblings expires at noon, or a value expires before the entries in its ledger.
  */
 export function partialEndsOf(record: VersionedRecord, bytes: Uint8Array): readonly number[] {
+  // A single value without CRDT entries (`changes`) can only expire as a whole.
   if (record.siblings.length + record.ledger.length < 2 && !record.changes) return [];
-  const deadMs = deadFromMs(bytes) ?? Number.POSITIVE_INFINITY;
-  return [...new Set(endsIn(record))].filter((endMs) => endMs < deadMs);
+  const wholeRowExpiryMs = deadFromMs(bytes) ?? Number.POSITIVE_INFINITY;
+  return [...new Set(endsIn(record))].filter((expiryMs) => expiryMs < wholeRowExpiryMs);
 }
 
 /**
@@ -56,25 +57,26 @@ export class PartialExpiries {
 
   /** Evicts half of the keys, keeping those whose next expiry is soonest. */
   #forgetHalf(nowMs: number): void {
-    const byNextEnd = [...this.#byKey]
+    const byNextExpiry = [...this.#byKey]
       .map(([key, { endsMs }]) => {
-        const nextMs = Math.min(Number.MAX_SAFE_INTEGER, ...endsMs.filter((endMs) => endMs > nowMs));
+        const nextMs = Math.min(Number.MAX_SAFE_INTEGER, ...endsMs.filter((expiryMs) => expiryMs > nowMs));
         return { key, endsMs, nextMs };
       })
       .sort((one, other) => one.nextMs - other.nextMs);
-    for (const { key, endsMs } of byNextEnd.slice(this.#keysMax / 2)) {
+    for (const { key, endsMs } of byNextExpiry.slice(this.#keysMax / 2)) {
       this.#byKey.delete(key);
-      for (const endMs of endsMs) this.#resetAt(namespaceIdOf(key), endMs, nowMs);
+      for (const expiryMs of endsMs) this.#resetAt(namespaceIdOf(key), expiryMs, nowMs);
     }
   }
 
   /**
-   * Records that watchers must be reset when they pass `endMs`, the time of an evicted expiry. Two such times per
-   * namespace suffice: the latest past one, for watchers that are behind, and the earliest future one. The reset at
-   * that time serves all rows again, which restores the later expiries.
+   * Records that watchers must be reset when they pass `expiryMs`, the time of an evicted expiry. Two times per
+   * namespace suffice: the latest past one and the earliest future one. Say expiries at 9, 10, 13 and 14 o'clock were
+   * evicted, and it is noon. A watcher that has yet to pass 9 must also pass 10. The reset at 13 serves all rows again,
+   * so the expiry at 14 is remembered anew.
    */
-  #resetAt(namespace: NamespaceId, endMs: number, nowMs: number): void {
-    const times = [...(this.#resetsAtMs.get(namespace) ?? []), endMs];
+  #resetAt(namespace: NamespaceId, expiryMs: number, nowMs: number): void {
+    const times = [...(this.#resetsAtMs.get(namespace) ?? []), expiryMs];
     const lastMs = Math.max(...times.filter((atMs) => atMs <= nowMs));
     const nextMs = Math.min(...times.filter((atMs) => atMs > nowMs));
     this.#resetsAtMs.set(namespace, [lastMs, nextMs]);

@@ -55,21 +55,26 @@ export function withPartsUntil(progress: WatchProgress, partsUntilMs: number): W
     : progress;
 }
 
-/** The progress after all events of a page. `epoch` is the layout epoch in which this node requested the page. */
-export function afterPage(before: WatchProgress, page: FetchedPage, epoch: number): WatchProgress {
+/** The progress after all events of a page. `epoch` is the layout version under which this node requested it. */
+export function afterPage(startProgress: WatchProgress, page: FetchedPage, epoch: number): WatchProgress {
   const { source, to, freshAtMs } = page;
-  assertContinues(before, page);
-  const progress = withOffset(before, source, laterOf(offsetIn(before, source), to));
+  assertContinues(startProgress, page);
+  const progress = withOffset(startProgress, source, laterOf(offsetIn(startProgress, source), to));
   // A rewritten row moves to the end of the change index. So only a complete page proves that the watcher has
   // everything that the source had.
   if (!page.isComplete) return progress;
   const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
-  const vouched = new Map(before.vouched).set(source, { watermark, freshAtMs });
+  const vouched = new Map(startProgress.vouched).set(source, { watermark, freshAtMs });
   const { checkpoint } = progress;
+  // The watermark advances only once every source has sent a complete page, and the initial key scan (*walk*) is over.
   if (vouched.size < checkpoint.offsets.size || isWalking(checkpoint)) return { checkpoint, vouched };
-  const common = commonWatermark([...vouched.values()].map((one) => one.watermark));
+  const watermarkOfAllSources = commonWatermark([...vouched.values()].map((one) => one.watermark));
   return {
-    checkpoint: { ...checkpoint, epoch: common.epoch, watermark: newerOf(checkpoint.watermark, common) },
+    checkpoint: {
+      ...checkpoint,
+      epoch: watermarkOfAllSources.epoch,
+      watermark: newerOf(checkpoint.watermark, watermarkOfAllSources),
+    },
     vouched,
   };
 }
@@ -87,16 +92,20 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, s
 }
 
 /**
- * Updates the watcher's watermark with the one that its sources report `now`. A source that has just started has no
+ * Updates the watcher's watermark with the one that its sources now report. A source that has just started has no
  * watermark yet, or only a partial one. The previous entries are then kept. They are still valid, because the watcher
  * has only advanced since.
  */
-function newerOf(before: Watermark | undefined, now: Watermark): Watermark {
-  if (before?.epoch === now.epoch) return { ...now, sequences: new Map([...before.sequences, ...now.sequences]) };
-  return before && now.sequences.size === 1 && before.sequences.size > 1 ? before : now;
+function newerOf(oldWatermark: Watermark | undefined, newWatermark: Watermark): Watermark {
+  if (oldWatermark?.epoch === newWatermark.epoch)
+    return { ...newWatermark, sequences: new Map([...oldWatermark.sequences, ...newWatermark.sequences]) };
+  // The layout version differs, so the two cannot be merged. A watermark with one entry covers only the source itself.
+  return oldWatermark && newWatermark.sequences.size === 1 && oldWatermark.sequences.size > 1
+    ? oldWatermark
+    : newWatermark;
 }
 
-/** Returns an age in ms, such that the watcher has every write acknowledged before then. `null` if unknown. */
+/** The watcher's staleness: 200 means that it has every write acknowledged more than 200 ms ago. `null` if unknown. */
 export function stalenessOf({ checkpoint, vouched }: WatchProgress, nowMs: number): number | null {
   const times = [...checkpoint.offsets.keys()].map((source) => vouched.get(source)?.freshAtMs ?? null);
   return times.includes(null) ? null : Math.max(0, Math.ceil(nowMs - Math.min(...(times as number[]))));

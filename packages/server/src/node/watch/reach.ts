@@ -9,15 +9,16 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self'
  * replicas per key, not by its number of stores, so the majority side of a network partition has more than half.
  */
 export function reachOf({ placement, catalog, peers, self, status }: Dependencies, namespace: Namespace): number {
-  const counted = placement.allStores().filter(({ name }) => !catalog.layout.isRetiredAndAway(name));
-  let [reached, all] = [0, 0];
-  for (const [region, stores] of Map.groupBy(counted, (one) => one.region)) {
-    const serving = stores.filter(({ name }) =>
+  // A store that was retired (declared permanently lost) and has not returned does not count.
+  const activeStores = placement.allStores().filter(({ name }) => !catalog.layout.isRetiredAndAway(name));
+  let [reachableReplicas, allReplicas] = [0, 0];
+  for (const [region, stores] of Map.groupBy(activeStores, (one) => one.region)) {
+    const reachableStores = stores.filter(({ name }) =>
       name === self.store ? status.isStoreReachable : peers.isStoreServing(name),
     );
     const replicas = replicasPerRegion(namespace, region);
-    reached += (replicas * serving.length) / stores.length;
-    all += replicas;
+    reachableReplicas += (replicas * reachableStores.length) / stores.length;
+    allReplicas += replicas;
   }
-  return all === 0 ? 0 : Math.round((1_000 * reached) / all) / 1_000;
+  return allReplicas === 0 ? 0 : Math.round((1_000 * reachableReplicas) / allReplicas) / 1_000;
 }

@@ -11,8 +11,9 @@ import type { NamespaceView } from './views.ts';
  * in pages (batches), so that they can report those expiries.
  */
 export class Review {
+  /** Says which store is the source of each key. */
   readonly view: NamespaceView;
-  /** The last partial expiry among the rows so far. */
+  /** The time of the latest partial expiry among the rows so far, or 0 if they have none. */
   partsUntilMs = 0;
   /** The read position per unfinished source. `null` before the source's first page. */
   readonly #offsets: Map<StoreId, SourceOffset | null>;
@@ -30,6 +31,7 @@ export class Review {
   async readNextPages(pages: Pages, keys: WantedKeys): Promise<boolean> {
     const steps = [...this.#offsets].map(async ([source, from]) => {
       const page = await pages.fetch(this.view, source, keys, from);
+      // `reset` means that the source cannot continue from this position, so its scan starts over.
       if (page?.reset) this.#offsets.set(source, null);
       if (!page || page.reset) return false;
       const entries = await pages.entriesOf(this.view, page, keys, false);

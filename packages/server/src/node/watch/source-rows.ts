@@ -2,6 +2,8 @@
 // page draws on three lists. *Written* rows come from the change index, in sequence order. *Expired* rows come from the
 // index of dead (deleted or expired) rows, in time order. *Existing* rows come from a scan in key order, and only while
 // the watcher fetches the full state: `walkFrom` in the offset is then the key at which that scan continues.
+// The offset's `sequence` is the position among written rows. Its `timeMs` is the position among expired rows, and
+// `expiredUpTo` is the last sequence already read among the rows that expire at exactly that time.
 
 import {
   endOfNamespace,
@@ -50,10 +52,12 @@ export function rangeOf(
 ): readonly [RecordKey, RecordKey] {
   const first = recordKey(namespace, text);
   const end = isPrefix ? endOfPrefix(text) : undefined;
+  // `above` returns the next possible key, so the range of a single key holds only that key.
   const to = !isPrefix ? above(first) : end === undefined ? endOfNamespace(namespace) : recordKey(namespace, end);
   return [fromKey === '' ? first : recordKey(namespace, fromKey), to];
 }
 
+/** Idempotency records are internal rows, with which retried transactions are recognized. Watchers never get them. */
 export function isWanted({ namespace, keys }: PageRequest, key: RecordKey): boolean {
   return namespaceIdOf(key) === namespace && keys.has(plainKeyOf(key)) && !isIdempotencyRecordKey(key);
 }
@@ -62,14 +66,15 @@ export function isWanted({ namespace, keys }: PageRequest, key: RecordKey): bool
 export class SourceRows {
   readonly #store: Store;
   readonly #limits: PageLimits;
-  readonly #partial: PartialExpiries;
+  readonly #partialExpiries: PartialExpiries;
 
-  constructor(store: Store, limits: PageLimits, partial: PartialExpiries) {
+  constructor(store: Store, limits: PageLimits, partialExpiries: PartialExpiries) {
     this.#store = store;
     this.#limits = limits;
-    this.#partial = partial;
+    this.#partialExpiries = partialExpiries;
   }
 
+  /** Reads the next rows of all three lists after the offset `from`. */
   async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ListBatch<keyof SourceOffset>> {
     const [written, fullyExpired] = (await this.#byKey(request, from, nowMs)) ?? [
       await this.#written(request, from),
@@ -115,8 +120,8 @@ export class SourceRows {
   async #written(request: PageRequest, from: SourceOffset): Promise<Written> {
     const rows: PageRow[] = [];
     for (let [sequence, pages] = [from.sequence, 1]; ; pages++) {
-      const { upTo, isComplete, rows: found } = await this.#store.changes(sequence, this.#limits);
-      for (const row of found) if (isWanted(request, row.key)) rows.push(listed(WRITTEN, row));
+      const { upTo, isComplete, rows: changedRows } = await this.#store.changes(sequence, this.#limits);
+      for (const row of changedRows) if (isWanted(request, row.key)) rows.push(listed(WRITTEN, row));
       if (isComplete || pages === INDEX_PAGES_MAX || this.#isFull(rows))
         return { rows, to: { sequence: upTo }, isComplete };
       sequence = upTo;
@@ -149,11 +154,11 @@ export class SourceRows {
   async #withPartial(request: PageRequest, from: SourceOffset, expired: Expired): Promise<Expired> {
     const to = { ...from, ...expired.to };
     if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
-    const due = [...this.#partial.between(from.timeMs, to.timeMs)].filter(
+    const dueExpiries = [...this.#partialExpiries.between(from.timeMs, to.timeMs)].filter(
       (one) => isWanted(request, one.key) && isBeyond(one, from) && !isBeyond(one, to),
     );
     const rows = [...expired.rows];
-    for (const one of due) {
+    for (const one of dueExpiries) {
       const row = await this.#store.getRow(one.key);
       if (row?.sequence === one.sequence) rows.push({ ...one, record: row.record });
     }
@@ -181,6 +186,7 @@ export class SourceRows {
   }
 }
 
+/** Tags a row with the list that it comes from. `timeMs` is its expiry time, and matters only for expired rows. */
 function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, timeMs = 0): PageRow {
   return { list, key, sequence, timeMs, record };
 }
@@ -190,9 +196,11 @@ function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, tim
  * tombstone, at the time when its idempotency keys expire, but no value expires then.
  */
 function expiredOf(rows: readonly StoredRow[]): readonly PageRow[] {
+  // `unseenFromMs` is 0 for a deleted row, and `undefined` for a row that never expires.
   return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
 }
 
+/** The position among expired rows once all expiries up to `nowMs` have been read. It never moves backward. */
 function timeAfter({ timeMs, expiredUpTo }: SourceOffset, nowMs: number): Expired['to'] {
   return nowMs < timeMs ? { timeMs, expiredUpTo } : { timeMs: nowMs + 1, expiredUpTo: NO_SEQUENCE };
 }

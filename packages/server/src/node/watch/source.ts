@@ -45,10 +45,10 @@ interface Waiter {
 export class WatchSource {
   readonly #context: Dependencies;
   readonly #watermarks: Watermarks;
-  readonly #flags: Strong['promptFlags'];
+  readonly #chosenFlagWriter: Strong['promptFlags'];
   readonly #limits: WatchLimits;
-  readonly #unshown: UnshownValues;
-  readonly #partial: PartialExpiries;
+  readonly #unshownValues: UnshownValues;
+  readonly #partialExpiries: PartialExpiries;
   readonly #rows: SourceRows;
   readonly #waiters = new Set<Waiter>();
 
@@ -61,14 +61,14 @@ export class WatchSource {
   ) {
     this.#context = context;
     this.#watermarks = watermarks;
-    this.#flags = flags;
-    this.#unshown = unshown;
+    this.#chosenFlagWriter = flags;
+    this.#unshownValues = unshown;
     this.#limits = limits;
-    this.#partial = new PartialExpiries(limits.partialExpiriesMax);
+    this.#partialExpiries = new PartialExpiries(limits.partialExpiriesMax);
     this.#rows = new SourceRows(
       context.store,
       { rowsMax: limits.pageRowsMax, bytesMax: limits.pageBytesMax },
-      this.#partial,
+      this.#partialExpiries,
     );
   }
 
@@ -77,8 +77,8 @@ export class WatchSource {
     const { clock, store } = this.#context;
     const beganAtMs = clock.monotonicMs();
     const namespace = this.#ensureServing(request);
-    // Watchers see a strong value only once its row is flagged as chosen. This has such flags written without delay.
-    const flagsWritten = namespace.mode === 'strong' ? this.#flags.watch(namespace.id) : undefined;
+    // Watchers see a strong value only once its row is flagged as chosen. Request that these flags be written at once.
+    const flagsWritten = namespace.mode === 'strong' ? this.#chosenFlagWriter.watch(namespace.id) : undefined;
     // A watcher that catches up must see a write that this node has just acknowledged.
     if (request.waitMs === 0) await flagsWritten;
     try {
@@ -97,6 +97,7 @@ export class WatchSource {
   onCommit({ from, upTo, rows, isWhole }: StoreCommit): void {
     for (const waiter of this.#waiters) {
       if (upTo <= waiter.sequence) continue;
+      // If the commit lists only some of its rows, or follows a gap, a wanted key may have changed unnoticed.
       if (!isWhole || from > waiter.sequence || rows.some(({ key }) => isWanted(waiter.request, key))) waiter.wake();
       else waiter.sequence = upTo;
     }
@@ -125,9 +126,11 @@ export class WatchSource {
   #ensureServing(request: PageRequest): Namespace {
     const { catalog, store, status, lostKeys } = this.#context;
     const namespace = catalog.byId(request.namespace);
+    // A store serves watchers only while it may count in quorums (`mayVote`).
     if (store.id !== request.store || !status.mayVote) throw notReady();
     if (!namespace || namespace === 'dropped')
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This store does not hold the namespace. Try again later.');
+    // Throws if the range includes keys whose data this store has lost.
     for (const scope of request.keys.scopes) lostKeys.rejectIfLost(...rangeOf(request, scope));
     return namespace;
   }
@@ -157,37 +160,39 @@ export class WatchSource {
     const { store, catalog, clock, clusterClock } = this.#context;
     const namespace = this.#ensureServing(request);
     // The page's guarantees must be determined before its rows are read.
-    const before = {
+    const guarantees = {
       clockMs: clusterClock.wallMs(),
       watermark: this.#watermarks.of(namespace, request.unrelated),
       epoch: catalog.layout.epoch,
       waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
       stalenessMs:
-        namespace.mode === 'strong' ? this.#unshown.stalenessMs(request) : this.#stalenessMs(namespace, request),
+        namespace.mode === 'strong' ? this.#unshownValues.stalenessMs(request) : this.#stalenessMs(namespace, request),
     };
-    const found = await this.#rows.after(request, from, before.clockMs);
+    const batch = await this.#rows.after(request, from, guarantees.clockMs);
     // Whether garbage collection has removed rows that the watcher needs, in contrast, must be checked afterwards.
     await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
-    if (catalog.layout.epoch > before.epoch + 1) throw notReady();
-    const untracedTimes = this.#untracedTimes(request, before.clockMs);
-    const to = { ...found.to, untraced: sumOf(untracedTimes) };
+    // Two phases of a layout change (`epoch`) have passed during the read, so rows may have moved to other stores.
+    if (catalog.layout.epoch > guarantees.epoch + 1) throw notReady();
+    const untracedTimes = this.#untracedTimes(request, guarantees.clockMs);
+    const to = { ...batch.to, untraced: sumOf(untracedTimes) };
     const reset =
-      to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, to, untracedTimes, before.clockMs);
-    if (reset) return { ...before, reset, rows: [], to: from, isComplete: false };
-    assertInOrder(found.rows, from);
-    const rows = this.#fitting(found.rows);
-    const next = found.rows[rows.length];
-    const served = rows.filter((row) => this.#isServed(row, before.clockMs));
+      to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, to, untracedTimes, guarantees.clockMs);
+    if (reset) return { ...guarantees, reset, rows: [], to: from, isComplete: false };
+    assertInOrder(batch.rows, from);
+    const rows = this.#fitting(batch.rows);
+    const next = batch.rows[rows.length];
+    const servedRows = rows.filter((row) => this.#isServed(row, guarantees.clockMs));
     return {
-      ...before,
+      ...guarantees,
       reset,
-      rows: served,
+      rows: servedRows,
       to: next ? offsetBefore(next, { ...from, untraced: to.untraced }, to) : to,
-      isComplete: found.isComplete && !next,
+      isComplete: batch.isComplete && !next,
     };
   }
 
+  /** `unrelated` names stores that hold none of the watched keys. If only replicas write, these stores are ignored. */
   #stalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
     if (!unrelated?.length || !isWrittenByReplicasOnly(this.#context, namespace))
       return stalenessMsIn(this.#context, namespace);
@@ -203,12 +208,14 @@ export class WatchSource {
     clockMs: number,
   ): ResetReason | null {
     if (from.timeMs > clockMs + CLOCK_SKEW_MS_MAX) return 'clock';
+    // The highest sequence, and the latest expiry time, among the rows that garbage collection has removed.
     const { upTo = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
     if (upTo > from.sequence) return 'removed';
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
-    if (this.#partial.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
-    // The offset holds the sum of `untracedTimes`, which changes with each such removal. An offset that is new to this
-    // store has no sum yet, so the removal times are compared with the offset's time instead.
+    if (this.#partialExpiries.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
+    // Some removals leave no trace in the indexes (see `#untracedTimes`). The offset holds the sum of their latest
+    // times, so a different sum reveals a new removal. A watcher that is new to this store has no sum yet (`null`), so
+    // the removal times are compared with its offset's time instead.
     const isUntraced =
       from.untraced === null
         ? Math.max(...untracedTimes) > from.timeMs - CLOCK_SKEW_MS_MAX
@@ -217,9 +224,11 @@ export class WatchSource {
   }
 
   /**
-   * An *untraced* removal leaves no sequence or time from which to tell whether a watcher has seen it. Returns the time
-   * of the latest one of each kind, or 0: the removal of values whose tombstones the store never held, that of a
-   * register whose row still had a value, and that of a row whose expiry time came from a faulty clock.
+   * An *untraced* removal leaves no sequence or time from which to tell whether a watcher has seen it. Returns when
+   * each of three kinds last happened, or 0 for never:
+   * 1. The store removed a value without ever holding its tombstone.
+   * 2. It removed a deleted strong key whose row still showed a value (`unshownAtMs`).
+   * 3. It removed a row whose expiry time came from a faulty clock.
    */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
     const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
@@ -245,7 +254,7 @@ export class WatchSource {
   #isServed(row: PageRow, clockMs: number): boolean {
     invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
     const isIntact = isReadable(row.record);
-    if (isIntact) this.#partial.onServed(row, clockMs);
+    if (isIntact) this.#partialExpiries.onServed(row, clockMs);
     else this.#context.localStore.onCorrupt(row.key);
     return isIntact;
   }

@@ -30,7 +30,7 @@ export interface UnshownDependencies {
 interface PendingKey {
   /** The key's row reflects all writes acknowledged by this time. */
   freshAtMs: number;
-  /** A version that the row holds but does not show yet. Once it does, the key's `freshAtMs` advances to this one. */
+  /** A version that the row holds but does not show yet, and the `freshAtMs` that the key gets once it is shown. */
   awaited?: { readonly version: number; readonly freshAtMs: number } | undefined;
 }
 
@@ -43,10 +43,10 @@ interface PendingScan {
 }
 
 /**
- * Computes how stale the rows of a strong namespace are for watchers. A row *shows* a value to watchers only once the
- * value is flagged as chosen. So a store can have all writes without showing them yet: a value is accepted but not
- * flagged, or is still in a transaction's intent. Such a key is *pending*. It keeps the freshness that it had at the
- * last scan before it became pending.
+ * Computes how stale the rows of a strong namespace are for watchers. Say a store has accepted version 8 of a key in
+ * Paxos, but has not yet flagged it as chosen. The store lacks no write, yet the row still *shows* watchers version 7.
+ * The same happens while version 8 is a transaction's intent (its provisional write). Such a key is *pending*, and
+ * keeps the freshness that it had at the last scan before it became pending.
  */
 export class UnshownValues {
   readonly #context: MajorityContext;
@@ -64,32 +64,34 @@ export class UnshownValues {
   /** The rows of the requested keys reflect every write that was acknowledged this long ago. `null` if unknown. */
   stalenessMs(request: PageRequest): number | null {
     const nowMs = this.#context.sleeps.uptimeMs();
-    const last = this.#scans.get(request.namespace);
-    const scan = last && last.atMs > nowMs - SCAN_MS ? last : this.#scan(request.namespace, last, nowMs);
+    const lastScan = this.#scans.get(request.namespace);
+    const scan =
+      lastScan && lastScan.atMs > nowMs - SCAN_MS ? lastScan : this.#scan(request.namespace, lastScan, nowMs);
     let { freshAtMs } = scan;
-    for (const [key, doubted] of scan.doubted)
-      if (doubted.freshAtMs < freshAtMs && isWanted(request, key)) freshAtMs = doubted.freshAtMs;
+    for (const [key, pendingKey] of scan.doubted)
+      if (pendingKey.freshAtMs < freshAtMs && isWanted(request, key)) freshAtMs = pendingKey.freshAtMs;
     return freshAtMs === UNKNOWN ? null : Math.ceil(nowMs - freshAtMs);
   }
 
-  #scan(id: NamespaceId, last: PendingScan | undefined, nowMs: number): PendingScan {
+  #scan(id: NamespaceId, lastScan: PendingScan | undefined, nowMs: number): PendingScan {
     const { strong } = this.#dependencies;
     const behindMs = stalenessMs(this.#context, id);
+    // While another store is down, a periodic comparison with a majority (`#majority`) can give the later time.
     const storeFreshAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
     const freshAtMs = strong.knowsAllPending() ? storeFreshAtMs : UNKNOWN;
     const doubted = new Map<RecordKey, PendingKey>();
     for (const key of strong.pendingKeys()) {
       if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
-      const before = last?.doubted.get(key);
-      doubted.set(key, before ?? { freshAtMs: last?.freshAtMs ?? UNKNOWN });
+      const keyAtLastScan = lastScan?.doubted.get(key);
+      doubted.set(key, keyAtLastScan ?? { freshAtMs: lastScan?.freshAtMs ?? UNKNOWN });
       // Most keys are no longer pending by the next scan. A hot key is always pending, and only its row shows that it makes progress.
-      if (before && this.#reads < READS_MAX)
-        inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
+      if (keyAtLastScan && this.#reads < READS_MAX)
+        inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, keyAtLastScan, freshAtMs));
     }
-    for (const [other, { atMs }] of this.#scans) {
+    for (const [scannedNamespace, { atMs }] of this.#scans) {
       if (atMs >= nowMs - KEPT_MS) continue;
-      this.#scans.delete(other);
-      this.#majority.forget(other);
+      this.#scans.delete(scannedNamespace);
+      this.#majority.forget(scannedNamespace);
     }
     const scan = { atMs: nowMs, freshAtMs, doubted };
     this.#scans.set(id, scan);
@@ -104,7 +106,8 @@ export class UnshownValues {
     if (!state) return;
     const { accepted, committed, missed } = state;
     const shownVersion = committed?.value?.version ?? 0;
-    // The row may lack a chosen value altogether, so the version to wait for is unknown.
+    // The row may lack a chosen value altogether: it is marked as having `missed` one, or this node knows of a chosen
+    // ballot (`flag`) above the accepted one. The version to wait for is then unknown.
     const isMissing = missed || (flag && (!accepted || compareBallots(flag.ballot, accepted.ballot) > 0));
     const candidates = [
       accepted?.value,
@@ -112,15 +115,15 @@ export class UnshownValues {
       committed?.value?.markers?.intent?.next,
     ];
     const version = isMissing ? Number.POSITIVE_INFINITY : Math.max(...candidates.map((value) => value?.version ?? 0));
-    const reached = version <= shownVersion ? { version, freshAtMs } : doubted.awaited;
-    if (reached && reached.version <= shownVersion) {
-      doubted.freshAtMs = reached.freshAtMs;
+    const versionToConfirm = version <= shownVersion ? { version, freshAtMs } : doubted.awaited;
+    if (versionToConfirm && versionToConfirm.version <= shownVersion) {
+      doubted.freshAtMs = versionToConfirm.freshAtMs;
       doubted.awaited = undefined;
     }
     if (version > shownVersion && !isMissing) doubted.awaited ??= { version, freshAtMs };
   }
 
-  /** `undefined` if the row is missing or unreadable. The key then stays in doubt. */
+  /** `undefined` if the row is missing or unreadable. The key's freshness then does not advance. */
   async #stateOf(key: RecordKey): Promise<RegisterState | undefined> {
     try {
       const row = await this.#context.store.getRow(key);

@@ -37,7 +37,10 @@ const STARTING_MS = 3_000;
 const RETURNING_MS = 2 * PING_MS;
 /** After a restart, a store normally needs less than this to catch up, and to learn which of its values are chosen. */
 const RESTARTING_MS = 5_000;
-/** The number of phases of one layout change (`switched`, `cleaning` and `stable`) that precede the first phase of the next. */
+/**
+ * A layout change ends with three phases: `switched`, `cleaning` and `stable`. Each phase raises the layout's `epoch`
+ * by one, so the previous change switched to its new replicas this many epochs before the latest change started.
+ */
 const LAST_PHASES = 3;
 /** When no store has come or gone for this long, a rolling restart is probably over. Watchers on a detour then try to move back this often. */
 const CALM_MS = 15_000;
@@ -48,6 +51,7 @@ const CALM_MS = 15_000;
 const DETOURS_MS_MAX = 120_000;
 
 export interface NamespaceView extends View {
+  /** The namespace's definition. */
   readonly of: Namespace;
   /** The source of each partition, or the only source in a single-partition view. */
   readonly assigned: readonly StoreId[];
@@ -66,6 +70,7 @@ export interface ScopedView {
 
 /** A *detour* is a view whose sources are not the nearest. Detours last until the nearest sources are chosen again, or for `CALM_MS`. */
 export interface Detours {
+  /** The stores that can currently serve as sources. */
   readonly usable: readonly StoreId[];
   /** Whether no store has come or gone for `CALM_MS`. */
   readonly isCalm: boolean;
@@ -131,6 +136,7 @@ export class Views {
     const replicas = catalog.replicasAt(namespace, partition, this.#servingSide());
     const source = assigned[partition];
     if (!source) throw noSourceReached(replicas);
+    // The stores that hold the partition. They are left open while a layout change (`catalog.change`) runs.
     const names = catalog.change ? undefined : replicas.map(({ store }) => store);
     const unrelated = names ? sourcing.absent.filter((store) => !names.includes(store)) : [];
     const cacheKey = cacheKeyOf([source], unrelated);
@@ -143,19 +149,19 @@ export class Views {
   detoursIn(name: string): Detours | undefined {
     const { catalog, clock } = this.#context;
     const sourcing = this.#sourcingOf(name);
-    const isOver = clock.monotonicMs() - sourcing.serversSinceMs >= DETOURS_MS_MAX;
-    return catalog.change || isOver ? undefined : this.#detoursOf(sourcing);
+    const mustUseNearest = clock.monotonicMs() - sourcing.serversSinceMs >= DETOURS_MS_MAX;
+    return catalog.change || mustUseNearest ? undefined : this.#detoursOf(sourcing);
   }
 
   /** The detour that keeps the sources of an earlier view, unless one of them is no longer a healthy replica. */
-  keeping(former: NamespaceView, scope: WatchScope): ScopedView | undefined {
+  keeping(formerChoice: NamespaceView, scope: WatchScope): ScopedView | undefined {
     return this.#detour(
-      former.of.name,
+      formerChoice.of.name,
       scope,
-      `keeping ${former.assignment}`,
+      `keeping ${formerChoice.assignment}`,
       ({ namespace }, healthyIds) =>
         (partition) => {
-          const id = former.assigned[former.sources.length === 1 ? 0 : partition] as StoreId;
+          const id = formerChoice.assigned[formerChoice.sources.length === 1 ? 0 : partition] as StoreId;
           const replicas = this.#context.catalog.replicasAt(namespace, partition, this.#servingSide());
           return healthyIds.includes(id) && replicas.some(({ store }) => store === storeNameOf(id)) ? id : undefined;
         },
@@ -165,12 +171,12 @@ export class Views {
   /** The detour that reads the `avoided` stores only for partitions that have no other healthy replica. */
   avoiding(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
     return this.#detour(name, scope, `avoiding ${avoided.join()}`, (sourcing, healthyIds) => {
-      const others = this.#assign(
+      const preferredSources = this.#assign(
         sourcing.namespace,
         healthyIds.filter((id) => !avoided.includes(id)),
         sourcing,
       );
-      return (partition) => others[partition] ?? sourcing.assigned[partition];
+      return (partition) => preferredSources[partition] ?? sourcing.assigned[partition];
     }) as ScopedView;
   }
 
@@ -243,7 +249,7 @@ export class Views {
     if (!status.mayVote && clock.monotonicMs() - this.#startedAtMs < STARTING_MS)
       throw new MeridianError('REPLICA_UNAVAILABLE', 'This node has just started. Try again in a moment.');
     const namespace = catalog.get(name);
-    const before = this.#byName.get(name);
+    const previousSourcing = this.#byName.get(name);
     if (!namespace) {
       this.#byName.delete(name);
       throw namespaceNotFound(name, catalog.restorable());
@@ -252,17 +258,19 @@ export class Views {
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
     const servers = this.#serversOf(usable);
-    const state = `${catalog.fingerprint} ${ids.join()} ${servers} ${usable.map((id) => this.#gradeOf(id, before)).join()}`;
-    if (before?.state === state) return before;
-    const assigned = this.#assign(namespace, usable, before);
-    const present = new Set(usable.map(storeNameOf));
-    const absent = stores.map((store) => store.name).filter((store) => !present.has(store));
+    const state = `${catalog.fingerprint} ${ids.join()} ${servers} ${usable.map((id) => this.#gradeOf(id, previousSourcing)).join()}`;
+    if (previousSourcing?.state === state) return previousSourcing;
+    const assigned = this.#assign(namespace, usable, previousSourcing);
+    const usableNames = new Set(usable.map(storeNameOf));
+    const absent = stores.map((store) => store.name).filter((store) => !usableNames.has(store));
     const newView = assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined;
-    const isUnchanged = newView !== undefined && before?.whole !== undefined && isSame(before.whole, newView);
-    const keepsFocused = isUnchanged && before.absent.join() === absent.join();
-    const focused = keepsFocused ? before.focused : new Map<string, NamespaceView>();
-    const whole = isUnchanged ? before.whole : newView;
-    const serversSinceMs = before?.servers === servers ? before.serversSinceMs : clock.monotonicMs();
+    const isUnchanged =
+      newView !== undefined && previousSourcing?.whole !== undefined && isSame(previousSourcing.whole, newView);
+    const keepsFocused = isUnchanged && previousSourcing.absent.join() === absent.join();
+    const focused = keepsFocused ? previousSourcing.focused : new Map<string, NamespaceView>();
+    const whole = isUnchanged ? previousSourcing.whole : newView;
+    const serversSinceMs =
+      previousSourcing?.servers === servers ? previousSourcing.serversSinceMs : clock.monotonicMs();
     const sourcing = { namespace, state, ids, assigned, absent, whole, focused, usable, servers, serversSinceMs };
     this.#byName.set(name, sourcing);
     return sourcing;
@@ -322,11 +330,13 @@ export class Views {
     const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
     const side = this.#servingSide();
     return ALL_PARTITIONS.map((partition) => {
-      const former = before?.assigned[partition];
-      const formerRegion = former && placement.regionOfStore(storeNameOf(former));
+      const formerChoice = before?.assigned[partition];
+      const formerRegion = formerChoice && placement.regionOfStore(storeNameOf(formerChoice));
       const [source] = chooseSources(catalog.replicasAt(namespace, partition, side), {
         rankOf: (store) => grades.get(store) ?? Number.POSITIVE_INFINITY,
+        // If this node's own links are slow, all peers look slow, so a worse grade is tolerated.
         worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
+        // Round-trip times are never negative, so the local region ranks first, and the region already read second.
         distanceOf: (region) =>
           region === self.region ? -2 : region === formerRegion ? -1 : (distances.get(region) as number),
       });
@@ -334,13 +344,14 @@ export class Views {
     });
   }
 
-  /** During a layout change, watchers read the replicas of the old layout for as long as these count in quorums. */
+  /** Watchers read the replicas from `before` a layout change while these count in quorums, then those `after` it. */
   #servingSide(): 'before' | 'after' {
     return PHASE_RULES[this.#context.catalog.change?.phase ?? 'stable'].deciding === 'after' ? 'after' : 'before';
   }
 
   #viewOf(namespace: Namespace, ids: readonly StoreId[], assigned: readonly StoreId[]): NamespaceView {
     const { catalog, hashes, placement, layoutFingerprint } = this.#context;
+    // `since` is the epoch in which the latest layout change started, or 0 if there has been none.
     const { since = 0, isCancelled = false } = catalog.layout.latest?.running ?? {};
     const isNewLayout = since > 0 && (this.#servingSide() === 'after') !== isCancelled;
     const sources = [...new Set(assigned)];
@@ -355,6 +366,7 @@ export class Views {
       sources,
       assigned,
       servers: this.#serversOf(sources),
+      // The oldest epochs whose cursors may keep their read positions, and may move to other sources, respectively.
       staysFromEpoch: since - LAST_PHASES,
       // Only in the second phase of a change is it certain that all stores send their writes to the new replicas too.
       movesFromEpoch: isNewLayout ? since + 1 : since - LAST_PHASES,

@@ -23,7 +23,7 @@ const PAUSES_SKIPPED = 5;
 const POLL_MS = 250;
 
 interface WaitedKey {
-  /** Checks the client's permission first, if `client` is given. */
+  /** Reads the key. Checks the client's permission first, if `client` is given. */
   readonly read: (client?: PermissionCheck, level?: Level) => KeyReadResult | Promise<KeyReadResult>;
   readonly watch: (sink: WatchSink) => Promise<Watch>;
   /**
@@ -39,8 +39,9 @@ interface WaitedKey {
  */
 export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<LongPollResult> {
   const deadline = new Deadline(clock, waiting.waitMs);
+  // `tags` are the ETags of the results that the client already has.
   const reads = new MonotonicReads(clock, key, waiting.tags ?? []);
-  const isNews = (found: LongPollResult): boolean => !found.isBehind && waiting.isNews(found);
+  const isNews = (readResult: LongPollResult): boolean => !readResult.isBehind && waiting.isNews(readResult);
   let result = await reads.next();
   if (isNews(result) || deadline.isOver) return result;
   const alarm = new Alarm(clock, waiting);
@@ -83,6 +84,7 @@ class MonotonicReads {
     const askedAtMs = this.#clock.monotonicMs();
     const result = await this.#key.read(client);
     const { etag } = result.head;
+    // The result is older than an ETag if it still shows a value that had expired there, or lacks one of its writes.
     this.isBehind =
       this.#tags.some((tag) => showsExpiredOf(etag, result.values.length, tag)) ||
       (this.#lacksWrite(result) && !(await this.#areWritesGone(result, askedAtMs)));
@@ -98,12 +100,14 @@ class MonotonicReads {
   }
 
   /**
-   * Whether the writes in the ETags no longer exist, so that waiting for them is pointless. If a replica has all writes
-   * up to `#tagsAtMs` and still lacks these, it has garbage-collected them, or they were lost with a disk.
+   * Whether the writes in the ETags no longer exist, so that waiting for them is pointless. Say the client saw a write
+   * by 12:00, and the replica is up to date as of 12:01 but lacks that write. Then the write was garbage-collected, or
+   * was lost with a disk.
    */
   async #areWritesGone(result: KeyReadResult, askedAtMs: number): Promise<boolean> {
     const { version, receipt } = result.head;
-    // A register's versions keep increasing across its removal, and a strong read is never behind.
+    // Only strong keys have a version. It keeps increasing even across garbage collection, so a lower version means a
+    // stale read, unless the read was at level `strong`, which is never stale.
     if (version !== undefined && version > 0) return receipt.level === 'strong';
     // A majority may lack a write made at level `eventual`, however old the write is. So after a quorum read, a single
     // replica is read, and its staleness decides.
@@ -148,8 +152,9 @@ class Alarm implements WatchSink {
 
   readonly send: WatchSink['send'] = (events) => {
     if (events.every(({ type }) => type === 'progress')) return;
-    const skipped = events.some((event) => 'key' in event) ? 0 : PAUSES_SKIPPED;
-    this.#pausesSinceEvent = Math.min(this.#pausesSinceEvent, skipped);
+    // A change of the key restarts the backoff at its shortest pause. Other events, such as `ready`, at a longer one.
+    const pausesSkipped = events.some((event) => 'key' in event) ? 0 : PAUSES_SKIPPED;
+    this.#pausesSinceEvent = Math.min(this.#pausesSinceEvent, pausesSkipped);
     this.#isDue = true;
     this.#wake();
   };

@@ -11,6 +11,7 @@ interface Share {
 
 /** Limits the number of watchers per node. One namespace may take all slots, but must yield them to namespaces that have fewer. */
 export class WatcherLimit {
+  /** The slots in use, in all namespaces together. */
   taken = 0;
   readonly #max: number;
   readonly #shares = new Map<string, Share>();
@@ -53,7 +54,7 @@ export class WatcherLimit {
     if (--share.taken === 0) this.#shares.delete(namespace);
   }
 
-  /** Ends the newest watcher of the namespace with the most slots. Throws if no namespace has clearly more. */
+  /** Ends the newest watcher of the namespace with the most slots. Throws unless it leads `requester` by two. */
   #makeRoomFor(requester: Share): void {
     const watchersMax = this.#max;
     const limitError = new MeridianError(
@@ -61,12 +62,12 @@ export class WatcherLimit {
       `This node has ${watchersMax} watchers and waiting reads, which is its limit (--watchers-max). Try again later, or at another node.`,
       { watchersMax },
     );
-    const largest = [...this.#shares.values()].reduce(
+    const largestShare = [...this.#shares.values()].reduce(
       (one, other) => (other.taken > one.taken ? other : one),
       requester,
     );
     // If a lead of one sufficed, two namespaces would take the same slot from each other forever.
-    const newestWatcher = largest.taken > requester.taken + 1 ? [...largest.watchers].at(-1) : undefined;
+    const newestWatcher = largestShare.taken > requester.taken + 1 ? [...largestShare.watchers].at(-1) : undefined;
     if (!newestWatcher) throw limitError;
     newestWatcher.fail(limitError);
   }

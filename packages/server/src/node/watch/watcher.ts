@@ -44,6 +44,7 @@ export interface Membership {
  */
 export class Watcher {
   readonly namespace: string;
+  /** The client's request: the watched key or prefix (`scope`), and its options. */
   readonly asked: WatchRequest;
   /**
    * The watcher's progress while it is not in a feed. Before it has offsets: the reason that it needs
@@ -77,7 +78,7 @@ export class Watcher {
   readonly #tag: string;
   /** The client's identity at the last permission check. */
   #checked: PermissionCheck | undefined;
-  #checking: Promise<void> | undefined;
+  #runningPermissionCheck: Promise<void> | undefined;
   #progressDueAtMs: number;
   #firstSentAtMs: number | undefined;
 
@@ -107,20 +108,20 @@ export class Watcher {
   /** Calls `then` once the client can receive events again, unless the watch ends. */
   whenItTakesEvents(then: () => void): void {
     const resume = (): void => void (this.isOver || then());
-    if (this.#checking) void this.#checking.then(resume);
+    if (this.#runningPermissionCheck) void this.#runningPermissionCheck.then(resume);
     else if (!this.isOver) this.#sink.onRoom(resume);
   }
 
   #isAllowed(): boolean {
-    if (this.#checking) return false;
+    if (this.#runningPermissionCheck) return false;
     try {
       const client = this.#sink.reidentify();
       if (!(client instanceof Promise)) return this.#check(client);
-      this.#checking = client
-        .then((later) => void this.#check(later))
+      this.#runningPermissionCheck = client
+        .then((resolvedClient) => void this.#check(resolvedClient))
         .catch((error: unknown) => this.fail(error))
         .finally(() => {
-          this.#checking = undefined;
+          this.#runningPermissionCheck = undefined;
         });
     } catch (error) {
       this.fail(error);
@@ -130,26 +131,28 @@ export class Watcher {
 
   #check(client: PermissionCheck): true {
     if (client !== this.#checked)
-      for (const wanted of permissionsToWatch(this.namespace, this.asked)) client.checkAhead(wanted, this.#options);
+      for (const permission of permissionsToWatch(this.namespace, this.asked))
+        client.checkAhead(permission, this.#options);
     this.#checked = client;
     return true;
   }
 
   /**
-   * Sends the events of a page, followed by the cursor of `end`. If `before` is given, each event gets its own
+   * Sends the events of a page, followed by the cursor of `end`. With `checkpointBefore`, each event gets its own
    * cursor, which is the checkpoint before the next entry. Returns the first entry that the client did not accept.
    */
   deliver(
     entries: readonly PageEntry[],
     end: Checkpoint,
-    before?: (entry: PageEntry) => Checkpoint,
+    checkpointBefore?: (entry: PageEntry) => Checkpoint,
   ): PageEntry | undefined {
-    const batchBytesMax = before ? 1 : this.#dependencies.batchBytesMax;
+    const batchBytesMax = checkpointBefore ? 1 : this.#dependencies.batchBytesMax;
     for (let at = 0; at < entries.length; ) {
       if (!this.takesEvents()) return entries[at];
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
         const entry = entries[at] as PageEntry;
+        // `partsUntilMs` is the last time at which part of a key, such as one sibling, expires.
         invariant(
           entry.partsUntilMs <= (end.partsUntilMs ?? 0),
           'rule 4 of watch: a cursor has the last partial expiry of the rows that it covers',
@@ -157,7 +160,7 @@ export class Watcher {
         events.push(entry.event);
         bytes += entry.bytes;
       }
-      const checkpoint = at === entries.length ? end : before?.(entries[at] as PageEntry);
+      const checkpoint = at === entries.length ? end : checkpointBefore?.(entries[at] as PageEntry);
       this.#send(events, checkpoint);
     }
     return undefined;
@@ -168,6 +171,7 @@ export class Watcher {
     if (!this.isOver) this.#send([event], checkpoint);
   }
 
+  /** Tells the client that it has caught up. The initial scan of all keys (the *walk*) must be over. */
   sendReady(progress: WatchProgress): void {
     invariant(!isWalking(progress.checkpoint), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
     this.isReady = true;

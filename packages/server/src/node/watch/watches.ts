@@ -131,34 +131,37 @@ export class Watches implements WatchService {
     return { watchers: this.#watcherLimit.taken, resets: this.#resets };
   }
 
-  open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
-    return this.#open(namespace, asked, sink, options, true);
+  open(namespace: string, watchRequest: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
+    return this.#open(namespace, watchRequest, sink, options, true);
   }
 
+  /** With `takesDetours`, the watcher may read other replicas than the nearest, to avoid refetching the full state. */
   async #open(
     namespace: string,
-    asked: WatchRequest,
+    watchRequest: WatchRequest,
     sink: WatchSink,
     options: RequestOptions,
     takesDetours: boolean,
   ): Promise<Watch> {
     const { cursors } = this.#watcherDependencies;
-    const { cursor } = asked;
+    const { cursor } = watchRequest;
     await this.#collaborators.namespaces.find(namespace, options);
     const checkpoint =
-      cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
+      cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, watchRequest.scope)) : undefined;
     // Throws if the keys cannot be watched from this node at the moment.
-    this.#views.of(namespace, asked.scope);
-    if (asked.reachAbove !== undefined && this.#reachIn(namespace) <= asked.reachAbove)
+    this.#views.of(namespace, watchRequest.scope);
+    // A client that seeks a better-connected node sends its current node's reach as `reachAbove`.
+    if (watchRequest.reachAbove !== undefined && this.#reachIn(namespace) <= watchRequest.reachAbove)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         "This node cannot reach more replicas than the watcher's current node.",
       );
     this.#ensureRunning();
+    // `now`: only future changes. Otherwise the full state is sent, for an unusable `cursor` or for a first `start`.
     const startWithoutCheckpoint = cursor === 'now' ? 'now' : cursor ? 'cursor' : 'start';
     const watcher = new Watcher(
       namespace,
-      asked,
+      watchRequest,
       checkpoint ? progressAt(checkpoint) : startWithoutCheckpoint,
       sink,
       options,
@@ -171,7 +174,7 @@ export class Watches implements WatchService {
   }
 
   /**
-   * A long poll. `turn` names the client's reservation: its place in the key's queue. In an eventual namespace, the
+   * A long poll. `turn` names the client's reservation: its slot in the key's queue. In an eventual namespace, the
    * reservation ends here. In a strong namespace, the client first waits in the queue of those who want to create the
    * key, and falls back to an ordinary long poll if that queue cannot be used.
    */
@@ -194,6 +197,7 @@ export class Watches implements WatchService {
       });
     this.#ensureRunning();
     const slot = this.#watcherLimit.addPolling(namespace);
+    // `true`: the wait in the queue is over. `false`: the queue cannot be used. `undefined`: the request has ended.
     const hasWaited = await Promise.race([waitInQueue(waiting.waitMs), waiting.ended]).finally(() => slot.close());
     // The client has disconnected, and must not block the clients queued behind it.
     if (hasWaited === undefined) await waitInQueue(0);
@@ -212,7 +216,7 @@ export class Watches implements WatchService {
     waiting: ReadWait,
     options: RequestOptions,
   ): Promise<LongPollResult> {
-    const asked = {
+    const watchRequest = {
       scope: { text: key, isPrefix: false },
       cursor: 'now',
       withValues: false,
@@ -223,7 +227,7 @@ export class Watches implements WatchService {
         client?.checkAhead({ verb: 'read', namespace, key }, options);
         return this.#collaborators.keyValues.get(namespace, key, { ...options, level });
       },
-      watch: (sink) => this.#open(namespace, asked, sink, options, false),
+      watch: (sink) => this.#open(namespace, watchRequest, sink, options, false),
       poll: () => {
         this.#ensureRunning();
         return this.#watcherLimit.addPolling(namespace);
@@ -241,11 +245,11 @@ export class Watches implements WatchService {
   }
 
   #join(watcher: Watcher, view: NamespaceView, progress: WatchProgress): void {
-    const running = this.#feeds.get(view);
-    const feed = running ?? new Feed(view, progress, this.#feedDependencies);
+    const existingFeed = this.#feeds.get(view);
+    const feed = existingFeed ?? new Feed(view, progress, this.#feedDependencies);
     this.#feeds.set(view, feed);
     feed.join(watcher, progress);
-    if (!running) feed.start();
+    if (!existingFeed) feed.start();
   }
 
   onCommit(commit: StoreCommit): void {

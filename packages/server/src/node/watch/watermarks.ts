@@ -33,18 +33,17 @@ const NO_REPORT: Report = { atMs: Number.NEGATIVE_INFINITY, sequences: new Map()
 interface Tracked {
   /** The recent reports, oldest first. */
   readonly reports: readonly Report[];
-  /** Per store, the latest report such that the local store has all writes which that store had made by the report's time. */
+  /** For each store S, the newest report from a time up to which all of S's writes have been merged locally. */
   readonly counted: ReadonlyMap<StoreName, Report>;
 }
 
 const UNTRACKED: Tracked = { reports: [], counted: new Map() };
 
 /**
- * Computes the *watermark* of the local store: for each other store, a sequence number up to which the
- * local store has everything that the other store has of their shared keys. A watcher that has read the
- * local store to its end can resume from there at any other store.
- * The sequence numbers come from pings. They take effect once the local store has merged all writes to
- * those keys that any store had made by a later time.
+ * Computes the *watermark* of the local store: the sequence at which a watcher that has read all of this store could
+ * resume in each other store. Say store B reports sequence 500 in a ping at 12:00. Once the local store has merged
+ * every store's writes up to a time after 12:00, it has all that B had of their shared keys at 500. The report then
+ * *takes effect*: the watermark for B is 500.
  * Claims would not suffice, because a store's index also contains other stores' writes, and writes that its claims do not cover yet.
  */
 export class Watermarks {
@@ -58,7 +57,7 @@ export class Watermarks {
     this.#context = context;
   }
 
-  /** With `unrelated`, the watermark is valid only for keys that none of those stores holds. */
+  /** The writes of the `unrelated` stores are not awaited, so the result is valid only for keys they do not hold. */
   of(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
     const { catalog, store } = this.#context;
     if (this.#storeId !== store.id) return EMPTY_VECTOR;
@@ -73,46 +72,55 @@ export class Watermarks {
     const { counted } = this.#byMode[namespace.mode];
     const oldestFor = (writers: readonly StoreName[]): Report =>
       oldestOf([self.store, ...writers].map((name) => counted.get(name) ?? NO_REPORT));
-    const others = peers
+    const otherStores = peers
       .otherStores()
       .flatMap(([name, [node]]) => (node && replicasPerRegion(namespace, node.region) > 0 ? [name] : []));
     // In a strong namespace or during a layout change, any store may write any key, so all stores' writes are needed.
     // Otherwise only the writes of the stores that hold the shared keys are.
     if (!isWrittenByReplicasOnly(this.#context, namespace)) {
-      const { sequences } = oldestFor(others);
-      return vectorIn(others.map((name) => sequences.get(name)));
+      const { sequences } = oldestFor(otherStores);
+      return vectorIn(otherStores.map((name) => sequences.get(name)));
     }
-    const own = catalog.replicaListsIn(namespace).filter((list) => list.some(({ store }) => store === self.store));
+    const ownReplicaLists = catalog
+      .replicaListsIn(namespace)
+      .filter((list) => list.some(({ store }) => store === self.store));
     const writersWith = (other: StoreName) =>
-      storesSharingReplicasWith(own, other).filter((name) => !unrelated.includes(name));
-    return vectorIn(others.map((name) => oldestFor(writersWith(name)).sequences.get(name)));
+      storesSharingReplicasWith(ownReplicaLists, other).filter((name) => !unrelated.includes(name));
+    return vectorIn(otherStores.map((name) => oldestFor(writersWith(name)).sequences.get(name)));
   }
 
   onTick(): void {
     const { clock, store, status } = this.#context;
-    const own = status.mayVote ? this.#context.unstreamed() : { records: true, registers: true };
+    // Whether this store has rows that its replication stream omits. That is assumed while it may not count in quorums.
+    const ownUnstreamed = status.mayVote ? this.#context.unstreamed() : { records: true, registers: true };
     const report = { atMs: clock.monotonicMs(), sequences: this.#reported() };
     const advanced = (mode: Namespace['mode']): Tracked =>
-      this.#advanced(this.#storeId === store.id ? this.#byMode[mode] : UNTRACKED, mode, own, report);
+      this.#advanced(this.#storeId === store.id ? this.#byMode[mode] : UNTRACKED, mode, ownUnstreamed, report);
     this.#byMode = { eventual: advanced('eventual'), strong: advanced('strong') };
     this.#storeId = store.id;
     this.#found.clear();
   }
 
   /** Adds the `latest` report, and determines for each store which report has taken effect. */
-  #advanced({ reports, counted }: Tracked, mode: Namespace['mode'], own: Unstreamed, latest: Report): Tracked {
+  #advanced(
+    { reports, counted }: Tracked,
+    mode: Namespace['mode'],
+    ownUnstreamed: Unstreamed,
+    latest: Report,
+  ): Tracked {
     const { peers, self } = this.#context;
     const isStrong = mode === 'strong';
     // While any store has rows that its replication streams omit, as during an import, merging the streams does not
     // prove that the local store has everything. The waiting reports are then discarded.
     const hasUnstreamedRows = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
     const peerHasUnstreamedRows = (peer: Peer): boolean => peer.isUp && hasUnstreamedRows(peer.unstreamed);
-    if (hasUnstreamedRows(own) || [...peers.all()].some(peerHasUnstreamedRows)) return { reports: [], counted };
+    if (hasUnstreamedRows(ownUnstreamed) || [...peers.all()].some(peerHasUnstreamedRows))
+      return { reports: [], counted };
     const nowMs = latest.atMs;
     // A stream carries a chosen value only once it is flagged. A node that takes longer than this to flag
     // values reports that in its pings.
     const marginMs = isStrong ? UNFLAGGED_MS : 0;
-    const countedFor = (name: StoreName): Report => {
+    const mergedReportOf = (name: StoreName): Report => {
       const behindMs = stalenessMsIn(this.#context, { mode, placement: 'all' }, [name]);
       const freshAtMs = nowMs - (behindMs ?? Number.POSITIVE_INFINITY);
       const report = reports.findLast(({ atMs }) => atMs + marginMs < freshAtMs);
@@ -126,7 +134,7 @@ export class Watermarks {
     const names = [self.store, ...peers.otherStores().map(([name]) => name)];
     return {
       reports: [...reports.slice(-REPORTS_MAX), latest],
-      counted: new Map(names.map((name) => [name, countedFor(name)])),
+      counted: new Map(names.map((name) => [name, mergedReportOf(name)])),
     };
   }
 

@@ -133,7 +133,9 @@ function onWake({ context, closedAccess }: NodeComponents, sleptMs: number): voi
   context.clusterClock.onWake();
   context.store.shared?.onWake();
   if (sleptMs <= SUSPECT_MS) return;
+  // The peers may have considered this node down, and stopped waiting for it, so it may have missed writes.
   context.catchUp.onMissed();
+  // `closedAccess` is the access control. It exists only if the cluster has access rules.
   closedAccess?.onWake();
 }
 
@@ -149,7 +151,7 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
     links.isSending(node, FLOW.answers) ||
     links.isSending(node, FLOW.channels) ||
     (sender.lagMs(node) ?? 0) > 0;
-  const isAwaited = (): boolean =>
+  const hasUnfinishedWork = (): boolean =>
     !heartbeat.hasLeft ||
     calls.isWorking ||
     links.isArrivingFromAny(FLOW.requests) ||
@@ -159,7 +161,7 @@ async function flush({ context, replication, strong, heartbeat }: NodeComponents
   // write, even at a store that holds none of the written keys. So every peer must get a claim up to `last`. Merged
   // writes of other stores also raise the sequence, so `last` advances only while this node may still write.
   for (let last = store.sequence; !deadline.isOver; await sleep(clock, 10)) {
-    const isBusy = isAwaited();
+    const isBusy = hasUnfinishedWork();
     if (isBusy) last = store.sequence;
     if (sender.sendClaims(last) && !isBusy) return;
   }

@@ -37,7 +37,9 @@ import { connectService } from './service.ts';
 export function connectComponents(options: NodeOptions, jobs: () => readonly JobStatus[]) {
   const { transport, clock, random, meter } = options;
   const placement = new CurrentPlacement(options.placement, options.hashes.text);
+  // Holds back writes until the store has verified its identity.
   const gate = new WriteGate();
+  // The callbacks through which the shared context reaches the subsystems that are built below.
   const context = buildContext({ ...options, placement }, gate, {
     onCall: (...call) => peerCalls.onCall(...call),
     addChosen: (key, state) => strong.chosenFlags.withChosen(key, state),
@@ -53,13 +55,15 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     backupProblems: () => backups.checks.problems(),
     backupWarnings: () => backups.checks.warnings(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
+    // Whether replicas may differ in ways that replication streams will not fix, for eventual and for strong keys.
     unstreamed: (): Unstreamed => ({
-      records: repair.pending.hasAny || front.unguarded.recordImport.isSpreading,
+      records: repair.pending.hasAny || frontEndApi.unguarded.recordImport.isSpreading,
       registers: strong.learner.isOverdue,
     }),
   });
 
   // The two namespace modes, and the replication streams between stores.
+  // `mayAccept` rejects a namespace definition that the running layout change would leave without replicas.
   const strong = buildStrong(context, { random, mayAccept: strandsNothingIn(context.catalog) });
   const replication = buildReplication(context, {
     random,
@@ -121,8 +125,8 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
   );
   const channels = new Channels(context, namespaces, new Relay(context.links, clock, random));
   const subsystems = { strong, replication, eventual, layout, repair, backups, gc, kv, watches, channels };
-  const front = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
-  const earlyWrites: EarlyWrites = new EarlyWrites(context, front.unguarded.recordImport);
+  const frontEndApi = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
+  const earlyWrites: EarlyWrites = new EarlyWrites(context, frontEndApi.unguarded.recordImport);
 
   // Peers. The compiler checks that each kind of call and message has a handler.
   const heartbeat: Heartbeat = new Heartbeat(context, {
@@ -145,8 +149,8 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
       ...kv.calls,
       ...watches.calls,
       ...channels.calls,
-      ...front.service.status.calls,
-      ...front.unguarded.inspection.calls,
+      ...frontEndApi.service.status.calls,
+      ...frontEndApi.unguarded.inspection.calls,
     },
   );
   const peerMessages = new PeerMessages(
@@ -161,7 +165,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     },
   );
 
-  const others = {
+  const standaloneComponents = {
     defaultNamespace,
     catalogMonitor,
     purge,
@@ -169,7 +173,7 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     writeProbe: new WriteProbe(context),
     clockMonitor: new ClockMonitor(context),
   };
-  return { context, ...subsystems, ...front, ...others, heartbeat, peerMessages };
+  return { context, ...subsystems, ...frontEndApi, ...standaloneComponents, heartbeat, peerMessages };
 }
 
 /** A node's subsystems, and the few components that belong to no subsystem. */

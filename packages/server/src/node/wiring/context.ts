@@ -51,13 +51,18 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly mayLack: (key: RecordKey) => boolean;
   /** The stores with which anti-entropy is still due. */
   readonly pendingComparisons: () => readonly StoreName[];
-  /** Whether this store has every surviving write of a retired disk, for keys whose replicas all satisfy `matters`. */
+  /**
+   * Whether this store has every surviving write of a retired (permanently lost) disk. Only keys whose replicas all
+   * satisfy the filter `matters` are considered.
+   */
   readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
   /** Whether stores may differ in a way that no replication stream will fix, as during an import. */
   readonly unstreamed: NodeContext['unstreamed'];
   /** The claims that a bootstrapping store may adopt from the stores that it has copied. */
   readonly inheritedClaims: () => VersionVector;
+  /** Records that acknowledged writes may be gone, for example because a majority of replicas lost their disks. */
   readonly recordLosses: () => Promise<void>;
+  /** Removes keys that this store still holds, although the other replicas have deleted and garbage-collected them. */
   readonly removeAbsent: RemoveAbsent;
 }
 
@@ -74,6 +79,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     isFar: (name) => placement.node(name)?.region !== region,
   });
   const sleeps = new Sleeps(clock);
+  // `epoch` is the layout's version number.
   const calls = new Calls(links, clock, sleeps, random.uint32() * 2 ** 16, above.onCall, () => catalog.layout.epoch);
   const layoutNodes = placement.layout.regions.flatMap(({ nodes }) => nodes);
   const peers = new Peers(layoutNodes, node, clock, (id) => catalog.layout.isRetired(id));
@@ -146,6 +152,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       deferredClaims,
       hasAllOfLostStores: () => bootstrap.isBootstrapped() && above.pendingComparisons().every(isRetired),
       hasAllOfRetired: above.hasAllOfRetired,
+      // A store in another region or zone, or a majority, must have confirmed that this disk was not rolled back.
       isIntact: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
     }),
     bootstrap,
@@ -166,6 +173,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       rejections,
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
+      // Whether the store adopts a new cluster name from the cluster file if all other stores are blank.
       blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,
       clock,
       log,

@@ -32,6 +32,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly messageCodec: MessageCodec;
   readonly clock: Clock;
   readonly random: Random;
+  /** Signs and verifies the tokens that clients send back. */
   readonly seal: Seal;
   readonly hashes: Hashes;
   readonly sha256: Sha256;
@@ -41,11 +42,14 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly rateLimits?: RateLimits | undefined;
   /** A node that starts with an empty store at or after this wall time waits for its cluster (`EmptyStart`). Default: never. */
   readonly emptyNodesWaitFromMs?: number | undefined;
+  /** Whether requests are rejected under overload, and how many have been. */
   readonly shedding?: LoadShedding;
   /** Verifies the JSON Web Tokens of the issuers that the access rules name. */
   readonly jwtVerifier?: JwtVerifier | undefined;
+  /** The alert state that this node exchanges with its peers in pings. */
   readonly alertNews?: AlertNews | undefined;
   readonly log: Log;
+  /** Records the latency and outcome of each operation. */
   readonly meter?: Meter;
   readonly version: string;
   /** Lists adapter problems for operators, such as a certificate that is about to expire. */

@@ -26,6 +26,7 @@ export function agreedAlerts(
     const rule = ruleOf(alert);
     if (!rule) return [];
     const nodes = new Set(sightings.map((sighting) => sighting.node));
+    // The groups of nodes that could agree. `undefined` stands for the whole cluster.
     const regions = rule.seenBy === 'region' ? [...new Set(live.values())] : [undefined];
     const isAgreed = (region: RegionName | undefined): boolean =>
       [...live].every(([node, nodeRegion]) => nodes.has(node) || (region !== undefined && nodeRegion !== region));

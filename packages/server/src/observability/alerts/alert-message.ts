@@ -2,7 +2,9 @@ import type { Hashes } from '../../ports/hash.ts';
 import { type Alert, idOf, ruleOf } from './alert.ts';
 
 export interface AlertChanges {
+  /** Newly firing. */
   readonly begun: readonly Alert[];
+  /** Newly resolved. */
   readonly ended: readonly Alert[];
   /** Still active, and already known to the receiver. */
   readonly still: readonly Alert[];
@@ -22,13 +24,13 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
   const active = [...begun, ...still];
   const all = [...begun, ...ended, ...still];
   const alerts = all.slice(0, ALERTS_SHOWN_MAX).map((alert) => {
-    const isOver = ended.includes(alert);
+    const isResolved = ended.includes(alert);
     return {
-      status: isOver ? 'resolved' : 'firing',
+      status: isResolved ? 'resolved' : 'firing',
       labels: labelsOf(alert, cluster),
       annotations: { summary: summaryOf(alert) },
       startsAt: new Date(alert.sinceMs).toISOString(),
-      endsAt: isOver ? new Date(wallMs).toISOString() : NEVER,
+      endsAt: isResolved ? new Date(wallMs).toISOString() : NEVER,
       generatorURL: '',
       fingerprint: hashes.text(idOf(alert)).toString(16).padStart(16, '0'),
     };

@@ -19,7 +19,7 @@ export class AlertReceiver {
   #isCallRunning = false;
   #failures = 0;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
-  #reason = '';
+  #lastFailureReason = '';
 
   constructor(name: string, call: CallReceiver, { clock, log }: { readonly clock: Clock; readonly log: Log }) {
     this.#name = name;
@@ -36,7 +36,7 @@ export class AlertReceiver {
   /** Problem descriptions for operators. */
   get problems(): readonly string[] {
     if (this.#clock.monotonicMs() >= this.#pausedUntilMs + FAILURE_REPORTED_MS) return [];
-    return [`it cannot reach ${this.#name} of the cluster file: ${this.#reason}`];
+    return [`it cannot reach ${this.#name} of the cluster file: ${this.#lastFailureReason}`];
   }
 
   /** Aborts a call in progress. */
@@ -44,7 +44,7 @@ export class AlertReceiver {
     this.#stopping.abort();
   }
 
-  /** Resolves with whether the message was delivered. Never rejects. */
+  /** Resolves with whether the call succeeded. A heartbeat has no `message`. Never rejects. */
   async send(message?: object): Promise<boolean> {
     if (this.#isCallRunning || this.isFailing) return false;
     this.#isCallRunning = true;
@@ -60,10 +60,10 @@ export class AlertReceiver {
       return true;
     } catch (error) {
       if (this.#stopping.signal.aborted) return false;
-      this.#reason = (error as Error).message;
+      this.#lastFailureReason = (error as Error).message;
       if (this.#failures === 0)
         this.#log.warn(
-          { event: 'alerts.receiver_failed', receiver: this.#name, reason: this.#reason },
+          { event: 'alerts.receiver_failed', receiver: this.#name, reason: this.#lastFailureReason },
           'cannot deliver alerts to a receiver; retrying',
         );
       const pauseMs = backoffMs(this.#failures, PAUSE_MS_MIN, PAUSE_MS_MAX);

@@ -69,6 +69,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: '{} reports that a majority of replicas lost their data, so acknowledged writes may be lost',
+    // A data loss is *open* until an operator has accepted it.
     find: ofNode(({ node }) => node.openLosses > 0),
   },
   {
@@ -178,6 +179,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 10 * MINUTE,
     label: 'node',
     summary: 'the clock of {} is wrong',
+    // The offset from the cluster's median clock, reported as 0 if it is within a second.
     find: ofNode(({ node }) => node.clockAheadMs !== 0),
   },
   {
@@ -194,6 +196,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: HOUR,
     label: 'token',
     summary: 'the token {} expires within two weeks',
+    // `tokenEnds` lists the valid tokens that have an expiry time.
     find: ({ tokenEnds = [], wallMs }) => [
       ...new Set(tokenEnds.filter(({ expiresAtMs }) => expiresAtMs - wallMs < 14 * DAY).map(({ name }) => name)),
     ],
@@ -254,6 +257,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 2 * HOUR,
     label: 'node',
     summary: 'the store of {} lacks data, and does not count towards quorums',
+    // *Filled* means bootstrapped.
     find: ofNode(({ node }) => !node.isFilled),
   },
   {

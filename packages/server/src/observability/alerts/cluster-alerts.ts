@@ -44,8 +44,8 @@ export interface ClusterAlertsOptions {
 export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
   readonly #samples: MetricSamples;
-  readonly #own = new OwnAlerts();
-  readonly #sent = new SentAlerts();
+  readonly #ownAlerts = new OwnAlerts();
+  readonly #sentAlerts = new SentAlerts();
   readonly #reports = new Map<NodeName, AlertReport & { readonly receivedAtMs: number }>();
   readonly #webhook: AlertReceiver | undefined;
   readonly #heartbeat: AlertReceiver | undefined;
@@ -82,6 +82,7 @@ export class ClusterAlerts implements AlertNews {
     return [...(this.#webhook?.problems ?? []), ...(this.#heartbeat?.problems ?? [])];
   }
 
+  /** This node's firing alerts and the notifications known to be sent, for its next ping. `undefined` if not due. */
   announce(): AnnouncedAlerts | undefined {
     const { alerts, isFailing } = this.#reportOfSelf();
     if (!this.#hasNews) return undefined;
@@ -89,7 +90,7 @@ export class ClusterAlerts implements AlertNews {
     return [
       isFailing,
       alerts.slice(0, SENT_ALERTS_MAX).map(({ name, subject, sinceMs }) => [name, subject, sinceMs] as const),
-      this.#sent.all
+      this.#sentAlerts.all
         .slice(-SENT_ALERTS_MAX)
         .map((sent) => [sent.name, sent.subject, sent.sinceMs, sent.atMs, sent.isOver, sent.seenAtMs] as const),
     ];
@@ -101,7 +102,7 @@ export class ClusterAlerts implements AlertNews {
       alerts: alerts.map(([name, subject, sinceMs]) => ({ name, subject, sinceMs })),
       receivedAtMs: this.#options.clock.monotonicMs(),
     });
-    this.#sent.learn(
+    this.#sentAlerts.learn(
       sent.map(([name, subject, sinceMs, atMs, isOver, seenAtMs]) => ({
         name,
         subject,
@@ -141,13 +142,13 @@ export class ClusterAlerts implements AlertNews {
     const { clock, node, region } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#wallMs = clock.wallMs() - snapshot.node.clockAheadMs;
-    const seen = await this.#samples.observe(snapshot, nowMs, this.#wallMs);
-    const alerts = this.#own.evaluate(seen, nowMs, (alert) => this.#sent.isKnown(alert));
+    const observedMetrics = await this.#samples.observe(snapshot, nowMs, this.#wallMs);
+    const alerts = this.#ownAlerts.evaluate(observedMetrics, nowMs, (alert) => this.#sentAlerts.isKnown(alert));
     this.#reports.set(node, { alerts, isFailing: this.#reportOfSelf().isFailing, receivedAtMs: nowMs });
     const { peers } = snapshot.node;
     this.#forgetSilent(peers, nowMs);
-    const up = peers.filter((peer) => peer.reachable && this.#reports.has(peer.node));
-    const live = new Map([[node, region], ...up.map((peer) => [peer.node, peer.region] as const)]);
+    const reportingPeers = peers.filter((peer) => peer.reachable && this.#reports.has(peer.node));
+    const live = new Map([[node, region], ...reportingPeers.map((peer) => [peer.node, peer.region] as const)]);
     const active = agreedAlerts(this.#reports, live);
     this.#hasNews = true;
     const changes = this.#changesTo(active);
@@ -173,15 +174,16 @@ export class ClusterAlerts implements AlertNews {
     }
   }
 
+  /** Compares the active alerts with what the receivers were told: which are new, resolved, or `still` firing. */
   #changesTo(active: readonly Alert[]): AlertChanges {
-    const sent = this.#sent;
+    const sent = this.#sentAlerts;
     sent.markActive(active, this.#wallMs);
-    const known = sent.all.filter((alert) => sent.isKnown(alert));
+    const notifiedAlerts = sent.all.filter((alert) => sent.isKnown(alert));
     const isQuiet = ({ seenAtMs }: SentAlert): boolean => this.#wallMs - seenAtMs >= QUIET_MS;
     return {
       begun: active.filter((alert) => !sent.isKnown(alert)),
-      ended: known.filter(isQuiet),
-      still: known.filter((alert) => !isQuiet(alert)),
+      ended: notifiedAlerts.filter(isQuiet),
+      still: notifiedAlerts.filter((alert) => !isQuiet(alert)),
     };
   }
 
@@ -199,8 +201,8 @@ export class ClusterAlerts implements AlertNews {
     const { cluster, hashes } = this.#options;
     const atMs = this.#wallMs;
     if (!(await this.#webhook?.send(alertMessage(cluster, changes, atMs, hashes)))) return;
-    this.#sent.recordSent(begun, false, atMs);
-    this.#sent.recordSent(ended, true, atMs);
+    this.#sentAlerts.recordSent(begun, false, atMs);
+    this.#sentAlerts.recordSent(ended, true, atMs);
     // Inform the other nodes with the next ping, because this node may stop before its next evaluation.
     this.#hasNews = true;
   }

@@ -20,6 +20,7 @@ export interface AlertMetrics {
 
 type Counter = 'recordsCorrupt' | 'secretsRejected' | 'internalErrors';
 
+/** A node's name and region. */
 export interface NodePlace {
   readonly node: NodeName;
   readonly region: RegionName;
@@ -32,6 +33,7 @@ export interface ObservedMetrics extends AlertMetrics {
   /** Over the last few minutes: the fraction of requests that failed because of the cluster, and the rate of unsuccessful requests. */
   readonly requests: { readonly failedShare: number; readonly rejectedPerSecond: number };
   readonly isDiskFullSoon: boolean;
+  /** Whether the counter has increased within the last `withinMs`. */
   readonly hasRisen: (counter: Counter, withinMs: number) => boolean;
 }
 
@@ -72,8 +74,9 @@ export class MetricSamples {
     this.#recordRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());
     // All requests, those that failed because of the cluster, and those that did not succeed for any reason.
+    // `COUNTED_FROM_START` lists the error codes for which the cluster is at fault.
     const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
-    this.#requests = [...since(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
+    this.#requests = [...samplesSince(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
     return {
       ...metrics,
       self: this.#self,
@@ -85,8 +88,11 @@ export class MetricSamples {
   }
 
   #recordRise(counter: Counter, value: number, nowMs: number): void {
-    const { value: before, roseAtMs } = this.#rises.get(counter) ?? { value: 0, roseAtMs: Number.NEGATIVE_INFINITY };
-    this.#rises.set(counter, { value, roseAtMs: value > before ? nowMs : roseAtMs });
+    const { value: previousValue, roseAtMs } = this.#rises.get(counter) ?? {
+      value: 0,
+      roseAtMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#rises.set(counter, { value, roseAtMs: value > previousValue ? nowMs : roseAtMs });
   }
 
   async #isDiskFullSoon(node: NodeMetricsSnapshot, nowMs: number): Promise<boolean> {
@@ -94,14 +100,17 @@ export class MetricSamples {
     if (store?.bytesFree === undefined) return false;
     const { bytesFree, bytesUsed } = store;
     if (nowMs - (this.#disk.at(-1)?.atMs ?? -Infinity) >= DISK_SAMPLE_MS)
-      this.#disk = [...since(this.#disk, nowMs - DISK_MS), { atMs: nowMs, values: [bytesFree] }];
+      this.#disk = [...samplesSince(this.#disk, nowMs - DISK_MS), { atMs: nowMs, values: [bytesFree] }];
     const freeFraction = bytesFree / (bytesFree + bytesUsed);
     const hasTrend = nowMs - (this.#disk[0]?.atMs ?? nowMs) >= DISK_TREND_MS_MIN;
-    return freeFraction < 0.05 || (freeFraction < 0.25 && hasTrend && predicted(this.#disk, nowMs + DISK_AHEAD_MS) < 0);
+    return (
+      freeFraction < 0.05 ||
+      (freeFraction < 0.25 && hasTrend && predictedFreeBytes(this.#disk, nowMs + DISK_AHEAD_MS) < 0)
+    );
   }
 }
 
-function since(samples: readonly Sample[], fromMs: number): readonly Sample[] {
+function samplesSince(samples: readonly Sample[], fromMs: number): readonly Sample[] {
   return samples.filter(({ atMs }) => atMs >= fromMs);
 }
 
@@ -113,12 +122,12 @@ function ratesOf(samples: readonly Sample[]): ObservedMetrics['requests'] {
 }
 
 /** Extrapolates the samples to `atMs` by least squares, like `predict_linear` in Prometheus. */
-function predicted(samples: readonly Sample[], atMs: number): number {
+function predictedFreeBytes(samples: readonly Sample[], atMs: number): number {
   const mean = (of: (sample: Sample) => number): number =>
     samples.reduce((sum, one) => sum + of(one), 0) / samples.length;
   const freeOf = ({ values: [value = 0] }: Sample): number => value;
   const [time, value] = [mean((one) => one.atMs), mean(freeOf)];
-  const spread = mean((one) => (one.atMs - time) ** 2);
-  if (spread === 0) return value;
-  return value + (mean((one) => (one.atMs - time) * (freeOf(one) - value)) / spread) * (atMs - time);
+  const timeVariance = mean((one) => (one.atMs - time) ** 2);
+  if (timeVariance === 0) return value;
+  return value + (mean((one) => (one.atMs - time) * (freeOf(one) - value)) / timeVariance) * (atMs - time);
 }

@@ -2,6 +2,7 @@ import { type Alert, idOf } from './alert.ts';
 import { ALERT_RULES } from './alert-rules.ts';
 import type { ObservedMetrics } from './metric-samples.ts';
 
+/** An alert whose condition has held since the monotonic time `fromMs`. It fires after its rule's `forMs`. */
 interface Pending {
   readonly alert: Alert;
   readonly fromMs: number;
@@ -16,14 +17,14 @@ export class OwnAlerts {
    * node then reports it immediately, and not after `forMs`.
    */
   evaluate(now: ObservedMetrics, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
-    const found = ALERT_RULES.flatMap((rule) =>
+    const matches = ALERT_RULES.flatMap((rule) =>
       rule.find(now).map((subject) => {
         const alert = { name: rule.name, subject, sinceMs: now.wallMs };
         return { rule, pending: this.#pending.get(idOf(alert)) ?? { alert, fromMs: nowMs } };
       }),
     );
-    this.#pending = new Map(found.map(({ pending }) => [idOf(pending.alert), pending]));
-    return found
+    this.#pending = new Map(matches.map(({ pending }) => [idOf(pending.alert), pending]));
+    return matches
       .filter(({ rule, pending }) => nowMs - pending.fromMs >= rule.forMs || isKnown(pending.alert))
       .map(({ pending }) => pending.alert);
   }

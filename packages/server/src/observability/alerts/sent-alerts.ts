@@ -4,29 +4,36 @@ import { type Alert, idOf } from './alert.ts';
 export interface SentAlert extends Alert {
   /** When the notification was sent. */
   readonly atMs: number;
+  /** Whether the notification said that the alert is resolved. */
   readonly isOver: boolean;
   /** When any node last saw the alert. This node may be unable to reach the node that sees it. */
   readonly seenAtMs: number;
 }
 
 /** How long a resolved alert is kept: long enough for all nodes to learn of the resolution. */
-const OVER_KEPT_MS = 600_000;
+const RESOLVED_KEPT_MS = 600_000;
 
 /**
  * Tracks what any node has sent to the receivers, so that a node that takes over as sender repeats
  * nothing. The last message about an alert wins.
  */
 export class SentAlerts {
-  #last: ReadonlyMap<string, SentAlert> = new Map();
+  #lastById: ReadonlyMap<string, SentAlert> = new Map();
 
+  /** Merges notifications, sent by this node or another, and drops alerts that were resolved long ago. */
   learn(sent: readonly SentAlert[], wallMs: number): void {
-    const last = new Map(this.#last);
-    for (const one of sent) {
-      const known = last.get(idOf(one)) ?? one;
-      const latest = known.atMs < one.atMs ? one : known;
-      last.set(idOf(one), { ...latest, seenAtMs: Math.max(known.seenAtMs, one.seenAtMs) });
+    const lastById = new Map(this.#lastById);
+    for (const notification of sent) {
+      const knownNotification = lastById.get(idOf(notification)) ?? notification;
+      const latest = knownNotification.atMs < notification.atMs ? notification : knownNotification;
+      lastById.set(idOf(notification), {
+        ...latest,
+        seenAtMs: Math.max(knownNotification.seenAtMs, notification.seenAtMs),
+      });
     }
-    this.#last = new Map([...last].filter(([, { isOver, atMs }]) => !isOver || wallMs - atMs < OVER_KEPT_MS));
+    this.#lastById = new Map(
+      [...lastById].filter(([, { isOver, atMs }]) => !isOver || wallMs - atMs < RESOLVED_KEPT_MS),
+    );
   }
 
   /**
@@ -34,7 +41,7 @@ export class SentAlerts {
    * backward, so that nothing is resent repeatedly.
    */
   recordSent(alerts: readonly Alert[], isOver: boolean, wallMs: number): void {
-    const timeOf = (alert: Alert): number => Math.max(wallMs, (this.#last.get(idOf(alert))?.atMs ?? 0) + 1);
+    const timeOf = (alert: Alert): number => Math.max(wallMs, (this.#lastById.get(idOf(alert))?.atMs ?? 0) + 1);
     this.learn(
       alerts.map((alert) => ({ ...alert, atMs: timeOf(alert), isOver, seenAtMs: wallMs })),
       wallMs,
@@ -44,19 +51,19 @@ export class SentAlerts {
   /** Records that these alerts are currently active. */
   markActive(active: readonly Alert[], wallMs: number): void {
     const ids = new Set(active.map(idOf));
-    const seen = this.all.filter((sent) => ids.has(idOf(sent)));
+    const stillActive = this.all.filter((sent) => ids.has(idOf(sent)));
     this.learn(
-      seen.map((sent) => ({ ...sent, seenAtMs: wallMs })),
+      stillActive.map((sent) => ({ ...sent, seenAtMs: wallMs })),
       wallMs,
     );
   }
 
   get all(): readonly SentAlert[] {
-    return [...this.#last.values()];
+    return [...this.#lastById.values()];
   }
 
   /** Whether the receivers consider the alert active. */
   isKnown(alert: Alert): boolean {
-    return this.#last.get(idOf(alert))?.isOver === false;
+    return this.#lastById.get(idOf(alert))?.isOver === false;
   }
 }

@@ -8,6 +8,7 @@ export type WatchedMetrics = Pick<
   'peers' | 'isWritable' | 'isFilled' | 'isCorrupt' | 'clockAheadMs' | 'layout' | 'namespaces' | 'quotas' | 'backups'
 >;
 
+/** An event that has no timestamp yet. */
 export type News = Omit<HistoryEvent, 'atMs'>;
 
 /** The current state of one subject, such as a peer. A change of its text produces an event. */
@@ -24,11 +25,11 @@ export type Facts = ReadonlyMap<string, Fact>;
 export function factsOf(metrics: WatchedMetrics): Facts {
   const { peers, layout, namespaces, quotas, backups } = metrics;
   const facts = new Map<string, Fact>();
-  const check = (subject: string, isWell: boolean, problem: string, recovery: string): void => {
+  const check = (subject: string, isHealthy: boolean, problem: string, recovery: string): void => {
     facts.set(subject, {
-      kind: isWell ? 'recovery' : 'problem',
-      text: isWell ? recovery : problem,
-      isExpected: isWell,
+      kind: isHealthy ? 'recovery' : 'problem',
+      text: isHealthy ? recovery : problem,
+      isExpected: isHealthy,
     });
   };
   for (const { node, reachable, version } of peers) {
@@ -77,13 +78,13 @@ export function factsOf(metrics: WatchedMetrics): Facts {
 export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
   const changed = [...now].filter(([subject, { kind, text, isExpected }]) => {
     if (!before) return kind === 'problem';
-    const known = before.get(subject);
-    return known ? known.text !== text : !isExpected;
+    const previousFact = before.get(subject);
+    return previousFact ? previousFact.text !== text : !isExpected;
   });
-  const ended = [...(before ?? [])].flatMap(([subject, { endText }]): News[] =>
+  const disappearanceEvents = [...(before ?? [])].flatMap(([subject, { endText }]): News[] =>
     endText === undefined || now.has(subject) ? [] : [{ kind: 'change', text: endText }],
   );
-  return [...changed.map(([, { kind, text }]) => ({ kind, text })), ...ended];
+  return [...changed.map(([, { kind, text }]) => ({ kind, text })), ...disappearanceEvents];
 }
 
 /** A lag of 0 to an unreachable peer counts as unknown: it only means that no change is waiting, and not that the peer is up to date. */

@@ -43,7 +43,7 @@ export class History implements HistorySource {
   readonly #dependencies: HistoryDependencies;
   readonly #periods: HistoryPeriod[] = [];
   readonly #events: HistoryEvent[] = [];
-  readonly #recent: RunningPeriod[] = [];
+  readonly #recentPeriods: RunningPeriod[] = [];
   #facts: Facts | undefined;
   #cancelTimer: CancelTimer | undefined;
 
@@ -67,7 +67,7 @@ export class History implements HistorySource {
   /** The counters now and 60 to 70 seconds ago, or at startup if that was later. */
   lastMinute(): RecentCounters {
     const [now, nowMs] = [this.#dependencies.counts(), this.#dependencies.clock.monotonicMs()];
-    const { counts, beganAtMs } = this.#recent[0] ?? { counts: now, beganAtMs: nowMs };
+    const { counts, beganAtMs } = this.#recentPeriods[0] ?? { counts: now, beganAtMs: nowMs };
     return { before: counts, now, lengthMs: nowMs - beganAtMs };
   }
 
@@ -77,10 +77,10 @@ export class History implements HistorySource {
     return lengthMs === 0 ? 0 : (1_000 * statsBetween(before, now).operations) / lengthMs;
   }
 
-  #schedulePoll(running: RunningPeriod): void {
+  #schedulePoll(runningPeriod: RunningPeriod): void {
     this.#cancelTimer = this.#dependencies.clock.timer(POLL_EVERY_MS, () => {
       try {
-        this.#poll(running);
+        this.#poll(runningPeriod);
       } catch (error) {
         // An error in monitoring must not crash the node.
         this.#dependencies.log.error(
@@ -88,30 +88,31 @@ export class History implements HistorySource {
           "failed to record this node's metrics history; the console's charts may have a gap",
         );
       }
-      this.#schedulePoll(running.looks < POLLS_PER_PERIOD ? running : this.#periodAfter(running));
+      this.#schedulePoll(runningPeriod.looks < POLLS_PER_PERIOD ? runningPeriod : this.#periodAfter(runningPeriod));
     });
   }
 
-  #poll(running: RunningPeriod): void {
+  #poll(runningPeriod: RunningPeriod): void {
     const snapshot = this.#dependencies.metrics();
     const facts = factsOf(snapshot);
     for (const news of newsOf(this.#facts, facts)) this.#recordEvent(news);
     this.#facts = facts;
     for (const peer of snapshot.peers) {
       const lagMs = knownLagMs(peer);
-      if (lagMs !== null) running.lagMs.set(peer.region, Math.max(lagMs, running.lagMs.get(peer.region) ?? 0));
+      if (lagMs !== null)
+        runningPeriod.lagMs.set(peer.region, Math.max(lagMs, runningPeriod.lagMs.get(peer.region) ?? 0));
     }
-    running.looks += 1;
+    runningPeriod.looks += 1;
   }
 
   /** Records a period that has ended, and starts the next. */
-  #periodAfter(ended: RunningPeriod): RunningPeriod {
+  #periodAfter(endedPeriod: RunningPeriod): RunningPeriod {
     const next = this.#newPeriod();
     this.#periods.push({
       endMs: this.#dependencies.clock.wallMs(),
-      lengthMs: Math.round(next.beganAtMs - ended.beganAtMs),
-      ...statsBetween(ended.counts, next.counts),
-      lagMs: Object.fromEntries(ended.lagMs),
+      lengthMs: Math.round(next.beganAtMs - endedPeriod.beganAtMs),
+      ...statsBetween(endedPeriod.counts, next.counts),
+      lagMs: Object.fromEntries(endedPeriod.lagMs),
     });
     if (this.#periods.length > HISTORY_PERIODS_MAX) this.#periods.shift();
     return next;
@@ -120,8 +121,8 @@ export class History implements HistorySource {
   #newPeriod(): RunningPeriod {
     const { clock, counts } = this.#dependencies;
     const period: RunningPeriod = { beganAtMs: clock.monotonicMs(), counts: counts(), looks: 0, lagMs: new Map() };
-    this.#recent.push(period);
-    if (this.#recent.length > RECENT_PERIODS) this.#recent.shift();
+    this.#recentPeriods.push(period);
+    if (this.#recentPeriods.length > RECENT_PERIODS) this.#recentPeriods.shift();
     return period;
   }
 

@@ -54,10 +54,10 @@ function failedIn({ outcomes }: HistoryCounters): number {
 export function percentileMs(fraction: number, buckets: readonly number[]): number | null {
   const rank = fraction * buckets.reduce((sum, count) => sum + count, 0);
   if (rank === 0) return null;
-  let counted = 0;
+  let cumulativeCount = 0;
   const bound = BUCKETS_MS.find((_bound, at) => {
-    counted += buckets[at] ?? 0;
-    return counted >= rank;
+    cumulativeCount += buckets[at] ?? 0;
+    return cumulativeCount >= rank;
   });
   return bound ?? Math.max(...BUCKETS_MS);
 }

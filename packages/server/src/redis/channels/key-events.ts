@@ -38,13 +38,14 @@ export function isAboutKeys({ kind, name }: Topic): boolean {
  * @throws RedisError, INVALID_KEY
  */
 export function watchedBy(topic: Topic, selected: number): WatchedKeys {
-  const [, channelKind, , rest = ''] = CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
+  // A pattern's `start` is its literal prefix, before the first wildcard.
+  const [, channelKind, , keyOrEvent = ''] = CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
   const database = Number(DATABASE.exec(topic.name.split(':', 1)[0] as string)?.[1] ?? selected);
   if (channelKind === 'space') {
     const isPrefix = topic.kind === 'pattern';
-    return { database, scope: { text: isPrefix ? utf8StartOf(rest) : keyOf(rest), isPrefix } };
+    return { database, scope: { text: isPrefix ? utf8StartOf(keyOrEvent) : keyOf(keyOrEvent), isPrefix } };
   }
-  if (!EVENTS.some((event) => (topic.kind === 'pattern' ? event.startsWith(rest) : event === rest)))
+  if (!EVENTS.some((event) => (topic.kind === 'pattern' ? event.startsWith(keyOrEvent) : event === keyOrEvent)))
     throw unsupported(
       'key events',
       'Meridian publishes only the events set, del and expired. Subscribe to "set" for writes of any kind.',
@@ -90,7 +91,7 @@ export class KeyEvents implements WatchSink {
 
   /** Opens the watch, and resolves once it is ready. From then on, no change can be missed. */
   async open({ watches }: Service, namespace: string, scope: WatchScope, options: RequestOptions): Promise<void> {
-    const asked = { scope, cursor: 'now', withValues: false, progressMs: PROGRESS_MS };
+    const watchRequest = { scope, cursor: 'now', withValues: false, progressMs: PROGRESS_MS };
     const ready = new Promise<void>((resolve, reject) => {
       this.#opening = { resolve, reject };
     });
@@ -101,7 +102,7 @@ export class KeyEvents implements WatchSink {
     // `ready` may reject before it is awaited below, which must not become an unhandled rejection.
     ready.catch(() => undefined);
     try {
-      this.#watch = await watches.open(namespace, asked, this, options);
+      this.#watch = await watches.open(namespace, watchRequest, this, options);
       await ready;
     } catch (error) {
       this.#watch?.close();
@@ -137,6 +138,7 @@ export class KeyEvents implements WatchSink {
     for (const event of events) {
       if (event.type === 'put' || event.type === 'delete') this.#publish(event);
       else if (event.type === 'ready') this.#opening?.resolve();
+      // A watch is `reset` when it can no longer report every change.
       else if (event.type === 'reset')
         this.fail(new MeridianError('REPLICA_UNAVAILABLE', `Changes of keys may have been missed (${event.reason}).`));
     }
@@ -148,10 +150,10 @@ export class KeyEvents implements WatchSink {
   }
 
   #publish(event: KeyEvent): void {
-    const what = event.type === 'put' ? 'set' : event.isExpired ? 'expired' : 'del';
+    const eventName = event.type === 'put' ? 'set' : event.isExpired ? 'expired' : 'del';
     const key = binaryOfKey(event.key);
-    this.#publishTo(`__keyspace@${this.#database}__:${key}`, what);
-    this.#publishTo(`__keyevent@${this.#database}__:${what}`, key);
+    this.#publishTo(`__keyspace@${this.#database}__:${key}`, eventName);
+    this.#publishTo(`__keyevent@${this.#database}__:${eventName}`, key);
   }
 
   #publishTo(name: string, body: string): void {

@@ -12,20 +12,20 @@ export interface Outlet {
 }
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
-const start = (protocol: Protocol, length: number): string => `${protocol === 3 ? '>' : '*'}${length}\r\n`;
+const pushHeader = (protocol: Protocol, length: number): string => `${protocol === 3 ? '>' : '*'}${length}\r\n`;
 
 /** Encodes the confirmation that a command such as `SUBSCRIBE` sends for each name. `count` is the client's number of subscriptions. */
 export function confirmation(protocol: Protocol, command: string, name: string | undefined, count: number): string {
-  const none = protocol === 3 ? '_\r\n' : '$-1\r\n';
-  return `${start(protocol, 3)}${bulk(command)}${name === undefined ? none : bulk(name)}:${count}\r\n`;
+  const nullReply = protocol === 3 ? '_\r\n' : '$-1\r\n';
+  return `${pushHeader(protocol, 3)}${bulk(command)}${name === undefined ? nullReply : bulk(name)}:${count}\r\n`;
 }
 
 /** Encodes a batch of messages. Large bodies become separate output parts, so that they are not copied. */
 function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delivery): readonly OutputPart[] {
   const kind =
     pattern === undefined
-      ? start(protocol, 3) + bulk(channel.kind === 'shard' ? 'smessage' : 'message')
-      : start(protocol, 4) + bulk('pmessage') + bulk(pattern);
+      ? pushHeader(protocol, 3) + bulk(channel.kind === 'shard' ? 'smessage' : 'message')
+      : pushHeader(protocol, 4) + bulk('pmessage') + bulk(pattern);
   const head = kind + bulk(channel.name);
   const parts: OutputPart[] = [];
   let texts: string[] = [];

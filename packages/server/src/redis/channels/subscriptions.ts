@@ -36,7 +36,7 @@ export function subscriptionsOf(client: Client): Subscriptions {
 class Subscriptions implements ChannelSink {
   readonly reidentify: ChannelSink['reidentify'];
   readonly #client: Client;
-  readonly #open: Readonly<Record<Kind, Map<string, Subscription>>> = {
+  readonly #openByKind: Readonly<Record<Kind, Map<string, Subscription>>> = {
     channel: new Map(),
     pattern: new Map(),
     shard: new Map(),
@@ -54,18 +54,20 @@ class Subscriptions implements ChannelSink {
 
   /** The count for a confirmation. As in Redis, shard channels are counted separately from channels and patterns. */
   #countOf(kind: Kind): number {
-    const { channel, pattern, shard } = this.#open;
+    const { channel, pattern, shard } = this.#openByKind;
     return kind === 'shard' ? shard.size : channel.size + pattern.size;
   }
 
   /** Checks the permissions for all names first, so that nothing is subscribed to if any permission is missing. */
   async subscribe(kind: Kind, names: readonly string[]): Promise<void> {
+    // `budget.queue` runs work in time slices, and `budget.isGone` says that the connection has closed.
     const { budget } = this.#client;
     await budget.queue.run(eachWithPauses(names, (name) => this.#checkAhead(topicOf(kind, name))));
     try {
       for (const name of names)
         if (!budget.isGone) await budget.queue.call(() => this.#add(topicOf(kind, copyOf(name))));
     } catch (thrown) {
+      // `NOT_BUILT` is the node's error for a feature that is not implemented.
       throw hasCode(thrown, 'NOT_BUILT')
         ? unsupported('subscriber in another region', (thrown as Error).message)
         : thrown;
@@ -80,19 +82,19 @@ class Subscriptions implements ChannelSink {
     const permissions = keys
       ? permissionsToWatch(namespaceOf(user, keys.database), { scope: keys.scope, withValues: false })
       : permissionsToSubscribe(user, topic);
-    for (const wanted of permissions) service.checkAhead(wanted, options);
+    for (const permission of permissions) service.checkAhead(permission, options);
   }
 
   #add(topic: Topic): void | Promise<void> {
     const client = this.#client;
     const { kind, name } = topic;
     const keep = (subscription: Subscription): void => {
-      this.#open[kind].set(name, subscription);
+      this.#openByKind[kind].set(name, subscription);
       if (client.budget.isGone) this.close();
       else this.#confirm(kind, 'subscribe', name);
     };
     const subscription =
-      this.#open[kind].get(name) ??
+      this.#openByKind[kind].get(name) ??
       (isAboutKeys(topic)
         ? this.#watch(topic)
         : client.keyspace().service.channels.subscribe(client.user, topic, this, client.options));
@@ -104,13 +106,13 @@ class Subscriptions implements ChannelSink {
     const { database, scope } = watchedBy(topic, selected);
     const id = JSON.stringify([user, database, scope]);
     const { keySubscriptionsMax } = frontEnd.limits;
-    const known = this.#keyEvents.get(id);
-    if (known && known.count >= keySubscriptionsMax)
+    const existingEvents = this.#keyEvents.get(id);
+    if (existingEvents && existingEvents.count >= keySubscriptionsMax)
       throw rejection(
         'VALUE_TOO_LARGE',
         `A connection may have at most ${keySubscriptionsMax} subscriptions to the events of the same keys. Unsubscribe from some first.`,
       );
-    if (known) return known.add(topic);
+    if (existingEvents) return existingEvents.add(topic);
     const events = new KeyEvents(this, database, () => this.#keyEvents.delete(id));
     return events.open(this.#client.keyspace().service, namespaceOf(user, database), scope, options).then(() => {
       this.#keyEvents.set(id, events);
@@ -120,7 +122,7 @@ class Subscriptions implements ChannelSink {
 
   /** If `names` is empty, ends all subscriptions of this kind. */
   *unsubscribe(kind: Kind, names: readonly string[]): Coroutine<void> {
-    const open = this.#open[kind];
+    const open = this.#openByKind[kind];
     if (names.length === 0 && open.size === 0) this.#confirm(kind, 'unsubscribe', undefined);
     yield* eachWithPauses(names.length > 0 ? names : open.keys(), (name) => {
       open.get(name)?.close();
@@ -129,9 +131,9 @@ class Subscriptions implements ChannelSink {
     });
   }
 
-  #confirm(kind: Kind, what: string, name: string | undefined): void {
+  #confirm(kind: Kind, action: string, name: string | undefined): void {
     const { protocol, outlet } = this.#client;
-    outlet?.push([confirmation(protocol, COMMAND_PREFIXES[kind] + what, name, this.#countOf(kind))]);
+    outlet?.push([confirmation(protocol, COMMAND_PREFIXES[kind] + action, name, this.#countOf(kind))]);
   }
 
   deliver(delivery: Delivery): boolean {
@@ -156,7 +158,7 @@ class Subscriptions implements ChannelSink {
 
   /** Ends all subscriptions without confirmations. */
   close(): void {
-    for (const open of Object.values(this.#open))
+    for (const open of Object.values(this.#openByKind))
       for (const [name, subscription] of open) {
         open.delete(name);
         subscription.close();

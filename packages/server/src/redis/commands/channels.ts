@@ -1,4 +1,6 @@
-// The Redis pub/sub commands.
+// The Redis pub/sub commands. `withoutKey` takes a command's arity, as in Redis: -2 means at least two words. Work
+// wrapped in `alone` runs while no other command of its connection does. `onCopies` is the variant that runs inside a
+// transaction or script, whose uncommitted state is `copies`.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Channel, CountRequest } from '../../node/service/channels.ts';
@@ -50,9 +52,9 @@ function publishing(kind: Channel['kind']): Command {
     const run = (): number | Promise<number> => channels.publish(user, channel, body, options);
     // In a transaction or script, the reply counts the subscribers now, and the message is sent after the commit.
     const onCopies = (copies: WorkingCopies): number => {
-      countPlanned(client, copies, name.length + body.length);
+      countPendingMessage(client, copies, name.length + body.length);
       const receivers = channels.reach(user, channel, options);
-      copies.afterCommit(() => runLogged(client, run));
+      copies.afterCommit(() => publishOrLog(client, run));
       return receivers;
     };
     return { ...alone(run), onCopies };
@@ -60,22 +62,22 @@ function publishing(kind: Channel['kind']): Command {
 }
 
 /** The memory overhead that is counted for each message that waits for its transaction or script to commit. */
-const PLANNED_BYTES = 256;
-const plannedBytes = new WeakMap<WorkingCopies, number>();
+const PENDING_MESSAGE_BYTES = 256;
+const pendingMessageBytes = new WeakMap<WorkingCopies, number>();
 
 /** Limits the bytes that one transaction or script may publish, because even a short script can publish in a loop. @throws RedisError */
-function countPlanned({ frontEnd }: Client, copies: WorkingCopies, bytes: number): void {
+function countPendingMessage({ frontEnd }: Client, copies: WorkingCopies, bytes: number): void {
   const { commandBytesMax } = frontEnd.limits;
-  const sum = (plannedBytes.get(copies) ?? 0) + PLANNED_BYTES + bytes;
+  const sum = (pendingMessageBytes.get(copies) ?? 0) + PENDING_MESSAGE_BYTES + bytes;
   if (sum > commandBytesMax)
     throw rejection('VALUE_TOO_LARGE', `A transaction or a script may publish at most ${commandBytesMax} bytes.`);
-  plannedBytes.set(copies, sum);
+  pendingMessageBytes.set(copies, sum);
 }
 
 /**
  * Publishes a message after the commit. A failure is only logged, because a committed transaction or script must not reply with an error.
  */
-async function runLogged(client: Client, publish: () => unknown): Promise<void> {
+async function publishOrLog(client: Client, publish: () => unknown): Promise<void> {
   try {
     await publish();
   } catch (thrown) {
@@ -89,8 +91,8 @@ async function runLogged(client: Client, publish: () => unknown): Promise<void> 
 
 type PubsubSubcommand = (args: readonly string[], client: Client, name: string) => CommandWork;
 
-function count(client: Client, asked: CountRequest): Promise<ReadonlyMap<string, number>> {
-  return client.keyspace().service.channels.count(client.user, asked, client.options);
+function count(client: Client, request: CountRequest): Promise<ReadonlyMap<string, number>> {
+  return client.keyspace().service.channels.count(client.user, request, client.options);
 }
 
 function listing(kind: Kind): PubsubSubcommand {
@@ -98,8 +100,8 @@ function listing(kind: Kind): PubsubSubcommand {
     if (more.length > 0)
       throw new RedisError(`ERR unknown subcommand or wrong number of arguments for ${quoted(name)}. Try PUBSUB HELP.`);
     return alone(async () => {
-      const found = await count(client, { kind, names: undefined, start: nameMatcherOf(pattern).start });
-      return client.budget.queue.run(globOf(pattern).matching([...found.keys()]));
+      const subscriberCounts = await count(client, { kind, names: undefined, start: nameMatcherOf(pattern).start });
+      return client.budget.queue.run(globOf(pattern).matching([...subscriberCounts.keys()]));
     });
   };
 }
@@ -107,9 +109,9 @@ function listing(kind: Kind): PubsubSubcommand {
 function counting(kind: Kind): PubsubSubcommand {
   return (names, client) =>
     alone(async () => {
-      const found = await count(client, { kind, names, start: '' });
+      const subscriberCounts = await count(client, { kind, names, start: '' });
       return (
-        await client.budget.queue.run(mapWithPauses(names, (name): Reply[] => [name, found.get(name) ?? 0]))
+        await client.budget.queue.run(mapWithPauses(names, (name): Reply[] => [name, subscriberCounts.get(name) ?? 0]))
       ).flat();
     });
 }

@@ -41,7 +41,7 @@ export const COMBINATIONS: Commands = {
 
 function combining(kind: Kind): Command {
   return onKeys('readonly', (keys, client) => {
-    const onCopies = (copies: WorkingCopies): Coroutine<Reply> => combined(client, kind, keys, copies);
+    const onCopies = (copies: WorkingCopies): Coroutine<Reply> => combineSets(client, kind, keys, copies);
     const atomically = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
     return {
       keys,
@@ -56,7 +56,7 @@ function storing(kind: Kind): Command {
   const command = onKeys('write', (keys, client) =>
     changingAll(client, keys, function* (copies) {
       const target = copies.of(keys[0] as string);
-      const members = [...(yield* combined(client, kind, keys.slice(1), copies))];
+      const members = [...(yield* combineSets(client, kind, keys.slice(1), copies))];
       // A result that is too large must be rejected before the old value is deleted.
       const emptyCopy = client.keyspace().copyOf(undefined, undefined, target.nowMs);
       yield* emptyCopy.ensureRoomForFields('set', members);
@@ -67,7 +67,7 @@ function storing(kind: Kind): Command {
   return { ...command, arity: -3 };
 }
 
-function* combined(
+function* combineSets(
   client: Client,
   kind: Kind,
   keys: readonly string[],
@@ -75,9 +75,9 @@ function* combined(
 ): Coroutine<ReadonlySet<string>> {
   const result = new Combination(client, kind);
   // A repeated key changes nothing, unless it repeats the first key.
-  const distinct = [keys[0] as string, ...new Set(keys.slice(1))];
+  const distinctKeys = [keys[0] as string, ...new Set(keys.slice(1))];
   try {
-    for (const key of distinct) yield* result.add(copies.of(key));
+    for (const key of distinctKeys) yield* result.add(copies.of(key));
     return result.members;
   } finally {
     result.end();
@@ -99,8 +99,8 @@ async function combinedKeyByKey(
   try {
     await space.inspect(keys[0] as string, (copy) => result.add(copy));
     const workOf = (key: string) => reading(space, key, (copy) => result.add(copy));
-    const others = { verb: 'read', keys: keys.slice(1), workOf, combine: () => result.members } as const;
-    return await keyByKey(client, others, obstacle);
+    const remainingReads = { verb: 'read', keys: keys.slice(1), workOf, combine: () => result.members } as const;
+    return await keyByKey(client, remainingReads, obstacle);
   } finally {
     result.end();
   }
@@ -111,13 +111,13 @@ class Combination {
   readonly members = new Set<string>();
   readonly #client: Client;
   readonly #kind: Kind;
-  readonly #gathering: ReplyGathering;
+  readonly #memoryAccount: ReplyGathering;
   #isFirst = true;
 
   constructor(client: Client, kind: Kind) {
     this.#client = client;
     this.#kind = kind;
-    this.#gathering = new ReplyGathering(client);
+    this.#memoryAccount = new ReplyGathering(client);
   }
 
   /** After the first set, the others may come in any order. */
@@ -140,11 +140,11 @@ class Combination {
         'VALUE_TOO_LARGE',
         `A union may have at most ${unionMembersMax} members. Ask for fewer sets at once.`,
       );
-    this.#gathering.count(member.length + MEMBER_BYTES);
+    this.#memoryAccount.count(member.length + MEMBER_BYTES);
     this.members.add(member);
   }
 
   end(): void {
-    this.#gathering.end();
+    this.#memoryAccount.end();
   }
 }

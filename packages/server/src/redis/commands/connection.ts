@@ -1,4 +1,5 @@
-// The Redis connection commands, such as `AUTH`, `HELLO`, `SELECT` and `PING`.
+// The Redis connection commands, such as `AUTH`, `HELLO`, `SELECT` and `PING`. A command's first number is its arity,
+// as in Redis: -2 means at least two words. Work wrapped in `alone` runs while no other command of its connection does.
 
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
@@ -123,6 +124,7 @@ function* hello([version, ...options]: readonly string[], client: Client) {
   }
   return alone(async () => {
     if (isLogin) await checkLogin(client);
+    // Throws if the client is not logged in.
     else client.keyspace();
     Object.assign(client, { protocol, name });
     return new Map<string, Reply>([
@@ -153,8 +155,8 @@ async function ensureDatabase(client: Client): Promise<Reply> {
     if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
       throw thrown;
     try {
-      const like = await service.namespaces.find(client.user, options);
-      await service.namespaces.put(name, changeLike(like), options);
+      const userNamespace = await service.namespaces.find(client.user, options);
+      await service.namespaces.put(name, changeLike(userNamespace), options);
       return OK;
     } catch (rejection) {
       throw hasCode(rejection, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : rejection;

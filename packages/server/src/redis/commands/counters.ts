@@ -1,4 +1,6 @@
-// The Redis counter commands: `INCR`, `DECR` and their variants.
+// The Redis counter commands: `INCR`, `DECR` and their variants. `changing` builds a command from a function that edits
+// an in-memory `copy` of the key, and optionally a direct call to the node, which is used outside transactions and
+// scripts. `copy.count` records an increment and the resulting text. An *amount* is an exact decimal number.
 
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import { type CommandWork, changing } from '../execution/work.ts';
@@ -19,9 +21,9 @@ export const COUNTERS: Commands = {
   }),
   incrbyfloat: onKey('write', 3, (space, key, [by]) =>
     changing(space, key, (copy) => {
-      const before = decimalOf(copy.text() ?? '0');
+      const currentValue = decimalOf(copy.text() ?? '0');
       const step = decimalOf(by);
-      const sum = amountText(before + step);
+      const sum = amountText(currentValue + step);
       copy.count(step, sum, true);
       return sum;
     }),

@@ -22,17 +22,18 @@ interface Planned {
 export function* executing(client: Client, planned: Planned): Coroutine<CommandWork> {
   const { works, watched } = planned;
   const allKeys = [...(watched?.versions.keys() ?? [])];
-  const distinct = new Set(allKeys);
+  const distinctKeys = new Set(allKeys);
   const pace = new Pace();
   for (const { keys } of works)
     for (const key of keys === ALONE ? [] : keys) {
       allKeys.push(key);
-      if (distinct.size <= STEP_KEYS_MAX) distinct.add(key);
+      if (distinctKeys.size <= STEP_KEYS_MAX) distinctKeys.add(key);
       if (pace.isDue(key.length)) yield;
     }
+  // A command that cannot name its keys has `ALONE` instead, and runs while no other command of its connection does.
   const keys = works.some((work) => work.keys === ALONE) ? ALONE : allKeys;
   const mayPublish = works.some((work) => work.mayPublish);
-  const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
+  const run = (): Promise<Reply> => execute(client, planned, [...distinctKeys]);
   if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
   const onCopies = (copies: WorkingCopies): Promise<Reply> => {
     const gathering = new ReplyGathering(client);
@@ -56,14 +57,17 @@ export function* executing(client: Client, planned: Planned): Coroutine<CommandW
 async function execute(client: Client, planned: Planned, keys: readonly string[]): Promise<Reply> {
   const { works, watched, mayWrite } = planned;
   const space = client.keyspace();
+  // `unconfirmed` counts the `WATCH` commands that have not succeeded.
   if (watched && (watched.unconfirmed > 0 || watched.namespace !== space.name))
     throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
   const canBeAtomic = works.every(({ onCopies }) => onCopies);
-  const inOrder = () => runAll(client, works);
+  const runAsPipeline = () => runAll(client, works);
   // Without WATCH, no atomic step is needed for a single command, which is atomic anyway, or for
   // commands that name no keys and cannot run in a step.
   if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic)))
-    return works.length > 1 && mayWrite ? space.runNonAtomic('multi', NAMES_NO_KEYS, inOrder) : inOrder();
+    return works.length > 1 && mayWrite
+      ? space.runNonAtomic('multi', KEYLESS_COMMAND_ERROR, runAsPipeline)
+      : runAsPipeline();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
   let gathering = new ReplyGathering(client);
@@ -72,18 +76,19 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     gathering.end();
     gathering = new ReplyGathering(client);
     const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => copies.versionOf(key) !== version);
+    // `NO_LIST` is the null reply with which `EXEC` reports that a watched key has changed.
     return hasChanged ? NO_LIST : runEach(client, works, copies, gathering);
   };
   try {
-    if (!canBeAtomic) throw NAMES_NO_KEYS;
+    if (!canBeAtomic) throw KEYLESS_COMMAND_ERROR;
     return await inAtomicBatch(client, keys, onCopies, { isReadOnly: !mayWrite });
   } catch (thrown) {
     // An atomic step needs permission to read all its keys, so it is also impossible for a write-only client.
     const isImpossible =
-      thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
+      thrown instanceof NotAtomic || thrown === KEYLESS_COMMAND_ERROR || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
     for (const work of works) await rejectBetweenStores(client, work);
-    return space.runNonAtomic('multi', thrown, inOrder);
+    return space.runNonAtomic('multi', thrown, runAsPipeline);
   } finally {
     gathering.end();
   }
@@ -100,6 +105,6 @@ async function rejectBetweenStores(client: Client, { keys, needsOneStore, hasScr
   });
 }
 
-const NAMES_NO_KEYS = new RedisError(
+const KEYLESS_COMMAND_ERROR = new RedisError(
   'EXECABORT Transaction discarded: a command such as KEYS or FLUSHDB, which does not name its keys, cannot run atomically with others. Send it by itself.',
 );

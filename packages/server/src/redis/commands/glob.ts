@@ -4,7 +4,7 @@ import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import { rejection } from '../protocol/replies.ts';
 import { utf8StartOf } from '../protocol/values.ts';
 
-/** A glob pattern of `SCAN` and `KEYS`. Patterns and names are binary strings. */
+/** A glob pattern of `SCAN` and `KEYS`. Patterns and names are binary strings, with one character per byte. */
 export interface Glob {
   /** The prefix that all matching keys share. */
   readonly prefix: string;
@@ -26,7 +26,8 @@ export function globOf(pattern: string): Glob {
 }
 
 /**
- * A matcher for names that arrive one at a time, such as channel names. `start` is a binary string.
+ * A matcher for names that arrive one at a time, such as channel names. `start` is the pattern's literal prefix, as a
+ * binary string.
  * @throws RedisError
  */
 export function nameMatcherOf(pattern: string): { start: string; matches: (name: string) => boolean } {

@@ -1,4 +1,6 @@
-// The Redis hash commands, and helpers that the set commands share.
+// The Redis hash commands, and helpers that the set commands share. A command's number is its arity, as in Redis: -4
+// means at least four words. `reading` and `changing` run a function on an in-memory `copy` of the key. The generators
+// yield during long loops, so that other clients get CPU time. An *amount* is an exact decimal number.
 
 import { type Coroutine, eachWithPauses, mapWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
@@ -43,8 +45,8 @@ export const HASHES: Commands = {
   hincrbyfloat: onKey('write', 4, (space, key, [name, by]) => {
     const step = decimalOf(by, { ifInfinite: 'value is NaN or Infinity' });
     return changing(space, key, function* (copy) {
-      const before = decimalOf(copy.fields('hash').get(name) ?? '0', { ifInvalid: 'hash value is not a float' });
-      const sum = amountText(before + step);
+      const currentValue = decimalOf(copy.fields('hash').get(name) ?? '0', { ifInvalid: 'hash value is not a float' });
+      const sum = amountText(currentValue + step);
       yield* copy.ensureRoomForFields('hash', [name]);
       copy.fields('hash').count(name, step, sum);
       return sum;
@@ -63,11 +65,11 @@ export const HASHES: Commands = {
   // Returns all entries in one reply, as Redis does for small hashes.
   hscan: readingFields('hash', -3, function* (fields, [cursor, ...words]) {
     const { pattern, hasValues } = scanOptionsOf(cursor, words, 'novalues');
-    const all = yield* fields.all();
-    const names = yield* globOf(pattern).matching([...all.keys()]);
+    const allFields = yield* fields.all();
+    const names = yield* globOf(pattern).matching([...allFields.keys()]);
     if (!hasValues) return ['0', names];
     const pairs: Reply[] = [];
-    yield* eachWithPauses(names, (name) => pairs.push(name, all.get(name) ?? null));
+    yield* eachWithPauses(names, (name) => pairs.push(name, allFields.get(name) ?? null));
     return ['0', pairs];
   }),
 };

@@ -1,4 +1,5 @@
-// The Redis commands that iterate over a database: `SCAN`, `KEYS`, `DBSIZE`, `FLUSHDB` and `FLUSHALL`.
+// The Redis commands that iterate over a database: `SCAN`, `KEYS`, `DBSIZE`, `FLUSHDB` and `FLUSHALL`. A command's
+// first number is its arity, as in Redis. Work wrapped in `alone` runs while no other command of its connection does.
 
 import { randomInt } from 'node:crypto';
 import type { ListItem } from '../../node/service/key-values.ts';
@@ -106,12 +107,14 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
   // An empty page with a cursor means that the listing ran out of time while skipping deleted keys, so continue it.
   while (page.items.length === 0 && page.cursor !== undefined)
     page = await service.listing.list(name, { ...range, cursor: page.cursor }, options);
+  // Of a key's concurrent values, Redis clients see only the first, the `winner`.
   const ofType = page.items.filter(({ values: [winner] }) => type === undefined || (winner && typeOf(winner) === type));
   const keys = await space.budget.queue.run(glob.matching(namesOf(ofType)));
   if (page.cursor === undefined) return ['0', keys];
-  const next = String(randomInt(1, CURSOR_MAX));
-  frontEnd.cursors.set(space.owner, `${name} ${next}`, `${page.items.at(-1)?.key}\0`);
-  return [next, keys];
+  const nextCursor = String(randomInt(1, CURSOR_MAX));
+  // Appending a zero byte gives the next possible key.
+  frontEnd.cursors.set(space.owner, `${name} ${nextCursor}`, `${page.items.at(-1)?.key}\0`);
+  return [nextCursor, keys];
 }
 
 function namesOf(items: readonly ListItem[]): readonly string[] {
@@ -126,12 +129,12 @@ export async function allKeys(
 ): Promise<readonly string[]> {
   const { listedKeysMax } = client.frontEnd.limits;
   const keys: string[] = [];
-  const gathering = new ReplyGathering(client);
+  const replyMemory = new ReplyGathering(client);
   try {
     for await (const items of pagesOf(client, glob.prefix)) {
       const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && typeOf(winner))) : items;
       for (const key of await client.budget.queue.run(glob.matching(namesOf(wanted)))) {
-        gathering.count(key.length);
+        replyMemory.count(key.length);
         keys.push(key);
       }
       if (keys.length > listedKeysMax)
@@ -139,7 +142,7 @@ export async function allKeys(
     }
     return keys;
   } finally {
-    gathering.end();
+    replyMemory.end();
   }
 }
 
@@ -170,12 +173,12 @@ async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
 
 /** The namespaces that `SELECT` can reach. */
 function databasesOf(client: Client): readonly string[] {
-  const known = client
+  const existingNamespaces = client
     .keyspace()
     .service.namespaces.all()
     .map(({ name }) => name);
   const all = Array.from({ length: DATABASES }, (_none, database) => namespaceOf(client.user, database));
-  return all.filter((name) => name === client.user || known.includes(name));
+  return all.filter((name) => name === client.user || existingNamespaces.includes(name));
 }
 
 /** Even with `ASYNC`, the reply is sent only after the keys are deleted. */

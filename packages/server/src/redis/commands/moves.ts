@@ -9,7 +9,10 @@ import { OK, RedisError, type Reply, unsupported } from '../protocol/replies.ts'
 import { type Commands, onTwoKeys, syntaxError } from './command.ts';
 import { integerOf } from './numbers.ts';
 
-/** The commands that move or copy a value to another key. */
+/**
+ * The commands that move or copy a value to another key. They edit in-memory working `copies` of both keys, which are
+ * committed together. A copy has no `type` if its key does not exist.
+ */
 export const MOVES: Commands = {
   rename: onTwoKeys(3, renaming),
   renamenx: onTwoKeys(3, (client, from, to) =>
@@ -72,6 +75,7 @@ async function copyAndDelete(space: Keyspace, from: string, to: string, reserve:
     return { value: copy.value(), context: head.context };
   });
   await space.put(to, value);
+  // The delete is conditional on the `context` that was read. `unless` ignores the error for a failed condition.
   await unless(space.delete(from, context), 'CONDITION_FAILED');
   return OK;
 }

@@ -11,9 +11,9 @@ export function fits64Bits(number: bigint): boolean {
 }
 
 /** @throws RedisError */
-export function integerOf(text: string, what = 'value is not an integer or out of range'): bigint {
+export function integerOf(text: string, errorText = 'value is not an integer or out of range'): bigint {
   const number = INTEGER.test(text) ? BigInt(text) : undefined;
-  if (number === undefined || !fits64Bits(number)) throw new RedisError(`ERR ${what}`);
+  if (number === undefined || !fits64Bits(number)) throw new RedisError(`ERR ${errorText}`);
   return number;
 }
 
@@ -65,6 +65,7 @@ export function expiryOf(command: string, unit: ExpiryUnit, text: string, mayBeP
   return { ms: Number(ms > EXPIRY_MS_MAX ? EXPIRY_MS_MAX : ms), isAbsolute };
 }
 
+/** The absolute time at which the value expires. */
 export function endOf({ ms, isAbsolute }: Expiry, nowMs: number): number {
   return isAbsolute ? ms : nowMs + ms;
 }

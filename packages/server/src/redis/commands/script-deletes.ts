@@ -29,15 +29,15 @@ export class ScriptDeletes {
   readonly unread = new Set<string>();
   readonly #client: Client;
   /** The deleted keys that were added to the step's read set. */
-  #included: string[] = [];
+  #keysAddedToStep: string[] = [];
   /** The number of deleted keys at which a step becomes too large. */
   #keysLimit = Number.POSITIVE_INFINITY;
   /** Whether each deleted key had a value. Until this is set, replies assume that the keys are empty. */
-  #existed: Map<string, boolean> | undefined;
+  #hadValueByKey: Map<string, boolean> | undefined;
   /** The pub/sub messages of the current attempt, if they must wait for its deletes. */
-  #effects: WorkingCopies['effects'] = [];
+  #deferredMessages: WorkingCopies['effects'] = [];
   /** Why the step was too large. Cleared once the namespace has allowed deletes outside the step. */
-  #obstacle: NotAtomic | undefined;
+  #tooLargeError: NotAtomic | undefined;
 
   constructor(client: Client) {
     this.#client = client;
@@ -47,47 +47,51 @@ export class ScriptDeletes {
    * Runs a script that shares its step with no other command.
    * @throws the same as `inAtomicBatch`. Nothing is written then.
    */
-  async run(named: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
+  async run(declaredKeys: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
     const onCopies = async (copies: WorkingCopies): Promise<Reply> => {
       this.unread.clear();
       // The node discards an attempt that ran on stale values, together with the keys that the attempt requested.
-      if (this.#included.length > 0) this.#included = this.#included.filter((key) => copies.byKey.has(key));
+      if (this.#keysAddedToStep.length > 0)
+        this.#keysAddedToStep = this.#keysAddedToStep.filter((key) => copies.byKey.has(key));
       try {
         return await script(copies);
       } finally {
         if (this.unread.size > 0) await this.#includeOrDefer(copies);
       }
     };
-    const names = new ReplyGathering(this.#client);
+    const keyNameMemory = new ReplyGathering(this.#client);
     try {
       for (;;) {
         try {
-          const reply = await inAtomicBatch(this.#client, named, onCopies);
+          const reply = await inAtomicBatch(this.#client, declaredKeys, onCopies);
           return this.unread.size === 0 ? reply : await this.#deleteUnread(reply);
         } catch (thrown) {
-          if (!(thrown instanceof NotAtomic && thrown.obstacle === 'size' && this.#included.length > 0)) throw thrown;
-          this.#obstacle = thrown;
+          if (!(thrown instanceof NotAtomic && thrown.obstacle === 'size' && this.#keysAddedToStep.length > 0))
+            throw thrown;
+          this.#tooLargeError = thrown;
         }
-        await this.#exclude(names);
+        await this.#takeKeysOutOfStep(keyNameMemory);
       }
     } finally {
-      if (this.#existed) names.end();
+      if (this.#hadValueByKey) keyNameMemory.end();
     }
   }
 
   /** Runs one of the script's `DEL` commands, and returns how many of its keys had a value. */
   delete(keys: readonly string[], copies: WorkingCopies): number | Promise<number> {
     let count = 0;
-    const unknown: string[] = [];
+    const keysToLookUp: string[] = [];
     for (const key of keys) {
       if (copies.byKey.has(key)) count += Number(copies.of(key).delete());
       else if (!this.unread.has(key)) {
         this.unread.add(key);
-        if (this.#existed?.get(key)) count += 1;
-        else if (this.#existed?.has(key) === false) unknown.push(key);
+        if (this.#hadValueByKey?.get(key)) count += 1;
+        else if (this.#hadValueByKey?.has(key) === false) keysToLookUp.push(key);
       }
     }
-    return unknown.length === 0 ? count : this.#countNow(unknown).then((existingCount) => count + existingCount);
+    return keysToLookUp.length === 0
+      ? count
+      : this.#countNow(keysToLookUp).then((existingCount) => count + existingCount);
   }
 
   /**
@@ -95,37 +99,39 @@ export class ScriptDeletes {
    * @throws FORBIDDEN, NotAtomic
    */
   #includeOrDefer({ missing, effects }: WorkingCopies): void | Promise<void> {
-    if (this.#existed && missing.length > 0) return;
+    // The step is retried anyway for other keys, so the decision can wait for that attempt.
+    if (this.#hadValueByKey && missing.length > 0) return;
     for (const key of missing) this.unread.delete(key);
-    if (this.#included.length + this.unread.size < this.#keysLimit) {
+    if (this.#keysAddedToStep.length + this.unread.size < this.#keysLimit) {
       const keys = [...this.unread];
-      this.#included = this.#included.concat(keys);
+      this.#keysAddedToStep = this.#keysAddedToStep.concat(keys);
       // One key over the limit is enough for the node to reject the step, so the rest need not be added.
       missing.push(...keys.slice(0, LARGE_STEP_KEYS_MAX + 1));
       return;
     }
-    this.#effects = effects.splice(0);
+    // Commit without these keys. The script's pub/sub messages (`effects`) are held back until the keys are deleted.
+    this.#deferredMessages = effects.splice(0);
     const space = this.#client.keyspace();
     const checkPermissions = () => {
-      this.#obstacle = undefined;
+      this.#tooLargeError = undefined;
       return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
     };
-    return this.#obstacle ? space.runNonAtomic('eval', this.#obstacle, checkPermissions) : checkPermissions();
+    return this.#tooLargeError ? space.runNonAtomic('eval', this.#tooLargeError, checkPermissions) : checkPermissions();
   }
 
   /**
    * Takes the deleted keys out of the step. With accurate replies, the script may delete fewer keys than it
    * did with assumed ones, so a smaller set gets one more attempt at being atomic.
    */
-  async #exclude(names: ReplyGathering): Promise<void> {
-    const [space, keys] = [this.#client.keyspace(), this.#included];
-    this.#included = [];
-    this.#keysLimit = this.#existed ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
-    const existed = this.#existed ?? new Map<string, boolean>();
-    this.#existed = existed;
-    names.count(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
+  async #takeKeysOutOfStep(keyNameMemory: ReplyGathering): Promise<void> {
+    const [space, keys] = [this.#client.keyspace(), this.#keysAddedToStep];
+    this.#keysAddedToStep = [];
+    this.#keysLimit = this.#hadValueByKey ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
+    const hadValueByKey = this.#hadValueByKey ?? new Map<string, boolean>();
+    this.#hadValueByKey = hadValueByKey;
+    keyNameMemory.count(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
     const failure = await this.#forEach(keys, (key) =>
-      space.get(key, ({ values }) => existed.set(key, values.length > 0) && OK),
+      space.get(key, ({ values }) => hadValueByKey.set(key, values.length > 0) && OK),
     );
     if (failure) throw failure;
   }
@@ -135,13 +141,13 @@ export class ScriptDeletes {
    * adding such keys. The step holds memory and locks, so this must not wait for memory as other reads do.
    */
   async #countNow(keys: readonly string[]): Promise<number> {
-    const [space, value] = [this.#client.keyspace(), new ReplyGathering(this.#client)];
+    const [space, valueMemory] = [this.#client.keyspace(), new ReplyGathering(this.#client)];
     let count = 0;
     for (const key of keys) {
       try {
-        count += await space.load(key, value.count, ({ type }) => Number(type !== undefined));
+        count += await space.load(key, valueMemory.count, ({ type }) => Number(type !== undefined));
       } finally {
-        value.end();
+        valueMemory.end();
       }
     }
     return count;
@@ -151,7 +157,7 @@ export class ScriptDeletes {
   async #deleteUnread(reply: Reply): Promise<Reply> {
     const space = this.#client.keyspace();
     const failure = await this.#forEach(this.unread, (key) => space.delete(key).then(Number));
-    for (const effect of this.#effects) effect();
+    for (const effect of this.#deferredMessages) effect();
     if (!failure) return reply;
     return rejection(
       'OUTCOME_UNKNOWN',

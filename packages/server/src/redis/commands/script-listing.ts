@@ -14,20 +14,23 @@ import { allKeys, scanOptionsOf } from './listings.ts';
 export async function listInScript(
   client: Client,
   name: 'keys' | 'scan',
-  [first = '', ...words]: readonly string[],
+  [patternOrCursor = '', ...words]: readonly string[],
   { byKey, listings }: WorkingCopies,
-  deleted: ReadonlySet<string> = new Set(),
+  deletedKeys: ReadonlySet<string> = new Set(),
 ): Promise<Reply> {
   const { pattern, type } =
-    name === 'scan' ? scanOptionsOf(first, words, 'type') : { pattern: checkPattern(first), type: undefined };
+    name === 'scan'
+      ? scanOptionsOf(patternOrCursor, words, 'type')
+      : { pattern: checkPattern(patternOrCursor), type: undefined };
   const glob = globOf(pattern);
-  const isWanted = (found: string | undefined): boolean => found !== undefined && (type ?? found) === found;
+  const isWanted = (keyType: string | undefined): boolean => keyType !== undefined && (type ?? keyType) === keyType;
   const list = (): Promise<readonly string[]> => allKeys(client, glob, isWanted);
-  const listed = await (listings ? listings.of(`${type} ${pattern}`, list) : list());
-  const keysOfScript = new Set([...byKey.keys(), ...deleted].map(binaryOfKey));
-  const stored = listed.filter((key) => !keysOfScript.has(key));
+  // `listings` caches the result, so that the script's next attempt need not list the namespace again.
+  const listedKeys = await (listings ? listings.of(`${type} ${pattern}`, list) : list());
+  const keysOfScript = new Set([...byKey.keys(), ...deletedKeys].map(binaryOfKey));
+  const untouchedKeys = listedKeys.filter((key) => !keysOfScript.has(key));
   const keysWithCopies = [...byKey].flatMap(([key, copy]) => (isWanted(copy.type) ? binaryOfKey(key) : []));
   // Each attempt must iterate over the keys in the same order, regardless of which it has already read.
-  const keys = [...stored, ...(await client.budget.queue.run(glob.matching(keysWithCopies)))].sort();
+  const keys = [...untouchedKeys, ...(await client.budget.queue.run(glob.matching(keysWithCopies)))].sort();
   return name === 'scan' ? ['0', keys] : keys;
 }

@@ -41,7 +41,7 @@ export interface Program {
 export type FindCommand = (client: Client, words: readonly string[]) => readonly [name: string, command: Command];
 
 /** The commands without keys that scripts may use. The others would change the connection's state, or access keys outside the step. */
-const KEYLESS: ReadonlySet<string> = new Set([
+const ALLOWED_KEYLESS_COMMANDS: ReadonlySet<string> = new Set([
   'echo',
   'info',
   'keys',
@@ -53,7 +53,7 @@ const KEYLESS: ReadonlySet<string> = new Set([
   'time',
 ]);
 /** Commands that Redis allows in scripts, but Meridian does not, because they go beyond the keys of the script's step. */
-const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
+const WHOLE_NAMESPACE_COMMANDS: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
 
 /**
  * The time limit for a script that runs on an optimistic read. With a stale value it may never end, and would
@@ -106,7 +106,9 @@ export function runScript(
           ? listInScript(client, name, args, copies, deletes?.unread)
           : execute(yield* stepsOf(command.work(args, client)));
       if (outcome instanceof Promise)
-        return outcome.catch(failed).then((later) => client.budget.queue.run(respOf(later, protocol, replyBytesMax)));
+        return outcome
+          .catch(failed)
+          .then((resolvedReply) => client.budget.queue.run(respOf(resolvedReply, protocol, replyBytesMax)));
       reply = yield* stepsOf(outcome);
     } catch (thrown) {
       reply = failed(thrown);
@@ -131,11 +133,12 @@ function permittedCommand(
   isReadOnly: boolean,
 ): ReturnType<FindCommand> {
   const [name, command] = lookUpCommand(client, find, words);
-  if (WHOLE_NAMESPACE.has(name))
+  if (WHOLE_NAMESPACE_COMMANDS.has(name))
     throw unsupported('script', `A script cannot send ${quoted(name)}: it works only on keys that it names or lists.`);
   if (name === 'select' && words[1] !== String(client.database))
     throw unsupported('script', 'A script can select only the database of its connection. Connect to the other one.');
-  if (name === 'watch' || (command.keys[0] === 0 && !KEYLESS.has(name)))
+  // `keys[0]` is the position of the command's first key, and 0 if it has none.
+  if (name === 'watch' || (command.keys[0] === 0 && !ALLOWED_KEYLESS_COMMANDS.has(name)))
     throw new RedisError('ERR This command is not allowed from script');
   if (isReadOnly && (command.effect === 'write' || name.endsWith('publish')))
     throw new RedisError('ERR Write commands are not allowed from read-only scripts.');
@@ -218,11 +221,11 @@ async function replyOf(
 function stopped(limit: ScriptLimit, { frontEnd: { limits } }: Client): Rejection {
   if (limit === 'busy')
     return rejection('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');
-  const what = {
+  const description = {
     time: `ran longer than ${limits.scriptMsMax} ms`,
     memory: 'took too much memory, for its own values or for its reply',
     stack: 'recursed too deeply',
     reply: `returned more than ${limits.scriptAnswerBytesMax} bytes`,
   }[limit];
-  return new Rejection(`script ${limit}`, `SCRIPT_STOPPED The script ${what}. Nothing was written.`);
+  return new Rejection(`script ${limit}`, `SCRIPT_STOPPED The script ${description}. Nothing was written.`);
 }

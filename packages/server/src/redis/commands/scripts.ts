@@ -28,7 +28,7 @@ const FLAGS: ReadonlySet<string> = new Set([
 
 /** Builds the scripting commands. `find` looks up the commands that scripts send. */
 export function scripts(find: FindCommand): Commands {
-  const evaluating = (shaOf: (client: Client, sent: string) => string, effect: Command['effect']): Command =>
+  const evalCommand = (shaOf: (client: Client, sent: string) => string, effect: Command['effect']): Command =>
     withoutKey(
       -3,
       function* ([sent = '', count = '', ...words], client) {
@@ -38,16 +38,16 @@ export function scripts(find: FindCommand): Commands {
         if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
           throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
         const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
-        const named = (yield* mapWithPauses(keys, validKey)).flat();
+        const declaredKeys = (yield* mapWithPauses(keys, validKey)).flat();
         const onCopies: OnCopies = (copies) => runScript(client, find, call, copies);
         const run = (): Promise<Reply> => {
-          if (call.isReadOnly) return inAtomicBatch(client, named, onCopies, { isReadOnly: true });
+          if (call.isReadOnly) return inAtomicBatch(client, declaredKeys, onCopies, { isReadOnly: true });
           const deletes = new ScriptDeletes(client);
-          return deletes.run(named, (copies) => runScript(client, find, call, copies, deletes));
+          return deletes.run(declaredKeys, (copies) => runScript(client, find, call, copies, deletes));
         };
-        // A script that names no keys may use any, so it must not overtake the commands before it.
+        // A script that names no keys may use any, so it must not overtake the commands before it (`ALONE`).
         return {
-          keys: named.length === 0 ? ALONE : named,
+          keys: declaredKeys.length === 0 ? ALONE : declaredKeys,
           mayPublish: /publish/i.test(call.source),
           run,
           onCopies,
@@ -59,13 +59,14 @@ export function scripts(find: FindCommand): Commands {
     );
   const byHash = (_client: Client, sha: string): string => sha.slice(0, 64).toLowerCase();
   return {
-    eval: evaluating(load, 'write'),
-    evalsha: evaluating(byHash, 'write'),
-    eval_ro: evaluating(load, 'readonly'),
-    evalsha_ro: evaluating(byHash, 'readonly'),
+    eval: evalCommand(load, 'write'),
+    evalsha: evalCommand(byHash, 'write'),
+    eval_ro: evalCommand(load, 'readonly'),
+    evalsha_ro: evalCommand(byHash, 'readonly'),
     script: {
       ...SCRIPT,
-      work: (args, client) => (/^load$/i.test(args[0] as string) ? loading(args, client) : SCRIPT.work(args, client)),
+      work: (args, client) =>
+        /^load$/i.test(args[0] as string) ? scriptLoadWork(args, client) : SCRIPT.work(args, client),
     },
     function: withSubcommands('function', { flush: () => OK, list: () => [] }),
   };
@@ -94,7 +95,7 @@ const SCRIPT: Command = {
   subcommands: ['load', ...(IMMEDIATE_SUBCOMMANDS.subcommands ?? [])],
 };
 
-function loading(args: readonly string[], client: Client): CommandWork {
+function scriptLoadWork(args: readonly string[], client: Client): CommandWork {
   if (args.length !== 2) throw wrongArity('script|load');
   const program = cachedProgram(client, load(client, args[1] as string, true)) as Program;
   const run = (): Promise<Reply> => compile(client, program);
@@ -126,7 +127,7 @@ function permittedKeyspace(client: Client): Keyspace {
 function cachedProgram(client: Client, sha: string): Program | undefined {
   const name = `${permittedKeyspace(client).name} ${sha}`;
   const text = client.frontEnd.scripts.get(name);
-  return text === undefined ? undefined : { sha, name, ...parsed(text) };
+  return text === undefined ? undefined : { sha, name, ...parseShebang(text) };
 }
 
 /** Caches a script, and returns the hash by which the client can refer to it. The script is evicted again if it does not compile. */
@@ -135,7 +136,7 @@ function load(client: Client, text: string, isScriptLoad = false): string {
   if (text.length > frontEnd.limits.scriptBytesMax) throw tooLarge('A script', frontEnd.limits.scriptBytesMax);
   const sha = createHash('sha1').update(text, 'latin1').digest('hex');
   if (frontEnd.scripts.get(`${name} ${sha}`) !== undefined && !isScriptLoad) return sha;
-  parsed(text);
+  parseShebang(text);
   // The cache divides its space among *owners*, and the owner is the client. With a separate owner per namespace,
   // one client could evict the scripts of others.
   const owner = service.client?.name ?? name;
@@ -148,7 +149,7 @@ function load(client: Client, text: string, isScriptLoad = false): string {
  * Strips a first line such as `#!lua flags=no-writes`. Its line break is kept, so that line numbers in errors stay correct.
  * @throws RedisError
  */
-function parsed(text: string): Omit<Program, 'sha' | 'name'> {
+function parseShebang(text: string): Omit<Program, 'sha' | 'name'> {
   if (!text.startsWith('#!')) return { source: text, hasShebang: false, isReadOnly: false };
   const end = text.indexOf('\n');
   if (end < 0) throw new RedisError('ERR Invalid script shebang');
@@ -157,7 +158,7 @@ function parsed(text: string): Omit<Program, 'sha' | 'name'> {
   const unknown = options.find((option) => !option.startsWith('flags='));
   if (unknown) throw new RedisError(`ERR Unknown lua shebang option: ${unknown.slice(0, 64)}`);
   const flags = options.flatMap((option) => option.slice('flags='.length).split(',', 64));
-  const wrong = flags.find((flag) => flag !== '' && !FLAGS.has(flag));
-  if (wrong) throw new RedisError(`ERR Unexpected flag in script shebang: ${wrong.slice(0, 64)}`);
+  const unknownFlag = flags.find((flag) => flag !== '' && !FLAGS.has(flag));
+  if (unknownFlag) throw new RedisError(`ERR Unexpected flag in script shebang: ${unknownFlag.slice(0, 64)}`);
   return { source: text.slice(end), hasShebang: true, isReadOnly: flags.includes('no-writes') };
 }

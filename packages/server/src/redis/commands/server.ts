@@ -1,4 +1,5 @@
-// The Redis server commands, such as `INFO`, `TIME`, `CONFIG` and `COMMAND`.
+// The Redis server commands, such as `INFO`, `TIME`, `CONFIG` and `COMMAND`. A command's number is its arity, as in
+// Redis: -1 means at least one word.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
@@ -26,16 +27,18 @@ const CONFIG: Readonly<Record<string, string>> = {
 export function serverCommands(all: () => ReadonlyMap<string, Command>): Commands {
   let descriptions: ReadonlyMap<string, Reply> | undefined;
   // Cached, because a transaction can request the descriptions thousands of times.
-  const described = (): ReadonlyMap<string, Reply> => {
+  const descriptionsByName = (): ReadonlyMap<string, Reply> => {
     descriptions ??= new Map([...all()].map(([name, command]) => [name, descriptionOf(name, command)]));
     return descriptions;
   };
-  const describedAll = (): Reply => [...described().values()];
+  const allDescriptions = (): Reply => [...descriptionsByName().values()];
   const command = withSubcommands('command', {
     count: () => all().size,
     docs: () => new Map(),
     info: (names) =>
-      names.length === 0 ? describedAll() : mapWithPauses(names, (name) => described().get(name.toLowerCase()) ?? null),
+      names.length === 0
+        ? allDescriptions()
+        : mapWithPauses(names, (name) => descriptionsByName().get(name.toLowerCase()) ?? null),
     list: () => [...all().keys()],
   });
   return {
@@ -47,13 +50,13 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     role: withoutKey(1, () => replying(['master', 0, []])),
     config: withSubcommands('config', {
       *get(patterns) {
-        const found = new Set<string>();
+        const matchingNames = new Set<string>();
         for (const pattern of patterns) {
           for (const name of yield* globOf(checkPattern(pattern).toLowerCase()).matching(Object.keys(CONFIG)))
-            found.add(name);
+            matchingNames.add(name);
           yield;
         }
-        return new Map(Object.entries(CONFIG).filter(([name]) => found.has(name)));
+        return new Map(Object.entries(CONFIG).filter(([name]) => matchingNames.has(name)));
       },
       set: ([name = '', flags, ...more], client) => {
         if (flags === undefined) throw wrongArity('config|set');
@@ -67,7 +70,7 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
     command: {
       ...command,
       arity: -1,
-      work: (args, client) => (args.length === 0 ? replying(describedAll()) : command.work(args, client)),
+      work: (args, client) => (args.length === 0 ? replying(allDescriptions()) : command.work(args, client)),
     },
   };
 }

@@ -14,25 +14,28 @@ import { integerOf } from './numbers.ts';
 
 const NOT_POSITIVE = 'value is out of range, must be positive';
 
-/** The Redis set commands. They treat a set as a hash whose fields have no values. */
+/**
+ * The Redis set commands. They treat a set as a hash whose fields have no values. A command's number is its arity, as
+ * in Redis: -3 means at least three words. `reading` and `changing` run a function on an in-memory `copy` of the key.
+ */
 export const SETS: Commands = {
   sadd: onKey('write', -3, (space, key, members) => changing(space, key, (copy) => addFields(copy, 'set', members))),
   srem: removing('set'),
   spop: onKey('write', -2, (space, key, args) => {
     const count = countOf(args, NOT_POSITIVE);
     if (count !== undefined && count < 0) throw new RedisError(`ERR ${NOT_POSITIVE}`);
-    return drawing(changing, space, key, function* (copy, random) {
-      const taken = yield* someOf(yield* copy.fields('set').names(), count ?? 1, random);
-      yield* removeFields(copy, 'set', taken);
-      return count === undefined ? (taken[0] ?? null) : yield* setOf(taken);
+    return randomPickWork(changing, space, key, function* (copy, random) {
+      const poppedMembers = yield* pickDistinct(yield* copy.fields('set').names(), count ?? 1, random);
+      yield* removeFields(copy, 'set', poppedMembers);
+      return count === undefined ? (poppedMembers[0] ?? null) : yield* setOf(poppedMembers);
     });
   }),
   srandmember: onKey('readonly', -2, (space, key, args) => {
     const count = countOf(args);
-    return drawing(reading, space, key, function* (copy, random) {
+    return randomPickWork(reading, space, key, function* (copy, random) {
       const members = yield* copy.fields('set').names();
       if (count !== undefined && count < 0) return yield* withRepeats(members, -count, space.frontEnd.limits, random);
-      const chosen = yield* someOf(members, count ?? 1, random);
+      const chosen = yield* pickDistinct(members, count ?? 1, random);
       return count === undefined ? (chosen[0] ?? null) : chosen;
     });
   }),
@@ -41,8 +44,8 @@ export const SETS: Commands = {
   }),
   scard: readingFields('set', 2, (members) => members.size),
   sismember: readingFields('set', 3, (members, [member]) => Number(members.has(member))),
-  smismember: readingFields('set', -3, (members, wanted) =>
-    mapWithPauses(wanted, (member) => Number(members.has(member))),
+  smismember: readingFields('set', -3, (members, candidates) =>
+    mapWithPauses(candidates, (member) => Number(members.has(member))),
   ),
   sscan: readingFields('set', -3, function* (members, [cursor, ...words]) {
     return ['0', yield* globOf(scanOptionsOf(cursor, words).pattern).matching(yield* members.names())];
@@ -54,7 +57,7 @@ export const SETS: Commands = {
  * Builds a command that picks members at random. A script or a transaction may be retried, so there the command uses
  * `copies.random`, which yields the same numbers in each attempt.
  */
-function drawing(
+function randomPickWork(
   workOf: typeof reading,
   space: Keyspace,
   key: string,
@@ -72,7 +75,7 @@ function countOf([count, ...more]: readonly string[], ifInvalid?: string): numbe
 }
 
 /** Picks up to `count` distinct members at random. */
-function someOf(members: readonly string[], count: number, random: Draws): Coroutine<readonly string[]> {
+function pickDistinct(members: readonly string[], count: number, random: Draws): Coroutine<readonly string[]> {
   const remaining = [...members];
   return mapWithPauses(members.slice(0, count), () => {
     const at = random.uint32() % remaining.length;
@@ -95,8 +98,8 @@ function withRepeats(
 ): Coroutine<readonly string[]> {
   if (count > limits.listedKeysMax)
     throw rejection('VALUE_TOO_LARGE', `SRANDMEMBER returns at most ${limits.listedKeysMax} members.`);
-  const places = members.length === 0 ? [] : new Array<string>(count).fill('');
-  return mapWithPauses(places, () => members[random.uint32() % members.length] as string);
+  const replySlots = members.length === 0 ? [] : new Array<string>(count).fill('');
+  return mapWithPauses(replySlots, () => members[random.uint32() % members.length] as string);
 }
 
 function* setOf(members: readonly string[]): Coroutine<ReadonlySet<string>> {

@@ -64,8 +64,8 @@ export const STRINGS: Commands = {
       return 1;
     }),
   ),
-  append: onKey('write', 3, (space, key, [more]) =>
-    changing(space, key, (copy) => replaceText(copy, (copy.text() ?? '') + more)),
+  append: onKey('write', 3, (space, key, [suffix]) =>
+    changing(space, key, (copy) => replaceText(copy, (copy.text() ?? '') + suffix)),
   ),
   strlen: onKey('readonly', 2, (space, key) => reading(space, key, (copy) => copy.length)),
   getrange: onKey('readonly', 4, getRange),
@@ -133,6 +133,7 @@ class GetWork implements CommandWork, PlainCommand {
   }
 
   replyTo({ values }: KeyReadResult): SingleReply {
+    // Of a key's concurrent values, Redis clients see only the first.
     const winner = values[0];
     this.reads.frontEnd.statistics.countRead(winner !== undefined);
     if (winner && typeOf(winner) === 'string') return replyOf(winner.body);
@@ -142,6 +143,7 @@ class GetWork implements CommandWork, PlainCommand {
 }
 
 interface SetOptions {
+  /** Set the key only if it does not exist (`nx`), or only if it does (`xx`). */
   only?: 'nx' | 'xx';
   returnsOld?: boolean;
   /** `SETNX` replies with 0 or 1. */
@@ -176,9 +178,9 @@ type Ttl = { readonly unit: ExpiryUnit; readonly time: string } | { readonly uni
  * As in Redis, an option may be repeated, and only its last occurrence counts. `time` is `null` for an option without an argument.
  * @throws RedisError
  */
-function ttlOf(before: Ttl | undefined, word: string, time: string | null | undefined): Ttl {
+function ttlOf(earlierTtl: Ttl | undefined, word: string, time: string | null | undefined): Ttl {
   const ttl = time === null ? { unit: undefined } : time !== undefined && isUnit(word) && { unit: word, time };
-  if (!ttl || (before && before.unit !== ttl.unit)) throw syntaxError();
+  if (!ttl || (earlierTtl && earlierTtl.unit !== ttl.unit)) throw syntaxError();
   return ttl;
 }
 
@@ -212,8 +214,8 @@ class SetWork implements CommandWork, PlainCommand {
     const { expiry } = this.#options;
     // The node rejects a put whose value has already expired, and the expiry may pass while the put waits. So a value
     // that expires soon is written as a read-modify-write.
-    const endsSoon = expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs;
-    if (this.#needsRead || endsSoon) return space.update(this.keys[0], (copy) => this.#onCopy(copy));
+    const expiresSoon = expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs;
+    if (this.#needsRead || expiresSoon) return space.update(this.keys[0], (copy) => this.#onCopy(copy));
     if (this.#text.length < LARGE_BYTES) return this.#write();
     return space.budget.withMemory((reserve) => {
       reserve(this.#text.length);
@@ -295,8 +297,8 @@ function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): CommandWo
   const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
   return reading(space, key, (copy) => {
     const { length } = copy;
-    const placeOf = (at: number): number => (at < 0 ? Math.max(0, length + at) : at);
-    return first < 0 && last < first ? '' : copy.range(placeOf(first), placeOf(last) + 1);
+    const positionOf = (at: number): number => (at < 0 ? Math.max(0, length + at) : at);
+    return first < 0 && last < first ? '' : copy.range(positionOf(first), positionOf(last) + 1);
   });
 }
 

@@ -36,7 +36,8 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
 
 /** The commands by their lower-case and upper-case names, the two spellings that clients use. */
 const USUAL_NAMES = new KeyMap<readonly [name: string, command: Command]>();
-for (const entry of COMMANDS) for (const sent of [entry[0], entry[0].toUpperCase()]) USUAL_NAMES.set(sent, entry);
+for (const entry of COMMANDS)
+  for (const sentName of [entry[0], entry[0].toUpperCase()]) USUAL_NAMES.set(sentName, entry);
 
 /** Longer than the name of any command. */
 const NAME_LENGTH_MAX = 64;
@@ -46,18 +47,20 @@ const NAME_LENGTH_MAX = 64;
  * @throws RedisError, MeridianError
  */
 export function commandOf(client: Client, words: readonly string[]): readonly [name: string, command: Command] {
-  const sent = (words[0] as string).slice(0, NAME_LENGTH_MAX);
-  const usual = USUAL_NAMES.get(sent);
-  const name = usual?.[0] ?? sent.toLowerCase();
-  const command = usual?.[1] ?? COMMANDS.get(name);
+  const sentName = (words[0] as string).slice(0, NAME_LENGTH_MAX);
+  const entryBySpelling = USUAL_NAMES.get(sentName);
+  const name = entryBySpelling?.[0] ?? sentName.toLowerCase();
+  const command = entryBySpelling?.[1] ?? COMMANDS.get(name);
+  // `keyspace` throws if the client is not logged in.
   if (!command?.isPublic) client.keyspace();
   if (!command) {
     const reason = whyUnsupported(name);
     const metricLabel = reason === NO_MODULES ? 'module' : name;
-    throw reject(client, reason ? metricLabel : 'other', reason ?? 'Meridian does not know it', sent);
+    throw reject(client, reason ? metricLabel : 'other', reason ?? 'Meridian does not know it', sentName);
   }
+  // A negative arity is a minimum: -3 means at least three words.
   if (command.arity < 0 ? words.length < -command.arity : words.length !== command.arity) throw wrongArity(name);
   // Checked here, so that a transaction is rejected while its commands are being queued.
   if (command.subcommands && words.length > 1) checkSubcommand(client, name, command.subcommands, words[1] as string);
-  return usual ?? [name, command];
+  return entryBySpelling ?? [name, command];
 }

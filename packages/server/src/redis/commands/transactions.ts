@@ -1,4 +1,6 @@
 // The Redis transaction commands (`MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`), and the queueing of commands in a transaction.
+// A command's *work* is its keys and the function that runs it. Work wrapped in `alone` runs while no other command of
+// its connection does. A command's `keys` are the positions of its keys, as in Redis: a `first` of 0 means no keys.
 
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Verb } from '@meridian/core/cluster/access/grants';
@@ -25,7 +27,7 @@ const NEVER_QUEUED: ReadonlySet<string> = new Set(
 );
 
 /** The write commands that need a permission other than `write` on their first key. */
-const FIRST_VERBS: ReadonlyMap<string, Verb> = new Map([
+const FIRST_KEY_PERMISSIONS: ReadonlyMap<string, Verb> = new Map([
   ...['del', 'unlink', 'getdel'].map((name) => [name, 'delete'] as const),
   ...['getex', 'rename', 'renamenx', 'copy'].map((name) => [name, 'read'] as const),
 ]);
@@ -137,7 +139,7 @@ function checkKeys({ keys: [first, last, step] }: Command, words: readonly strin
 function checkFirstKey(client: Client, [name, definition]: readonly [string, Command], words: readonly string[]): void {
   if (definition.keys[0] === 0 || definition.effect === 'none') return;
   const key = utf8TextOf(words[definition.keys[0]] as string);
-  const verb = FIRST_VERBS.get(name) ?? (definition.effect === 'write' ? 'write' : 'read');
+  const verb = FIRST_KEY_PERMISSIONS.get(name) ?? (definition.effect === 'write' ? 'write' : 'read');
   if (key !== undefined) client.keyspace().checkAhead(verb, key);
 }
 
@@ -183,9 +185,9 @@ export function onRejected(client: Client, name: string): void {
   if (/^(?:exec|discard)$/i.test(name)) endTransaction(client, name);
 }
 
-function endTransaction(client: Client, by: string): MultiTransaction {
+function endTransaction(client: Client, commandName: string): MultiTransaction {
   const { transaction } = client;
-  if (!transaction) throw new RedisError(`ERR ${by} without MULTI`);
+  if (!transaction) throw new RedisError(`ERR ${commandName} without MULTI`);
   client.transaction = undefined;
   client.watched = undefined;
   return transaction;
@@ -195,14 +197,14 @@ async function watch(client: Client, space: Keyspace, watched: Watched, keys: re
   const { versions } = watched;
   if (watched.namespace !== space.name)
     throw unsupported('watch', 'The keys that are watched must all be in one database.');
-  const added = [...new Set(keys)].filter((key) => !versions.has(key));
-  if (versions.size + added.length > STEP_KEYS_MAX)
+  const newKeys = [...new Set(keys)].filter((key) => !versions.has(key));
+  if (versions.size + newKeys.length > STEP_KEYS_MAX)
     throw rejection('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
   const recordingVersion = (key: string): CommandWork => ({
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),
   });
-  const failure = (await runAll(client, added.map(recordingVersion))).find((reply) => reply instanceof RedisError);
+  const failure = (await runAll(client, newKeys.map(recordingVersion))).find((reply) => reply instanceof RedisError);
   if (!failure) watched.unconfirmed -= 1;
   return failure ?? OK;
 }

@@ -1,3 +1,6 @@
+// `reading` and `changing` build a command from a function on an in-memory `copy` of the key, which has no `type` if
+// the key does not exist. `endOf` turns an expiry into an absolute time. A *touch* is a write that sets only the TTL.
+
 import { changing, reading } from '../execution/work.ts';
 import { touchUntil, type WorkingCopy } from '../execution/working-copy.ts';
 import { RedisError, type Reply } from '../protocol/replies.ts';

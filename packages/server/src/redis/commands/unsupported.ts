@@ -45,32 +45,32 @@ const PROBES: ReadonlySet<string> = new Set(['asking', 'cluster', 'sentinel', 'o
 
 /**
  * Counts the rejection, and returns its error. The message says "unknown command" as in Redis, because clients match on these
- * words. `counted` must be a name from the code, so that clients cannot make the metric's cardinality grow without bound.
+ * words. `metricLabel` must be a name from the code, so that clients cannot make the metric's cardinality unbounded.
  */
 export function reject(
   { frontEnd }: Client,
-  counted: string,
+  metricLabel: string,
   reason: string,
-  sent = counted.toUpperCase(),
+  sentName = metricLabel.toUpperCase(),
 ): RedisError {
-  frontEnd.refused.set(counted, (frontEnd.refused.get(counted) ?? 0) + 1);
-  const detail = `unknown command ${quoted(sent)}: ${reason}.`;
-  return PROBES.has(counted) ? new Rejection(counted, `ERR ${detail}`) : unsupported(counted, detail);
+  frontEnd.refused.set(metricLabel, (frontEnd.refused.get(metricLabel) ?? 0) + 1);
+  const detail = `unknown command ${quoted(sentName)}: ${reason}.`;
+  return PROBES.has(metricLabel) ? new Rejection(metricLabel, `ERR ${detail}`) : unsupported(metricLabel, detail);
 }
 
 /** Clients try these subcommands of `CLIENT` on each connection, and work without them. So their rejections are not counted. */
 const OPTIONAL_SUBCOMMANDS: readonly string[] = ['capa', 'maint_notifications'];
 
 /** @throws RedisError unless `sent` is one of the `subcommands` of the command `name` */
-export function checkSubcommand(client: Client, name: string, subcommands: readonly string[], sent: string): void {
-  const word = sent.toLowerCase();
+export function checkSubcommand(client: Client, name: string, subcommands: readonly string[], sentName: string): void {
+  const word = sentName.toLowerCase();
   if (subcommands.includes(word)) return;
-  if (OPTIONAL_SUBCOMMANDS.includes(word)) throw new RedisError(`ERR unknown subcommand ${quoted(sent)}`);
+  if (OPTIONAL_SUBCOMMANDS.includes(word)) throw new RedisError(`ERR unknown subcommand ${quoted(sentName)}`);
   throw reject(
     client,
     name,
     `Meridian has only ${subcommands.join(', ').toUpperCase()}`,
-    `${name.toUpperCase()} ${sent}`,
+    `${name.toUpperCase()} ${sentName}`,
   );
 }
 
@@ -80,9 +80,9 @@ type Subcommand = (args: readonly string[], client: Client) => Reply | Coroutine
 export function withSubcommands(name: string, subcommands: Readonly<Record<string, Subcommand>>): Command {
   const names = Object.keys(subcommands);
   return {
-    ...withoutKey(-2, function* ([sent = '', ...args], client) {
-      checkSubcommand(client, name, names, sent);
-      return replying(yield* stepsOf((subcommands[sent.toLowerCase()] as Subcommand)(args, client)));
+    ...withoutKey(-2, function* ([sentName = '', ...args], client) {
+      checkSubcommand(client, name, names, sentName);
+      return replying(yield* stepsOf((subcommands[sentName.toLowerCase()] as Subcommand)(args, client)));
     }),
     subcommands: names,
   };
