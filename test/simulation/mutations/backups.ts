@@ -471,7 +471,11 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'sibling-counts-as-clone': {
     rule: 'the nodes of a shared store are one writer',
     edits: [
-      { file: 'packages/server/src/node/backup/writer-watch.ts', find: '!own.has(id)', replacement: 'own.has(id)' },
+      {
+        file: 'packages/server/src/node/backup/writer-watch.ts',
+        find: '!ownIds.has(id)',
+        replacement: 'ownIds.has(id)',
+      },
     ],
     foundBy: scenario('cloned-machines', 'nodesOfOneDatabaseAreNoClones'),
   },

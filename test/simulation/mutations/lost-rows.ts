@@ -110,7 +110,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'one-source-proves-delete': {
     rule: 'a gained key stays while any old replica has it',
-    edits: [{ file: `${NODE}/eventual/absent-records.ts`, find: 'left.delete(key)', replacement: 'continue' }],
+    edits: [{ file: `${NODE}/eventual/absent-records.ts`, find: 'removableKeys.delete(key)', replacement: 'continue' }],
     foundBy: scenario('lost-rows', 'namespaceMovesFromIncompleteStore'),
   },
   'unchecked-bootstrap-trusted': {

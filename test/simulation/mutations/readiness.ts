@@ -5,7 +5,13 @@ const NODE = 'packages/server/src/node';
 export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'ready-while-cut-off': {
     rule: 'a node that is cut off from its region is not ready',
-    edits: [{ file: `${NODE}/cluster/cut-off.ts`, find: 'beyond.length > here', replacement: 'false' }],
+    edits: [
+      {
+        file: `${NODE}/cluster/cut-off.ts`,
+        find: 'peersOnOtherSide.length > nodeCountOnThisSide',
+        replacement: 'false',
+      },
+    ],
     foundBy: scenario('readiness', 'nodeLosesAllPeersAndComesBack'),
   },
   'yields-to-dead-nodes': {

@@ -23,9 +23,12 @@ export function encodeStorage(engine: string, load: ProcessLoad | undefined): Re
   return [engine, load?.cache ? [load.cache.reads, load.cache.hits] : null];
 }
 
-export function decodeStorage(sent: ReportedStorage | undefined): { engine: string | null; cache: CacheUse | null } {
-  if (!sent) return { engine: null, cache: null };
-  const [engine, cache] = sent;
+export function decodeStorage(reported: ReportedStorage | undefined): {
+  engine: string | null;
+  cache: CacheUse | null;
+} {
+  if (!reported) return { engine: null, cache: null };
+  const [engine, cache] = reported;
   if (!cache) return { engine, cache };
   const [reads, hits] = cache;
   return { engine, cache: cacheUseOf({ reads, hits }) };

@@ -75,6 +75,7 @@ export function toPortable(
 /** The values with partial updates applied, including expired values, plus the tombstones. */
 function siblingsForReaders(record: VersionedRecord, decompress: Decompress): readonly Sibling[] {
   const tombstones = record.siblings.map(plainOf).filter(({ body }) => body === null);
+  // At time 0, no value has expired yet.
   const values = shownValues(record, { nowMs: 0, isLww: false, decompress });
   return [...values, ...tombstones.map((tombstone) => ({ ...tombstone, expiresAtMs: null }))];
 }
@@ -114,6 +115,7 @@ function causalMetadataFrom(text: string, timeMs: number): CausalMetadata {
   try {
     const reader = new ByteReader(Uint8Array.fromBase64(text));
     const causal = readCausalMetadata(reader, timeMs);
+    // `foldedMs` (when partial updates were last applied to the stored value) has the same limit as a value's time.
     if (reader.isAtEnd && causal.foldedMs <= VALUE_TIME_MS_MAX) return causal;
   } catch (error) {
     if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
@@ -149,10 +151,10 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
     const record = decodeRecord(bytes);
     if (record.changes) checkChanges(record.changes, vector);
     const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
-    const timed = [...siblings, ...changesIn(record.changes?.pages ?? [])];
-    for (const one of timed) {
-      timeFrom(one.timeMs, VALUE_TIME_MS_MAX);
-      if ('session' in one) vectorFrom(Object.fromEntries(one.session));
+    const timestampedEntries = [...siblings, ...changesIn(record.changes?.pages ?? [])];
+    for (const entry of timestampedEntries) {
+      timeFrom(entry.timeMs, VALUE_TIME_MS_MAX);
+      if ('session' in entry) vectorFrom(Object.fromEntries(entry.session));
     }
     if (
       sameVector(record.vector, vector) &&

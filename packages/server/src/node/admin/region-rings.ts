@@ -9,7 +9,7 @@ import type { NodeContext } from '../store/context.ts';
  * A store's partitions. `held`: it is a replica, or will be after the current layout change. `owned`: it is also the
  * first replica in its region. `arriving` and `leaving`: the change moves the partition to or from the store.
  */
-type Lists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
+type PartitionLists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
 
 /** Lists a namespace's partitions per store. During a layout change, the result covers the stores of both layouts. */
 export function regionRingsOf(
@@ -21,20 +21,20 @@ export function regionRingsOf(
     layouts
       .flatMap(({ regions }) => regions.flatMap((region) => region.stores))
       .map(({ name, region }) => {
-        const lists: Lists = { owned: [], held: [], arriving: [], leaving: [] };
+        const lists: PartitionLists = { owned: [], held: [], arriving: [], leaving: [] };
         return [name, { name, region, lists }];
       }),
   );
   for (const partition of ALL_PARTITIONS) {
-    const add = (store: StoreName, list: keyof Lists) => stores.get(store)?.lists[list].push(partition);
-    const before = catalog.replicasAt(namespace, partition, 'before');
-    const after = catalog.replicasAt(namespace, partition, 'after');
-    for (const [at, { store, region }] of after.entries()) {
+    const add = (store: StoreName, list: keyof PartitionLists) => stores.get(store)?.lists[list].push(partition);
+    const oldReplicas = catalog.replicasAt(namespace, partition, 'before');
+    const newReplicas = catalog.replicasAt(namespace, partition, 'after');
+    for (const [at, { store, region }] of newReplicas.entries()) {
       add(store, 'held');
-      if (after[at - 1]?.region !== region) add(store, 'owned');
-      if (!has(before, store)) add(store, 'arriving');
+      if (newReplicas[at - 1]?.region !== region) add(store, 'owned');
+      if (!has(oldReplicas, store)) add(store, 'arriving');
     }
-    for (const { store } of before) if (!has(after, store)) add(store, 'leaving');
+    for (const { store } of oldReplicas) if (!has(newReplicas, store)) add(store, 'leaving');
   }
   const regions = [...Map.groupBy(stores.values(), ({ region }) => region)].map(([region, members]) => ({
     name: region,

@@ -48,7 +48,7 @@ interface Collaborators {
 }
 
 /** A key with its unexpired values, in the order in which they are written. */
-interface LiveRecord extends Omit<RestoredRecord, 'values'> {
+interface UnexpiredRecord extends Omit<RestoredRecord, 'values'> {
   readonly first: RestoredValue;
   readonly others: readonly RestoredValue[];
 }
@@ -89,6 +89,8 @@ export class Restore implements RestoreService {
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       const changed = withRestoreTarget(former, settings, inBackup, nowMs, RESTORE_MS_MAX);
+      // `kept` lists the hidden namespaces under this name. The last is the one just prepared. Check that its
+      // placement stays valid. Its `generation` distinguishes its id from those of earlier namespaces of this name.
       const { placement } = changed.kept?.at(-1) ?? changed;
       ensureLasting(placement, this.#context);
       return changed;
@@ -99,32 +101,33 @@ export class Restore implements RestoreService {
   async write(
     into: string,
     records: readonly RestoredRecord[],
-    how: RestoreWriteOptions,
+    restoreOptions: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<RestoreCounts> {
     const { catalog } = this.#context;
     // `into` is the id of a hidden namespace that was prepared for this restore, or the name of a live
     // namespace. `'dropped'` means that the namespace's data is to be deleted.
-    const known = catalog.byId(into as NamespaceId) ?? catalog.get(into);
-    if (!known || known === 'dropped') throw namespaceNotFound(into, catalog.restorable());
+    const namespace = catalog.byId(into as NamespaceId) ?? catalog.get(into);
+    if (!namespace || namespace === 'dropped') throw namespaceNotFound(into, catalog.restorable());
     if (new Set(records.map(({ key }) => key)).size < records.length)
       throw invalidBody('Two records have the same key. Nothing was written.');
     const nowMs = this.#context.clusterClock.wallMs();
-    const keepsOnlyWinner = known.mode === 'strong' || known.conflict === 'lww';
-    const live = records.flatMap(({ values, ...record }) => {
+    const keepsOnlyWinner = namespace.mode === 'strong' || namespace.conflict === 'lww';
+    const unexpired = records.flatMap(({ values, ...record }) => {
       const alive = values.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
       // A backup lists the winner first. The winner is written last, because the latest of concurrent values wins.
       const [first, ...others] = keepsOnlyWinner ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
-    const isOneWrite = into === known.name;
+    const isOneWrite = into === namespace.name;
     const outcomes =
-      known.mode === 'strong'
-        ? await this.#writeRegisters(known, records, live, how, options)
-        : await this.#writeAll(known, live, how, isOneWrite, options);
+      namespace.mode === 'strong'
+        ? await this.#writeRegisters(namespace, records, unexpired, restoreOptions, options)
+        : await this.#writeAll(namespace, unexpired, restoreOptions, isOneWrite, options);
     const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
+    // `past` is a strong key's history, such as its idempotency keys. A record with only that is not counted as a key.
     const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
-    const counts = { written: count('written'), kept: count('kept'), expired: keys - live.length };
+    const counts = { written: count('written'), kept: count('kept'), expired: keys - unexpired.length };
     return outcomes.includes('postponed') ? { ...counts, postponed: count('postponed') } : counts;
   }
 
@@ -137,13 +140,13 @@ export class Restore implements RestoreService {
    */
   async #writeAll(
     namespace: Namespace,
-    records: readonly LiveRecord[],
+    records: readonly UnexpiredRecord[],
     { replace, repeated }: RestoreWriteOptions,
     isOneWrite: boolean,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
     const { clock } = this.#context;
-    const firsts: KeyWrite[] = [];
+    const firstValueWrites: KeyWrite[] = [];
     for (const { key, first, others } of records) {
       const compression = this.#context.valueCompressor.compress(first);
       const stored = compression instanceof Promise ? await compression : compression;
@@ -151,12 +154,12 @@ export class Restore implements RestoreService {
       const siblings = [];
       for (const one of isOneWrite ? others : [])
         siblings.push({ ...(await this.#context.valueCompressor.compress(one)), expiresAtMs: one.expiresAtMs ?? null });
-      firsts.push(siblings.length > 0 ? { ...write, siblings } : write);
+      firstValueWrites.push(siblings.length > 0 ? { ...write, siblings } : write);
     }
-    const outcomes = await this.#writeFirsts(namespace, records, firsts, options);
+    const outcomes = await this.#writeFirstValues(namespace, records, firstValueWrites, options);
     // An interrupted earlier attempt may have written only some of a key's values. A retry adds the rest.
     const mayBePartlyWritten = repeated && this.#isLive(namespace);
-    const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
+    const addOthers = async (record: UnexpiredRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
       if (isWritten ? isOneWrite : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
@@ -184,20 +187,20 @@ export class Restore implements RestoreService {
    * Writes the first value of each record. In a live namespace, a value that includes partial updates (`includes`)
    * waits for them, in `#writeAfter`. It need not wait in a prepared namespace, where no old write can arrive.
    */
-  async #writeFirsts(
+  async #writeFirstValues(
     namespace: Namespace,
-    records: readonly LiveRecord[],
-    firsts: readonly KeyWrite[],
+    records: readonly UnexpiredRecord[],
+    firstValueWrites: readonly KeyWrite[],
     options: RequestOptions,
   ): Promise<Outcome[]> {
     const isLive = this.#isLive(namespace);
-    const awaited = records.map(({ includes }) => (isLive ? includes : undefined));
-    const atOnce = firsts.filter((_write, at) => !awaited[at]);
-    const written = await this.#write(atOnce, begin(this.#context.clock, options));
+    const awaitedVectors = records.map(({ includes }) => (isLive ? includes : undefined));
+    const immediateWrites = firstValueWrites.filter((_write, at) => !awaitedVectors[at]);
+    const written = await this.#write(immediateWrites, begin(this.#context.clock, options));
     let next = 0;
     return Promise.all(
-      firsts.map(async (write, at) => {
-        const includes = awaited[at];
+      firstValueWrites.map(async (write, at) => {
+        const includes = awaitedVectors[at];
         if (includes) return this.#writeAfter(includes, namespace, write, options);
         return written[next++] ? 'written' : 'kept';
       }),
@@ -239,7 +242,7 @@ export class Restore implements RestoreService {
    */
   async #unwrittenValues(
     namespace: Namespace,
-    { key, first, others }: LiveRecord,
+    { key, first, others }: UnexpiredRecord,
     options: RequestOptions,
   ): Promise<readonly RestoredValue[]> {
     const { values } = await this.#collaborators.keyValues.get(namespace.name, key, options);
@@ -262,21 +265,21 @@ export class Restore implements RestoreService {
   }
 
   /**
-   * Restores keys into a strong namespace, and returns the outcomes of the live records. For the other
+   * Restores keys into a strong namespace, and returns the outcomes of the unexpired records. For the other
    * records, only the idempotency keys are restored.
    */
   async #writeRegisters(
     namespace: Namespace,
     records: readonly RestoredRecord[],
-    live: readonly LiveRecord[],
+    unexpired: readonly UnexpiredRecord[],
     { replace }: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
-    const liveKeys = new Set(live.map(({ key }) => key));
+    const unexpiredKeys = new Set(unexpired.map(({ key }) => key));
     const [outcomes] = await Promise.all([
-      Promise.all(live.map((record) => this.#writeStrong(namespace, record, replace, options))),
+      Promise.all(unexpired.map((record) => this.#writeStrong(namespace, record, replace, options))),
       ...records.map(({ key, past }) =>
-        past?.requests.length && !liveKeys.has(key) ? this.#writePast(namespace, key, past, options) : undefined,
+        past?.requests.length && !unexpiredKeys.has(key) ? this.#writePast(namespace, key, past, options) : undefined,
       ),
     ]);
     return outcomes;
@@ -288,9 +291,10 @@ export class Restore implements RestoreService {
    */
   async #writePast(namespace: Namespace, key: string, past: RegisterPast, options: RequestOptions): Promise<void> {
     const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
-    const asAsked = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
+    // The delete carries `past` into the register. `sawNoValue` makes it fail if the key has a value.
+    const originalRequest = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
     try {
-      await this.#collaborators.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+      await this.#collaborators.strong.write(namespace, write, originalRequest, begin(this.#context.clock, options));
     } catch (error) {
       if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
     }
@@ -298,16 +302,16 @@ export class Restore implements RestoreService {
 
   async #writeStrong(
     namespace: Namespace,
-    { key, first: value, past }: LiveRecord,
+    { key, first: value, past }: UnexpiredRecord,
     replaces: boolean,
     options: RequestOptions,
   ): Promise<Outcome> {
     const kind = replaces ? 'put' : 'create';
     const stored = await this.#context.valueCompressor.compress(value);
     const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, kind);
-    const asAsked = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
+    const originalRequest = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
     try {
-      await this.#collaborators.strong.write(namespace, write, asAsked, begin(this.#context.clock, options));
+      await this.#collaborators.strong.write(namespace, write, originalRequest, begin(this.#context.clock, options));
       return 'written';
     } catch (error) {
       if (error instanceof MeridianError && error.code === 'KEY_EXISTS') return 'kept';

@@ -37,12 +37,13 @@ function placementReason(
   partition: number,
 ): string {
   const stores = placement.storesOf(region).length;
-  const place =
+  const ringPosition =
     stores === 1
       ? `the only store of ${region}`
       : `one of ${stores} stores of ${region}, next on its ring from partition ${partition}`;
-  if (store === self.store) return `${place}; this node's own store`;
-  if (region === self.region) return `${place}; this node's own region`;
+  if (store === self.store) return `${ringPosition}; this node's own store`;
+  if (region === self.region) return `${ringPosition}; this node's own region`;
   const rttMs = peers.rttMs(region);
-  return `${place}; round trip ${rttMs >= 10_000 ? 'unknown' : `${roundMs(rttMs)} ms`}`;
+  // `peers.rttMs` returns 10,000 for a region whose round trip has not been measured.
+  return `${ringPosition}; round trip ${rttMs >= 10_000 ? 'unknown' : `${roundMs(rttMs)} ms`}`;
 }

@@ -82,12 +82,13 @@ interface NodeStats extends Size {
   readonly storage?: ReportedStorage | undefined;
 }
 
-type Wanted = Readonly<Record<'wantsLoad' | 'wantsStorage', boolean | undefined>>;
+type RequestedStats = Readonly<Record<'wantsLoad' | 'wantsStorage', boolean | undefined>>;
 
 export interface StatusSources {
   readonly sender: StreamSender;
   readonly namespaces: Namespaces;
   readonly layoutAgreement: LayoutManager['agreement'];
+  /** The garbage collection of deleted and expired keys. */
   readonly removal: () => GcHealth;
   readonly localReads: () => Health['localReads'];
   readonly backups: () => readonly BackupHealth[];
@@ -161,11 +162,12 @@ export class Status implements StatusService {
   /** Whether this store and a majority of all stores work, and no reachable store is known to have lost rows. */
   isClusterHealthy(): boolean {
     const { incompleteStores, peers } = this.#context;
+    // A store is *incomplete* if rows have vanished from it. `hasOwn` says that this node's store is.
     const lacksRows = (peer: Peer): boolean => peers.isLive(peer) && incompleteStores.has(peer.storeId);
     if (incompleteStores.hasOwn || [...peers.all()].some(lacksRows)) return false;
     const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));
-    const working = others.filter((isServing) => isServing).length + 1;
-    return this.isReady() && this.#context.status.isStoreWorking && 2 * working > others.length + 1;
+    const workingCount = others.filter((isServing) => isServing).length + 1;
+    return this.isReady() && this.#context.status.isStoreWorking && 2 * workingCount > others.length + 1;
   }
 
   /** Whether this node is in the cluster's layout. The other nodes may have removed it while it was down. */
@@ -270,7 +272,7 @@ export class Status implements StatusService {
     return Promise.all(
       placement.layout.regions.map(async ({ name, latitude, longitude, nodes }) => {
         const statuses = await Promise.all(nodes.map((node) => this.#nodeStatus(node)));
-        const known = oneOfEachStore(statuses.filter(({ keys }) => keys !== null));
+        const reportingStores = oneOfEachStore(statuses.filter(({ keys }) => keys !== null));
         return {
           name,
           latitude,
@@ -285,8 +287,9 @@ export class Status implements StatusService {
             Math.max,
             statuses.map(({ lagMs }) => lagMs),
           ),
-          keys: known.length === 0 ? null : known.reduce((sum, { keys }) => sum + (keys ?? 0), 0),
-          bytes: known.length === 0 ? null : known.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
+          keys: reportingStores.length === 0 ? null : reportingStores.reduce((sum, { keys }) => sum + (keys ?? 0), 0),
+          bytes:
+            reportingStores.length === 0 ? null : reportingStores.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
         };
       }),
     );
@@ -369,7 +372,7 @@ export class Status implements StatusService {
    * The load and storage stats are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a
    * result that is longer than they expect.
    */
-  async #onStatus({ wantsLoad, wantsStorage }: Wanted): Promise<ValueOf<typeof storageStatusResult>> {
+  async #onStatus({ wantsLoad, wantsStorage }: RequestedStats): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
     const metrics = await store.metrics();
     // Recount the keys only for a status report. An import also makes this call, but needs only the sequence.
@@ -380,6 +383,7 @@ export class Status implements StatusService {
     return wantsStorage ? [...status, load, storage] : [...status, load];
   }
 
+  /** For each partition of the namespace, whether this node's store is a replica (`held`). */
   async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {
     const { catalog, self } = this.#context;
     const namespace = catalog.get(name) ?? (await this.#sources.namespaces.find(name, options));
@@ -414,6 +418,6 @@ function oneOfEachStore<Status extends { readonly store: string }>(statuses: rea
 
 /** Applies `pick`, such as `Math.min`, to the values that are not `null`. Returns `null` if there are none. */
 function ofKnown(pick: (...values: number[]) => number, values: readonly (number | null)[]): number | null {
-  const known = values.filter((value) => value !== null);
-  return known.length === 0 ? null : pick(...known);
+  const numbers = values.filter((value) => value !== null);
+  return numbers.length === 0 ? null : pick(...numbers);
 }

@@ -38,6 +38,7 @@ export class AllStores {
     return targetsWithoutCut.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
   }
 
+  /** Sends `call` to every live node. With a target, it starts a backup. With `null`, it only asks for the status. */
   async #ask(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
     const { peers, calls, self } = this.#context;
     const stores: StoreBackup[] = [];
@@ -59,8 +60,8 @@ export class AllStores {
         add({ node, region, store: storeName }, results);
       }),
     );
-    const reported = new Set(stores.map(({ store }) => store));
-    const missing = peers.otherStores().flatMap(([store]) => (reported.has(store) ? [] : [store]));
+    const respondingStores = new Set(stores.map(({ store }) => store));
+    const missing = peers.otherStores().flatMap(([store]) => (respondingStores.has(store) ? [] : [store]));
     const uncovered = unscheduled(this.#context, this.#schedules);
     const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) =>
       this.#targetStatus(one, stores),
@@ -77,13 +78,16 @@ export class AllStores {
     const { catalog, peers } = this.#context;
     const retired = new Set([...peers.all()].flatMap((peer) => (peers.isRetired(peer) ? peer.node : [])));
     const stores = new Set(all.flatMap(({ node, store }) => (retired.has(node) ? [] : store)));
-    const atMsOf = (store: string) => all.find((one) => one.store === store && one.target === target)?.completeAtMs;
+    const completeAtMsOf = (store: string) =>
+      all.find((one) => one.store === store && one.target === target)?.completeAtMs;
     const region = this.#schedules.find(({ name }) => name === target)?.region;
     const namespaces = catalog.all().filter(({ placement }) => isCovered(region, placement));
+    // 0 or `false` means that there is no restore point: a store has no finished copy, or too few stores responded.
     const atMs =
-      areEnoughFor(namespaces, stores, this.#context) && Math.min(...[...stores].map((one) => atMsOf(one) ?? 0));
-    const copied = new Set([...stores].filter(atMsOf));
-    const lacking = atMs ? [] : namespaces.filter((one) => !areEnoughFor([one], copied, this.#context));
+      areEnoughFor(namespaces, stores, this.#context) &&
+      Math.min(...[...stores].map((one) => completeAtMsOf(one) ?? 0));
+    const backedUpStores = new Set([...stores].filter(completeAtMsOf));
+    const lacking = atMs ? [] : namespaces.filter((one) => !areEnoughFor([one], backedUpStores, this.#context));
     return { target, restorableAtMs: atMs || null, lacking: lacking.map(({ name }) => name) };
   }
 }

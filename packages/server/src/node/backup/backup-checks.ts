@@ -20,12 +20,15 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 /** The backup state that the checks read. */
 interface BackupState {
   readonly schedules: readonly BackupSchedule[];
+  /** The latest *copy* (backup run) of this store to each *target* (directory or bucket), by the target's name. */
   readonly copies: ReadonlyMap<string, Copy>;
+  /** The targets whose scheduled copy should be running, and has not finished. */
   readonly due: DueCopies;
   /** The targets whose latest copy of this store is newer than their last usable cut. */
   readonly dueCuts: DueCopies;
   /** Whether this node makes its store's backups. Of the nodes that share a store, only one does. */
   isDoneHere(): boolean;
+  /** The time of the latest restore point, or `null` if there is none. */
   restorableAtMs(copy: Copy | undefined): number | null;
   maintenanceProblems(target: string): readonly string[];
 }
@@ -33,11 +36,11 @@ interface BackupState {
 /** Evaluates the health of the backups of this node's store, for the node's status and metrics. */
 export class BackupChecks {
   readonly #context: Dependencies;
-  readonly #checked: BackupState;
+  readonly #state: BackupState;
 
-  constructor(context: Dependencies, checked: BackupState) {
+  constructor(context: Dependencies, state: BackupState) {
     this.#context = context;
-    this.#checked = checked;
+    this.#state = state;
   }
 
   /**
@@ -46,12 +49,12 @@ export class BackupChecks {
    * store, only the node that copies it has this information.
    */
   health(): readonly BackupHealth[] {
-    if (!this.#checked.isDoneHere()) return [];
+    if (!this.#state.isDoneHere()) return [];
     const nowMs = this.#context.clusterClock.wallMs();
-    const names = new Set([...this.#checked.schedules.map(({ name }) => name), ...this.#checked.copies.keys()]);
+    const names = new Set([...this.#state.schedules.map(({ name }) => name), ...this.#state.copies.keys()]);
     return [...names].map((target) => {
-      const copy = this.#checked.copies.get(target);
-      const atMs = this.#checked.restorableAtMs(copy);
+      const copy = this.#state.copies.get(target);
+      const atMs = this.#state.restorableAtMs(copy);
       const ageSeconds = atMs === null ? null : Math.max(0, Math.round((nowMs - atMs) / 1_000));
       return { target, ageSeconds, problem: copy?.problem ?? null };
     });
@@ -62,35 +65,35 @@ export class BackupChecks {
    * clone, writes as this store. In these messages, "it" is this node.
    */
   problems(): readonly string[] {
-    if (!this.#checked.isDoneHere()) return [];
+    if (!this.#state.isDoneHere()) return [];
     return [
-      ...[...this.#checked.copies.values()].flatMap(({ writers }) => writers.problem ?? []),
+      ...[...this.#state.copies.values()].flatMap(({ writers }) => writers.problem ?? []),
       ...this.#problemsOfSchedules(),
     ];
   }
 
   /** Risks in backups that are working. They fail no health check. */
   warnings(): readonly string[] {
-    if (!this.#checked.isDoneHere()) return [];
-    return [...this.#checked.copies.values()].flatMap(
+    if (!this.#state.isDoneHere()) return [];
+    return [...this.#state.copies.values()].flatMap(
       ({ problem, writers }) => (!problem && writers.warning?.slice(0, PROBLEM_LENGTH_MAX)) || [],
     );
   }
 
   #problemsOfSchedules(): readonly string[] {
-    if (this.#checked.schedules.length === 0) return [];
-    const ofTargets = this.#checked.schedules.flatMap((schedule) => {
+    if (this.#state.schedules.length === 0) return [];
+    const targetProblems = this.#state.schedules.flatMap((schedule) => {
       const { name } = schedule;
-      const problem = this.#checked.copies.get(name)?.problem;
+      const problem = this.#state.copies.get(name)?.problem;
       if (problem) return `it cannot copy its store to the backup ${name}: ${problem}${this.#affected(schedule)}`;
       const reason = this.whyLate(schedule);
-      if (!reason) return this.#checked.maintenanceProblems(name);
+      if (!reason) return this.#state.maintenanceProblems(name);
       return `its copy in the backup ${name} is late: ${reason}${this.#affected(schedule, reason === LATE_CUT)}`;
     });
     const uncovered = this.uncovered();
-    if (uncovered.length === 0) return ofTargets;
+    if (uncovered.length === 0) return targetProblems;
     return [
-      ...ofTargets,
+      ...targetProblems,
       `no backup includes ${namesText(uncovered)}, because no target is in a region of its placement`,
     ];
   }
@@ -109,24 +112,22 @@ export class BackupChecks {
 
   /** The targets in the cluster file whose copy of this store is overdue. */
   late(): readonly string[] {
-    return this.#checked.schedules
-      .filter((one) => this.whyLate(one) && this.#checked.isDoneHere())
-      .map(({ name }) => name);
+    return this.#state.schedules.filter((one) => this.whyLate(one) && this.#state.isDoneHere()).map(({ name }) => name);
   }
 
   /** The reason why this schedule's copy is late, or `undefined` if it is not. */
   whyLate(schedule: BackupSchedule): string | undefined {
-    const copy = this.#checked.copies.get(schedule.name);
+    const copy = this.#state.copies.get(schedule.name);
     const ageOf = (atMs?: number | null) => (atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
-    const restorableAtMs = this.#checked.restorableAtMs(copy);
+    const restorableAtMs = this.#state.restorableAtMs(copy);
     const isCutLate =
-      restorableAtMs !== copy?.completeAtMs && this.#checked.dueCuts.isOld(schedule, ageOf(restorableAtMs));
-    return this.#checked.due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);
+      restorableAtMs !== copy?.completeAtMs && this.#state.dueCuts.isOld(schedule, ageOf(restorableAtMs));
+    return this.#state.due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);
   }
 
   /** The namespaces that no target covers. Empty if the cluster file has no targets. */
   uncovered(): readonly string[] {
-    return this.#checked.schedules.length === 0 ? [] : unscheduled(this.#context, this.#checked.schedules);
+    return this.#state.schedules.length === 0 ? [] : unscheduled(this.#context, this.#state.schedules);
   }
 }
 

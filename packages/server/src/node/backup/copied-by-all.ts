@@ -1,4 +1,5 @@
-// Computes how far all backups have copied the store, which limits the removal of tombstones.
+// Computes how far all backups have copied the store, which limits the removal of tombstones. If a tombstone were
+// removed before a backup had copied it, a restore from that backup would resurrect the deleted key.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
@@ -38,10 +39,11 @@ export function copiedByAll(
     // After a restart, the node does not know what the target holds until it has started a copy. So it
     // assumes that nothing was copied, which blocks the removal of all tombstones.
     const { completeAtMs, uploadedAtMs = 0, progress } = copies.get(name) ?? {};
-    const copied = Math.min(progress?.upTo ?? NO_SEQUENCE, renewals.get(name)?.progress.upTo ?? EVERYTHING);
+    const copiedUpTo = Math.min(progress?.upTo ?? NO_SEQUENCE, renewals.get(name)?.progress.upTo ?? EVERYTHING);
     const isWorking = nowMs - Math.max(completeAtMs ?? startedAtMs, uploadedAtMs) < HOLD_MS_MAX;
-    if (isWorking && copied < upTo) upTo = copied as Sequence;
+    if (isWorking && copiedUpTo < upTo) upTo = copiedUpTo as Sequence;
   }
+  // `beganAt` is the store's sequence when the interrupted copy started, and `atMs` is the time of its last file.
   for (const { target, atMs, beganAt } of unfinishedCopies(store)) {
     const isManual = !schedules.some(({ name }) => name === target);
     if (isManual && Math.abs(nowMs - atMs) < RESUME_MS_MAX && beganAt < upTo) upTo = beganAt;

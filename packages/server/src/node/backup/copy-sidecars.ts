@@ -11,6 +11,7 @@ import type { BackupListing } from './listing.ts';
  * problem. This file names, reads and prunes them. Release 0.3.0 ignores sidecars.
  */
 
+/** Identifies a copy: the store's id, the copy's number, and the layout's version (`epoch`) when the copy began. */
 type Copy = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
 
 /**
@@ -57,6 +58,7 @@ export const incompleteName = (copy: Copy, id: StoreId): string => `${folderOf(c
 
 const incompleteIdIn = (name: string) => /\/incomplete\.([^/]+)$/.exec(name)?.[1] as StoreId | undefined;
 
+/** The ids of the stores that the sidecars flag as having lost rows. */
 export function incompleteIn({ notes: sidecars }: BackupListing): ReadonlySet<StoreId> {
   return new Set([...sidecars].flatMap((name) => incompleteIdIn(name) ?? []));
 }
@@ -86,14 +88,15 @@ export async function settingsOf(
 
 /** The names of the objects that no restore point since `fromMs` needs, in the order in which to remove them. */
 export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
-  const [{ segments, packed, notes: sidecars }, incomplete] = [listing, [...incompleteIn(listing)]];
+  const [{ segments, packed, notes: sidecars }, incompleteStoreIds] = [listing, [...incompleteIn(listing)]];
+  // `packed` segments are duplicates of segments that have been combined into an archive.
   const obsolete = obsoleteSegments([...segments, ...packed], fromMs);
   const copies = new Map(obsolete.map((segment) => [folderOf(segment), segment]));
   const theirSidecars = [...copies.values()].flatMap((copy) => [
     settingsName(copy),
     corruptionName(copy),
     forkName(copy),
-    ...incomplete.map((id) => incompleteName(copy, id)),
+    ...incompleteStoreIds.map((id) => incompleteName(copy, id)),
   ]);
   return [...obsolete.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];
 }

@@ -16,9 +16,11 @@ const FULFILLED_MS = 600_000;
 /** The problem of a finished copy that lacks a *cut*: a snapshot across stores, needed to restore transactions. */
 export const NO_CUT = 'too few stores have ended their copies together';
 
-/** The state of the latest copy of this store to one target. */
+/** The state of the latest *copy* (backup run) of this store to one *target* (directory or bucket). */
 export interface Copy {
+  /** The target's address and encryption key. */
   readonly place: BackupPlace;
+  /** `undefined` for a target that is backed up only on request. */
   readonly schedule: BackupSchedule | undefined;
   state: 'running' | 'done' | 'failed';
   /**
@@ -64,30 +66,30 @@ export interface Copy {
 export function nextCopy(
   context: ConstructorParameters<typeof WriterWatch>[0] & ConstructorParameters<typeof StoredCuts>[0],
   { place, schedule, isForCut }: Pick<Copy, 'place' | 'schedule' | 'isForCut'>,
-  before: Copy | undefined,
+  previous: Copy | undefined,
   random: Random,
 ): Copy {
-  const { records = 0, bytes = 0 } = (isForCut && before?.progress) || {};
+  const { records = 0, bytes = 0 } = (isForCut && previous?.progress) || {};
   return {
     place,
     schedule,
     state: 'running',
     isAskedAgain: false,
     isForCut,
-    problem: before?.problem ?? null,
+    problem: previous?.problem ?? null,
     startedAtMs: context.clusterClock.wallMs(),
-    requestedAtMs: before?.requestedAtMs ?? 0,
-    ahead: before?.ahead ?? new ReadAhead(),
-    stored: before?.stored ?? new StoredCuts(context, place.target),
-    writers: before?.writers ?? new WriterWatch(context, random, place.target),
-    incompleteSidecars: before?.incompleteSidecars ?? [],
-    progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
-    completeAtMs: before?.completeAtMs ?? null,
-    checkedAtMs: before?.checkedAtMs ?? 0,
-    uploadedAtMs: before?.uploadedAtMs ?? 0,
-    isTargetFailing: before?.state === 'failed',
-    last: place.publicKey === before?.place.publicKey ? before?.last : undefined,
-    backup: place.publicKey === before?.place.publicKey ? before?.backup : undefined,
+    requestedAtMs: previous?.requestedAtMs ?? 0,
+    ahead: previous?.ahead ?? new ReadAhead(),
+    stored: previous?.stored ?? new StoredCuts(context, place.target),
+    writers: previous?.writers ?? new WriterWatch(context, random, place.target),
+    incompleteSidecars: previous?.incompleteSidecars ?? [],
+    progress: { upTo: previous?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
+    completeAtMs: previous?.completeAtMs ?? null,
+    checkedAtMs: previous?.checkedAtMs ?? 0,
+    uploadedAtMs: previous?.uploadedAtMs ?? 0,
+    isTargetFailing: previous?.state === 'failed',
+    last: place.publicKey === previous?.place.publicKey ? previous?.last : undefined,
+    backup: place.publicKey === previous?.place.publicKey ? previous?.backup : undefined,
     ended: Promise.resolve({}),
   };
 }

@@ -46,8 +46,12 @@ export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 
   readonly bytesPerSecond: number | undefined;
 }
 
-/** The copy to which segments are appended, its last segment (unless the copy is new), and the position from which the store is read. */
+/**
+ * The copy to which segments are appended, and the position from which the store is read. `copy` is the copy's number.
+ * `epoch` and `beganAt` are the layout's version and the store's sequence when the copy began.
+ */
 interface Start extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
+  /** The segment after which the copy continues. `undefined` for a new copy. */
   readonly before: OwnSegment | undefined;
   readonly from: ReadFrom;
 }
@@ -65,6 +69,7 @@ export async function copyStore(
   const { last, ahead, throttle, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
   await prepareToRead(context);
   const start = await startOf(context, backup.target, options);
+  // `writers` logs in the target which process writes each copy. That reveals a clone that writes as this store.
   await options.writers?.enter(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
@@ -118,24 +123,26 @@ async function startOf(context: Dependencies, target: BackupTarget, options: Cop
   const { store, clusterClock, catalog } = context;
   const { last, writers } = options;
   // Check that the last segment still exists, because somebody may have emptied the target.
-  const [isThere] = await Promise.all([last && target.has(segmentName(last)), writers?.check(target)]);
-  const isContinuation = last && isThere && !writers?.avoids(last) && canBeContinued(last, context);
+  const [lastExists] = await Promise.all([last && target.has(segmentName(last)), writers?.check(target)]);
+  const isContinuation = last && lastExists && !writers?.avoids(last) && canBeContinued(last, context);
   const { latest, usable } = isContinuation ? { latest: last, usable: last } : await findCopy(context, target, options);
   const resumeFrom = usable && (await resumePositionAfter(store, usable));
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
   // A full copy is numbered by its start time. The number is raised above that of the previous copy if a clock was wrong.
+  // It is also raised above the time at which the store last removed values without a tombstone, because such a
+  // removal makes all earlier copies unusable.
   let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
   while (writers?.avoids({ store: store.id, copy })) copy += 1;
-  const begun = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
-  await writeSettings(target, begun, options);
+  const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
+  await writeSettings(target, newCopy, options);
   // If the target's latest segment is unknown to this disk, the store's history has *forked*, as after a rollback to a
   // snapshot. That is recorded in the target for restores. There are two exceptions: during an upgrade, release 0.6.0
   // may have written the segment, and during a renewal, the old copy keeps growing.
   const mayBeFork = latest && context.upgrade.isOn(NULL_FIELDS_SINCE) && options.replaces === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
-    await target.write(forkName(begun), Buffer.from(`${segmentName(latest)}\n`));
+    await target.write(forkName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
   // If a copy in key order could not be resumed, the next copy is read in sequence order. That is slower, but can always be resumed.
-  return { ...begun, before: undefined, from: latest?.isByKey ? { after: NO_SEQUENCE } : readAll(begun.beganAt) };
+  return { ...newCopy, before: undefined, from: latest?.isByKey ? { after: NO_SEQUENCE } : readAll(newCopy.beganAt) };
 }
 
 /** Appends segments to a copy. Returns the last segment, or `undefined` if the copy has become unusable. */
@@ -155,10 +162,12 @@ async function addSegments(
   // One segment is uploaded while the next is read.
   let writing: Promise<void> | undefined;
   let isWriting = false;
-  let recent = before ? [before] : [];
-  let oldest = before;
+  let recentSegments = before ? [before] : [];
+  let oldestSegment = before;
   for await (const { segment, upTo, atMs, isEnd, share, landmarks, cut } of segments) {
-    const after = recent.at(-1)?.upTo ?? NO_SEQUENCE;
+    // The segment starts `after` the sequence at which the previous one ended. `landmarks` are rows from which an
+    // interrupted scan in key order can resume.
+    const after = recentSegments.at(-1)?.upTo ?? NO_SEQUENCE;
     // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range,
     // so they get the serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment
     // has a row that no later segment repeats, and each row has consumed a sequence.
@@ -166,11 +175,11 @@ async function addSegments(
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
-    recent = [...recent.slice(-2), name];
+    recentSegments = [...recentSegments.slice(-2), name];
     const format = backupFormatWith((since) => context.upgrade.isOn(since));
-    const [stored] = await Promise.all([
+    const [encodedBytes] = await Promise.all([
       backup.encode(segment.take(format)),
-      recordSegments(store, options.targetName, recent),
+      recordSegments(store, options.targetName, recentSegments),
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
     ensureMayContinue();
@@ -181,7 +190,7 @@ async function addSegments(
     // Also abandon it if another machine, such as a clone, has written to it.
     if (options.writers?.avoids(name)) return undefined;
     options.writers?.onSegment(name);
-    const uploaded = target.write(segmentName(name), stored).then(() => {
+    const uploaded = target.write(segmentName(name), encodedBytes).then(() => {
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;
       progress.records += rows;
@@ -194,11 +203,12 @@ async function addSegments(
     });
     // Avoid an unhandled rejection. The error is not lost, because `writing` is awaited later.
     writing.catch(() => undefined);
-    oldest ??= name;
+    oldestSegment ??= name;
     if (!isEnd) continue;
     await writing;
     // If the target was emptied in the meantime, the next call would find the last segment and extend a copy that lacks its beginning.
-    const isWhole = oldest === name || (await target.has(segmentName(oldest))) || (await hasAllUpTo(target, name));
+    const isWhole =
+      oldestSegment === name || (await target.has(segmentName(oldestSegment))) || (await hasAllUpTo(target, name));
     return isWhole ? name : undefined;
   }
   return undefined;

@@ -43,7 +43,7 @@ export class DueCopies {
     return this.isOld(schedule, ageMs) ? 'a full copy is still running, or the target is too slow' : undefined;
   }
 
-  /** Whether a copy has been due for a while, and the last restore point is too old. */
+  /** Whether a copy has been due for longer than the grace period, and the last restore point is too old. */
   isOld({ name, everyMs }: BackupSchedule, ageMs: number | undefined): boolean {
     const nowMs = this.#clock.monotonicMs();
     const dueForMs = nowMs - (this.#due.get(name)?.sinceMs ?? nowMs);

@@ -14,12 +14,12 @@ export function areEnoughFor(
   { catalog, peers, self }: Pick<ClusterView, 'catalog' | 'peers' | 'self'>,
 ): boolean {
   if (stores.has(self.store) && peers.otherStores().every(([store]) => stores.has(store))) return true;
-  const distinct = new Map(namespaces.map((one) => [JSON.stringify([one.mode, one.placement]), one]));
-  for (const namespace of distinct.values())
+  const onePerPlacement = new Map(namespaces.map((one) => [JSON.stringify([one.mode, one.placement]), one]));
+  for (const namespace of onePerPlacement.values())
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const replicas = catalog.replicasAt(namespace, partition as Partition);
-      const copied = replicas.filter(({ store }) => stores.has(store)).length;
-      if (copied <= (namespace.mode === 'strong' ? replicas.length / 2 : 0)) return false;
+      const backedUpCount = replicas.filter(({ store }) => stores.has(store)).length;
+      if (backedUpCount <= (namespace.mode === 'strong' ? replicas.length / 2 : 0)) return false;
     }
   return true;
 }

@@ -28,7 +28,7 @@ export interface CopySearch extends CopySettings {
   readonly replaces?: number;
   /** Knows which copies to avoid, because another machine, such as a clone, has written to them. */
   readonly writers?: WriterWatch;
-  /** Called as soon as the target has been listed, with the time up to which the target covers this store. */
+  /** Called as soon as the target has been listed, with the time of this store's latest backup there, or `null`. */
   readonly onCovered: (untilMs: number | null) => void;
 }
 
@@ -47,16 +47,16 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const segments = listing.segments.filter((segment) => !search.writers?.avoids(segment));
   const copies = copiesOf(segments);
   // A complete copy is preferred to an unfinished copy that is to replace it, because it provides a restore point immediately.
-  const complete = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
-  const ends = segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
-  const isCovered = ends.length > 0 && complete && isIntact(complete, listing);
-  search.onCovered(isCovered ? ends.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
-  const newest = copies.at(-1);
-  if (!newest) return { latest: undefined, usable: undefined };
+  const completeCopy = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
+  const endSegments = segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
+  const isCovered = endSegments.length > 0 && completeCopy && isIntact(completeCopy, listing);
+  search.onCovered(isCovered ? endSegments.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
+  const newestCopy = copies.at(-1);
+  if (!newestCopy) return { latest: undefined, usable: undefined };
   // Another node of the store may have added segments while the target was listed.
   await store.shared?.refresh();
-  const latest = lastOf(newest);
-  for (const copy of new Set([complete ?? newest, newest])) {
+  const latest = lastOf(newestCopy);
+  for (const copy of new Set([completeCopy ?? newestCopy, newestCopy])) {
     const usable = await usableEnd(context, target, listing, copy, search);
     if (usable && usable.copy > (search.replaces ?? 0)) return { latest, usable };
   }
@@ -117,6 +117,7 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
   const { store, clusterClock, catalog } = context;
   if (last.store !== store.id || last.upTo > store.sequence) return false;
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
+  // `epoch` is the layout's version. A layout change moves keys between stores, so a new copy starts after it.
   const { isChanging, epoch } = catalog.layout;
   return (epoch === last.epoch || isChanging) && !hasRemovedSince(last, context);
 }
@@ -124,6 +125,8 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
 /**
  * Whether the store has removed tombstones that a copy needs and lacks. A restore from that copy would resurrect the deleted
  * keys. A copy needs no tombstones from before it started, because it never had the deleted values.
+ * `upTo` is the sequence that the copy has reached, and `beganAt` the store's sequence when it started. An *untraced*
+ * removal drops values without a tombstone, so it invalidates every copy that started earlier.
  */
 export function hasRemovedSince(
   { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,

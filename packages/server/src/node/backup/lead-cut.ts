@@ -9,12 +9,12 @@ import { type CutResult, type CutStep, cutResult } from '@meridian/core/protocol
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;
 /**
- * New writes accumulate at the stores that wait for the slowest store. So if `prepare` takes longer than `PREPARED_MS`,
- * it is repeated, at most `REPEATS_MAX` times.
+ * New writes accumulate at the stores that wait for the slowest store. So if `prepare` takes longer than
+ * `SLOW_PREPARE_MS`, it is repeated, at most `REPEATS_MAX` times.
  */
-const [PREPARED_MS, REPEATS_MAX] = [1_000, 2];
+const [SLOW_PREPARE_MS, REPEATS_MAX] = [1_000, 2];
 /**
- * The timeouts of the `hold` and `copy` steps add up to less than `HOLD_MS_MAX`, so the other stores'
+ * The timeouts of the `hold` and `copy` steps add up to less than the maximum duration of a hold, so the other stores'
  * holds do not expire while the leader waits for an unresponsive store.
  */
 const HOLD_CALL_MS = 1_000;
@@ -31,7 +31,7 @@ export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Pro
  * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended on all
  * nodes. If a store were released right after its own copy, it could resolve a transaction while other stores are still being
  * copied, and those later copies could show the transaction without the commit markers from which a restore learns
- * its outcome.
+ * its outcome. `areEnough` says whether the stores of some nodes hold a majority of the replicas of every strong key.
  */
 export async function leadCut(
   nodes: readonly NodeName[],
@@ -39,25 +39,28 @@ export async function leadCut(
   nowMs: () => number,
   areEnough: (nodes: readonly NodeName[]) => boolean,
 ): Promise<readonly NodeName[]> {
-  const doneBy = async (asked: readonly NodeName[], step: CutStep, timeoutMs: number) => {
-    const responses = await Promise.all(asked.map((node) => call(node, step, timeoutMs)));
-    return asked.filter((_node, at) => isDone(responses[at]));
+  const nodesCompleting = async (askedNodes: readonly NodeName[], step: CutStep, timeoutMs: number) => {
+    const responses = await Promise.all(askedNodes.map((node) => call(node, step, timeoutMs)));
+    return askedNodes.filter((_node, at) => isDone(responses[at]));
   };
   const { ready, lastCuts } = await prepare(nodes, call, nowMs, areEnough, REPEATS_MAX);
   // All ready stores were in the same earlier cut, and none has changed since, so that cut is still valid.
   if (lastCuts.size === 1 && !lastCuts.has(null)) return ready;
-  const copied = await doneBy(await doneBy(ready, 'hold', HOLD_CALL_MS), 'copy', COPY_CALL_MS);
+  const copiedNodes = await nodesCompleting(await nodesCompleting(ready, 'hold', HOLD_CALL_MS), 'copy', COPY_CALL_MS);
   const releaseResponses = await Promise.all(
     ready.map(async (node) => {
-      const end = () => call(node, copied.includes(node) ? 'release' : 'abandon', RELEASE_CALL_MS);
+      const end = () => call(node, copiedNodes.includes(node) ? 'release' : 'abandon', RELEASE_CALL_MS);
       // Writes are blocked until the release arrives, so a call without a response is retried once.
       return (await end()) ?? (await end());
     }),
   );
-  return copied.filter((node) => isDone(releaseResponses[ready.indexOf(node)]));
+  return copiedNodes.filter((node) => isDone(releaseResponses[ready.indexOf(node)]));
 }
 
-/** Lets the copies catch up. Returns the nodes whose copies have caught up, and the cuts at which those copies end. */
+/**
+ * Lets the stores' backups catch up. Returns the nodes that are `ready`. For each of them, `lastCuts` has the id of the
+ * cut since which its store is unchanged, or `null` if there is no such cut.
+ */
 async function prepare(
   nodes: readonly NodeName[],
   call: CallStep,
@@ -68,13 +71,14 @@ async function prepare(
   const beganAtMs = nowMs();
   const responses = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
   const ready = nodes.filter((_node, at) => isDone(responses[at]));
-  const again = (asked: readonly NodeName[]) => prepare(asked, call, nowMs, areEnough, repeatsLeft - 1);
+  const prepareAgain = (askedNodes: readonly NodeName[]) =>
+    prepare(askedNodes, call, nowMs, areEnough, repeatsLeft - 1);
   const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY);
   // A cut of too few stores would keep those stores busy while the others get ready, so the two groups
   // might never be ready at the same time.
   if (busy.length > 0 && !areEnough(ready))
-    return repeatsLeft > 0 ? again([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
-  if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return again(ready);
+    return repeatsLeft > 0 ? prepareAgain([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
+  if (repeatsLeft > 0 && nowMs() - beganAtMs > SLOW_PREPARE_MS) return prepareAgain(ready);
   return { ready, lastCuts: new Set(responses.filter(isDone).map((response) => response[cutResult.field.remark])) };
 }
 

@@ -10,9 +10,9 @@ export interface Segment extends SegmentName {
   /** The segment's bytes, if they were extracted from a pack. In that case no object with its name needs to exist. */
   readonly stored?: Uint8Array;
   /**
-   * Set on a pack and its segments: the objects within the pack's range of sequences and times that still exist
-   * separately. Most are duplicates of the pack's contents. But another node of a shared store may have written some
-   * concurrently. Those are not in the pack, and that node's later segments need them.
+   * Set on a pack and its segments: the separate files that lie within the pack's range of sequences and times. Most
+   * were packed and have not been removed yet. But if two nodes of a shared store wrote concurrently, the other node's
+   * files are not in the pack, and its later segments need them.
    */
   readonly originals?: readonly Segment[];
 }
@@ -73,9 +73,10 @@ function listingOf(objects: Iterable<BackupObject>): BackupListing {
   for (const copy of copiesOf(all)) {
     const packs = copy.filter(({ pack }) => pack);
     const redundant = new Set(copy.filter((segment) => packs.some((pack) => holds(pack, segment))));
-    const inOrder = [...redundant];
+    const redundantSegments = [...redundant];
     for (const segment of copy) {
-      const originals = segment.pack && !redundant.has(segment) ? inOrder.filter((one) => holds(segment, one)) : [];
+      const originals =
+        segment.pack && !redundant.has(segment) ? redundantSegments.filter((one) => holds(segment, one)) : [];
       (redundant.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
     }
   }

@@ -11,7 +11,9 @@ import { unlessDenied, WriterLog } from './writer-log.ts';
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;
 
 export interface MaintenanceOptions {
+  /** How long restore points are retained. */
   readonly keepMs: number;
+  /** The time spans, such as an hour and a day, whose files are combined into one pack. */
   readonly periods: PackPeriods;
   /**
    * Called between steps.
@@ -38,16 +40,16 @@ export async function maintainBackup(
   // old.
   const pruned = new Set(context.clusterClock.isAgreed ? namesToPrune(listing, nowMs - keepMs) : []);
   const isKept = ({ object }: Segment): boolean => !pruned.has(object.name);
-  let rejection: unknown;
+  let removalError: unknown;
   const remove = async (names: readonly string[]): Promise<void> => {
-    if (rejection) return;
+    if (removalError) return;
     await removeAll(target, names, ensureMayContinue).catch((error: unknown) => {
-      rejection = error;
+      removalError = error;
     });
   };
   await remove([...pruned]);
   // Also prune the log that records which processes have written this store's backup.
-  if (pruned.size > 0 && !rejection)
+  if (pruned.size > 0 && !removalError)
     await WriterLog.read(target, context.self.store)
       .then((log) =>
         removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureMayContinue),
@@ -55,12 +57,13 @@ export async function maintainBackup(
       .catch(unlessDenied);
   // An interrupted earlier pass may have left objects that are already in a pack (its `originals`).
   for (const pack of listing.segments)
-    if (pack.originals && !rejection && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
+    if (pack.originals && !removalError && isKept(pack)) await remove(namesOf(await redundantOriginals(target, pack)));
+  // A *run* is a series of consecutive backup files (segments) that become one pack.
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {
     ensureMayContinue();
     if (await writePack(target, run)) await remove(namesOf(run));
   }
-  if (rejection) throw rejection;
+  if (removalError) throw removalError;
 }
 
 const namesOf = (segments: readonly Segment[]): readonly string[] => segments.map(({ object }) => object.name);

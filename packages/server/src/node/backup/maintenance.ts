@@ -10,7 +10,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers'
 /** Old backup files are combined into one archive per hour, and later into one per day. */
 const PERIODS: PackPeriods = { shortMs: 3_600_000, longMs: 86_400_000 };
 /** The time that other stores get to write their first object. It is also the interval between checks while a store is missing. */
-const OTHERS_MS = 60_000;
+const OTHER_STORES_WAIT_MS = 60_000;
 
 interface MaintenanceOptions {
   /** Whether this node makes its store's backups. Of the nodes that share a store, only one does. */
@@ -45,7 +45,7 @@ export class BackupMaintenance {
     this.job = new Job(context, {
       name: `backup-pruning:${schedule.name}`,
       isDue: isDoneHere,
-      retryMs: { min: Math.min(periods.shortMs, OTHERS_MS), max: periods.shortMs },
+      retryMs: { min: Math.min(periods.shortMs, OTHER_STORES_WAIT_MS), max: periods.shortMs },
       // The backup stays intact without maintenance, and the node may deliberately lack the permission to remove objects.
       isOptional: true,
     });
@@ -69,10 +69,10 @@ export class BackupMaintenance {
 
   async #pass(target: BackupTarget): Promise<PassEnd> {
     const [{ keepMs }, periods] = [this.#schedule, this.#periods];
-    const unseen = await storesNotIn(target, this.#context);
-    this.#missing = unseen.filter((store) => this.#unseen.includes(store));
-    this.#unseen = unseen;
+    const absentStores = await storesNotIn(target, this.#context);
+    this.#missing = absentStores.filter((store) => this.#unseen.includes(store));
+    this.#unseen = absentStores;
     await maintainBackup(this.#context, target, { keepMs, periods, ensureMayContinue: this.#ensureMayContinue });
-    return { pauseMs: unseen.length > 0 ? Math.min(periods.shortMs, OTHERS_MS) : periods.shortMs };
+    return { pauseMs: absentStores.length > 0 ? Math.min(periods.shortMs, OTHER_STORES_WAIT_MS) : periods.shortMs };
   }
 }

@@ -14,9 +14,9 @@ const SEGMENTS_ENTRY = 'backup-segments';
  * Three segments per node: one that the target has, one that is being uploaded, and the next. Two
  * nodes of a shared store may copy concurrently.
  */
-const OF_TARGET_MAX = 6;
+const SEGMENTS_PER_TARGET_MAX = 6;
 /** The segments of the least recently used targets are evicted. That costs only a new full copy. */
-const IN_ALL_MAX = 16 * OF_TARGET_MAX;
+const SEGMENTS_TOTAL_MAX = 16 * SEGMENTS_PER_TARGET_MAX;
 
 /** What is needed to continue a copy after one of its segments. */
 export interface CopyPlace {
@@ -32,6 +32,10 @@ export interface CopyPlace {
 
 export type OwnSegment = SegmentName & CopyPlace;
 
+/**
+ * `copy` is the copy's number. The segment ends at the sequence `upTo`, was read at `atMs`, and `isEnd` if it reached
+ * the store's last row.
+ */
 interface RecordedSegment extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
   readonly target: string;
 }
@@ -85,8 +89,12 @@ export async function recordSegments(store: Store, target: string, segments: rea
     await store.queue.updateFirst((view) => {
       const all = recordedSegmentsIn(view);
       const earlier = all.filter((one) => one.target === target && !added.some((other) => isSame(one, other)));
-      const kept = [...all.filter((one) => one.target !== target), ...[...earlier, ...added].slice(-OF_TARGET_MAX)];
-      const metadata = new Map([[SEGMENTS_ENTRY, JSON.stringify(kept.slice(-IN_ALL_MAX))]]);
+      const kept = [
+        ...all.filter((one) => one.target !== target),
+        ...[...earlier, ...added].slice(-SEGMENTS_PER_TARGET_MAX),
+      ];
+      const metadata = new Map([[SEGMENTS_ENTRY, JSON.stringify(kept.slice(-SEGMENTS_TOTAL_MAX))]]);
+      // `leadsToRemoval` lets this update succeed on a full disk.
       return { writes: [], notes: metadata, leadsToRemoval: true, result: undefined };
     });
   } catch (error) {

@@ -22,7 +22,7 @@ const REST_MS_MAX = 20;
  * Each page's worth of writes adds this many pages to the debt, so a copy must read this many times as fast as clients
  * write. It then catches up with ten seconds of steady writes within five seconds.
  */
-const LEAD = 3;
+const DEBT_PER_PAGE_WRITTEN = 3;
 /**
  * Bounds on the debt, in pages. `min` limits the credit that a fast copy can build up. Above `throttling`, commits are
  * paused. Debt beyond `max` is not counted.
@@ -121,10 +121,11 @@ export class CopyPace {
   #debt: number;
   #isLimitedByTarget: boolean;
   /** The node's count of client operations, and when that count was last seen to change. */
-  #served = 0;
-  #servedAtMs: number;
+  #operationCount = 0;
+  #lastOperationAtMs: number;
   #pageBeganAtMs = 0;
   #segmentBeganAtMs: number;
+  /** From this time on, the copy no longer pauses in favor of clients. */
   #hurriesFromMs = Number.POSITIVE_INFINITY;
 
   constructor(context: Dependencies, throttle: CommitThrottle, options: PaceOptions) {
@@ -133,8 +134,8 @@ export class CopyPace {
     this.#options = options;
     this.#debt = options.isUrgent ? DEBT.max : 0;
     this.#isLimitedByTarget = options.isTargetFailing;
-    this.#servedAtMs = context.clock.monotonicMs();
-    this.#segmentBeganAtMs = this.#servedAtMs;
+    this.#lastOperationAtMs = context.clock.monotonicMs();
+    this.#segmentBeganAtMs = this.#lastOperationAtMs;
     throttle.add(this);
   }
 
@@ -149,7 +150,7 @@ export class CopyPace {
 
   onWritten(rows: readonly StoredRow[]): void {
     const debtMax = this.#isLimitedByTarget ? Math.max(this.#debt, DEBT.throttling) : DEBT.max;
-    this.#debt = Math.min(debtMax, this.#debt + LEAD * this.#pagesIn(rows));
+    this.#debt = Math.min(debtMax, this.#debt + DEBT_PER_PAGE_WRITTEN * this.#pagesIn(rows));
   }
 
   /** Starts the `hurryAfterMs` period. Call it when the full scan, if any, is done, and only changes are left. */
@@ -161,8 +162,9 @@ export class CopyPace {
   beginPage(): PageLimits {
     const { clock, metrics, store } = this.#context;
     this.#pageBeganAtMs = clock.monotonicMs();
-    const served = metrics.readsLocal + metrics.readsQuorum + metrics.readsByLease + metrics.writesAcknowledged;
-    if (served !== this.#served) [this.#served, this.#servedAtMs] = [served, this.#pageBeganAtMs];
+    const operationCount = metrics.readsLocal + metrics.readsQuorum + metrics.readsByLease + metrics.writesAcknowledged;
+    if (operationCount !== this.#operationCount)
+      [this.#operationCount, this.#lastOperationAtMs] = [operationCount, this.#pageBeganAtMs];
     const growth = Math.min(Math.max(1, this.#debt), GROWTH_MAX);
     const factor = this.#yieldsToClients ? 1 / BUSY_DIVISOR : growth;
     const { rowsMax, bytesMax } = this.#options.page;
@@ -195,7 +197,7 @@ export class CopyPace {
 
   get #yieldsToClients(): boolean {
     const nowMs = this.#pageBeganAtMs;
-    return this.#debt <= 0 && nowMs < this.#hurriesFromMs && nowMs - this.#servedAtMs < IDLE_AFTER_MS;
+    return this.#debt <= 0 && nowMs < this.#hurriesFromMs && nowMs - this.#lastOperationAtMs < IDLE_AFTER_MS;
   }
 
   #pagesIn(rows: readonly StoredRow[]): number {

@@ -35,11 +35,13 @@ export function runsToPack(
   for (const copy of copiesOf(segments)) {
     let [run, bytes]: [Segment[], number] = [[], 0];
     for (const segment of copy.slice(0, -1)) {
+      // Only segments that reached the store's last row (`isEnd`), and so are restore points, are packed.
       if (!segment.isEnd || periodEndOf(segment) > nowMs) continue;
       const last = run.at(-1);
-      const follows = last?.upTo === segment.after && last.atMs <= firstMsOf(segment);
+      // A segment covers the sequences from `after` to `upTo`.
+      const isConsecutive = last?.upTo === segment.after && last.atMs <= firstMsOf(segment);
       bytes += bytesInPack(segment);
-      if (!last || !follows || periodEndOf(last) !== periodEndOf(segment) || bytes > PACK_BYTES_MAX) {
+      if (!last || !isConsecutive || periodEndOf(last) !== periodEndOf(segment) || bytes > PACK_BYTES_MAX) {
         [run, bytes] = [[], bytesInPack(segment)];
         runs.push(run);
       }

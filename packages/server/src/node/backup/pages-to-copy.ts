@@ -44,6 +44,7 @@ export async function resumePositionAfter(store: Store, segment: OwnSegment): Pr
   if (!segment.isByKey) return { after: segment.upTo };
   for (const sequence of segment.landmarks ?? []) {
     const [row] = (await store.changes((sequence - 1) as Sequence, { rowsMax: 1, bytesMax: 1 })).rows;
+    // Continue the scan after this row's key. Then read the changes since the copy started, at sequence `beganAt`.
     if (row?.sequence === sequence) return { after: segment.beganAt, key: above(row.key) };
   }
   return undefined;
@@ -84,7 +85,7 @@ async function* pagesByKey(
     scanning.catch(() => undefined);
     return scanning;
   };
-  for (let [scanning, read] = [scan(first), 0]; ; ) {
+  for (let [scanning, rowCount] = [scan(first), 0]; ; ) {
     const { rows, isComplete } = await scanning;
     const last = isComplete ? undefined : rows.at(-1);
     if (last) {
@@ -92,8 +93,8 @@ async function* pagesByKey(
       // Prefetch the next page while this page is processed.
       scanning = scan(above(last.key));
     }
-    read += rows.length;
-    const [atMs, share] = [clusterClock.wallMs(), read / Math.max(records, read + 1)];
+    rowCount += rows.length;
+    const [atMs, share] = [clusterClock.wallMs(), rowCount / Math.max(records, rowCount + 1)];
     yield { rows: rows.filter(({ sequence }) => sequence <= upTo), upTo: undefined, atMs, isEnd: false, share };
     if (!last) return;
   }

@@ -21,6 +21,7 @@ export type ReadPlace = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 export type OnRead = () => Promise<string | undefined>;
 
 interface BufferedCut {
+  /** The read position at which the cut's segments begin. */
   readonly after: ReadPlace;
   readonly sinceMs: number;
   /** `undefined` if the store could not be read to its end. */
@@ -33,36 +34,36 @@ interface BufferedCut {
  * previous cut is being uploaded.
  */
 export class ReadAhead {
-  #place: ReadPlace | undefined;
-  #waiting: BufferedCut | undefined;
+  #position: ReadPlace | undefined;
+  #bufferedCut: BufferedCut | undefined;
 
-  /** `undefined` until a copy has reached the end of the store. */
+  /** The read position. `undefined` until a copy has reached the end of the store. */
   get place(): ReadPlace | undefined {
-    return this.#place;
+    return this.#position;
   }
 
   /** The time since which a cut's segments have been waiting for the copy to consume them. */
   get waitingSinceMs(): number | undefined {
-    return this.#waiting?.sinceMs;
+    return this.#bufferedCut?.sinceMs;
   }
 
   get isWaiting(): boolean {
-    return this.#waiting !== undefined;
+    return this.#bufferedCut !== undefined;
   }
 
   /** Discards the read position and the buffered cut, after a copy has failed. */
   clear(): void {
-    [this.#place, this.#waiting] = [undefined, undefined];
+    [this.#position, this.#bufferedCut] = [undefined, undefined];
   }
 
   /**
    * Reads to the end of the store, and then calls `onRead`. Does nothing if there is no read position,
    * or if another cut is buffered. Never fails.
    */
-  async read(nowMs: number, from: (place: ReadPlace) => AsyncIterable<ReadSegment>, onRead: OnRead): Promise<void> {
-    if (!this.#place || this.#waiting) return;
-    const segments = readToEnd(from(this.#place), onRead).catch(() => undefined);
-    this.#waiting = { after: this.#place, sinceMs: nowMs, segments };
+  async read(nowMs: number, readRest: (place: ReadPlace) => AsyncIterable<ReadSegment>, onRead: OnRead): Promise<void> {
+    if (!this.#position || this.#bufferedCut) return;
+    const segments = readToEnd(readRest(this.#position), onRead).catch(() => undefined);
+    this.#bufferedCut = { after: this.#position, sinceMs: nowMs, segments };
     await segments;
   }
 
@@ -72,20 +73,20 @@ export class ReadAhead {
     readNext: () => Promise<ReadSegment>,
     pace: CopyPace,
   ): AsyncGenerator<ReadSegment, void> {
-    const { store, copy, upTo } = this.#place ?? {};
-    if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#place = undefined;
+    const { store, copy, upTo } = this.#position ?? {};
+    if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#position = undefined;
     for (;;) {
-      const justRead = this.#waiting ? undefined : await readNext();
+      const justRead = this.#bufferedCut ? undefined : await readNext();
       // If a cut has started in the meantime, `justRead` may contain rows from after the cut. It must not precede the
       // cut's segments, so it is dropped in their favor.
-      const ahead = this.#waiting && (await this.#take(this.#waiting, pace));
-      this.#waiting = undefined;
-      const last = ahead?.at(-1) ?? justRead;
+      const cutSegments = this.#bufferedCut && (await this.#take(this.#bufferedCut, pace));
+      this.#bufferedCut = undefined;
+      const last = cutSegments?.at(-1) ?? justRead;
       if (!last) continue;
-      if (last.upTo !== undefined && (last.isEnd || this.#place))
-        this.#place = { store: start.store, copy: start.copy, upTo: last.upTo, ...(last.cut && { cut: last.cut }) };
+      if (last.upTo !== undefined && (last.isEnd || this.#position))
+        this.#position = { store: start.store, copy: start.copy, upTo: last.upTo, ...(last.cut && { cut: last.cut }) };
       if (last.isEnd) pace.end();
-      yield* ahead ?? [last];
+      yield* cutSegments ?? [last];
       if (last.isEnd) return;
     }
   }
@@ -93,17 +94,17 @@ export class ReadAhead {
   /** Waits for a cut's segments. Returns `undefined` if the copy is no longer at the position where they begin. */
   async #take({ after, segments }: BufferedCut, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
     await pace.waitFor(segments);
-    return after === this.#place ? segments : undefined;
+    return after === this.#position ? segments : undefined;
   }
 }
 
 async function readToEnd(
-  from: AsyncIterable<ReadSegment>,
+  readRest: AsyncIterable<ReadSegment>,
   onRead: OnRead,
 ): Promise<readonly ReadSegment[] | undefined> {
   const segments: ReadSegment[] = [];
   let bytes = 0;
-  for await (const read of from) {
+  for await (const read of readRest) {
     bytes += read.segment.bytes;
     if (bytes > AHEAD_BYTES_MAX) return undefined;
     segments.push(read);

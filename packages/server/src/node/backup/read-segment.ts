@@ -15,6 +15,7 @@ export interface SegmentLimits {
   /** Bytes of keys and records in a segment, before they are compressed. */
   readonly segmentBytes: number;
   readonly page: PageLimits;
+  /** The time spans, such as an hour and a day, whose old segments are combined into one archive. */
   readonly periods?: PackPeriods;
 }
 
@@ -22,7 +23,7 @@ export const SEGMENT_LIMITS: SegmentLimits = {
   segmentBytes: 8 * 1024 * 1024,
   page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
 };
-/** The number of landmarks per segment in key order: rows that are recorded so that the scan can be resumed. */
+/** A full backup scans in key order. A segment records up to this many *landmarks*: rows where the scan can resume. */
 const LANDMARKS_MAX = 8;
 
 export interface ReadOptions {

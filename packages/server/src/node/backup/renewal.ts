@@ -24,20 +24,24 @@ export class Renewal {
    * @throws the same errors as `copyStore`
    */
   async run(context: Parameters<typeof copyStore>[0], backup: Backup, options: CopyOptions): Promise<void> {
-    const { copy } = this.old;
+    const { copy: oldCopyNumber } = this.old;
     await copyStore(context, backup, {
       ...options,
+      // The store records the new copy's segments under this name, apart from those of the old copy.
       targetName: `${options.targetName} (next)`,
-      replaces: copy,
+      replaces: oldCopyNumber,
       progress: this.progress,
+      // The renewal has its own, unused, buffer for cross-store snapshots, and always yields to clients.
       ahead: new ReadAhead(),
       hurryAfterMs: Number.POSITIVE_INFINITY,
+      // Its progress does not affect the reported age of the backup.
       onCovered: () => {},
       onUploaded: () => {},
       ensureMayContinue: () => {
         options.ensureMayContinue();
+        // Judge the old copy as if it had all writes, so that mere lag does not abort the renewal.
         const caughtUp = { ...this.old, upTo: context.store.sequence };
-        if (this.old.copy !== copy || !canBeContinued(caughtUp, context))
+        if (this.old.copy !== oldCopyNumber || !canBeContinued(caughtUp, context))
           throw new Error('the weekly full copy was abandoned, because the scheduled backup starts a full copy itself');
       },
     });

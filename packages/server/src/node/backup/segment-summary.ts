@@ -48,7 +48,10 @@ export interface StoreSummary {
   readonly claims: Readonly<Record<string, Sequence>>;
   /** By namespace id. */
   readonly removed: Readonly<Record<string, Removals>>;
-  /** The known losses of stores' data, except rollbacks, whose undone writes must stay undone. */
+  /**
+   * The known events in which stores lost data. `mark` bounds the namespaces' base versions at the time of detection.
+   * Rollbacks are omitted, because the writes that they undid must stay undone.
+   */
   readonly losses: readonly Pick<Loss, 'stores' | 'namespaces' | 'mark'>[];
 }
 

@@ -40,6 +40,7 @@ export interface CutCopies {
   catchUp(target: string): void;
   /** Reads the rest of the store into memory, calls `onRead` if that succeeded, and then starts the upload. */
   read(target: string, onRead: OnRead): Promise<void>;
+  /** The record of which stores have uploaded their parts of the recent cuts. */
   stored(target: string): StoredCuts | undefined;
 }
 
@@ -73,7 +74,7 @@ export class BackupSnapshots {
   /** These three collections are keyed by backup target. */
   readonly #participations = new Map<string, Participation>();
   readonly #led = new Map<string, LedCut>();
-  readonly #awaited = new Map<string, Promise<void>>();
+  readonly #requestedCuts = new Map<string, Promise<void>>();
   #hasSeenTransactions = false;
   #lastCutMs = 0;
 
@@ -99,7 +100,7 @@ export class BackupSnapshots {
 
   /** Whether a requested backup to this target is still waiting for its cut. */
   isAwaited(target: string): boolean {
-    return this.#awaited.has(target);
+    return this.#requestedCuts.has(target);
   }
 
   /**
@@ -108,19 +109,23 @@ export class BackupSnapshots {
   requestCut(target: string, isRequested: boolean): void {
     if (!this.areNeeded) return;
     const lead = async (): Promise<void> => {
-      for (let left = isRequested ? ATTEMPTS_MAX : 1; left > 0; left--) {
+      for (let attemptsLeft = isRequested ? ATTEMPTS_MAX : 1; attemptsLeft > 0; attemptsLeft--) {
         const [leader = this.#context.self.node] = this.#liveNodes();
         const response = await this.#call(leader, [CUT, isRequested ? 'lead-now' : 'lead', target, ''], LEAD_CALL_MS);
         if (response?.[cutResult.field.isDone]) return;
       }
     };
     const asking = lead().then(() => {
-      if (this.#awaited.get(target) === asking) this.#awaited.delete(target);
+      if (this.#requestedCuts.get(target) === asking) this.#requestedCuts.delete(target);
     });
-    if (isRequested) this.#awaited.set(target, asking);
+    if (isRequested) this.#requestedCuts.set(target, asking);
   }
 
-  /** @throws StoreFullError, StoreFailedError */
+  /**
+   * Performs one step of a cut. `lead-now` asks for a new cut, while `lead` accepts a recent one. The result says
+   * whether the step succeeded, with an optional remark.
+   * @throws StoreFullError, StoreFailedError
+   */
   async onCall(from: NodeName, [, step, target, id]: CutCall): Promise<CutResult> {
     this.#hasSeenTransactions = true;
     const { store, clusterClock } = this.#context;
@@ -150,12 +155,12 @@ export class BackupSnapshots {
    */
   async #prepare(target: string): Promise<CutResult> {
     const { clock, store } = this.#context;
-    const caughtUpAt = store.sequence - WRITES_IN_HOLD_MAX;
+    const requiredSequence = store.sequence - WRITES_IN_HOLD_MAX;
     await isDoneWithin(clock, PREPARE_MS, () => {
       const readiness = this.#copies.readiness(target);
       if (readiness.state !== 'ready') return readiness.state === 'unable';
-      if (readiness.upTo < caughtUpAt) this.#copies.catchUp(target);
-      return readiness.upTo >= caughtUpAt;
+      if (readiness.upTo < requiredSequence) this.#copies.catchUp(target);
+      return readiness.upTo >= requiredSequence;
     });
     const readiness = this.#copies.readiness(target);
     if (readiness.state !== 'ready') return [false, readiness.state === 'busy' ? BUSY : null];
@@ -200,10 +205,10 @@ export class BackupSnapshots {
     const last = this.#led.get(target);
     const isRecent = last && clock.monotonicMs() - last.askedAtMs < PAUSE_SHARE * this.#copies.everyMs(target);
     if (isRecent && !isRequested && (await last.members).includes(from)) return last.members;
-    const before = this.#led.get(target);
-    if (before && !before.hasBegun) return before.members;
-    const members = Promise.resolve(before?.members).then(() => {
-      led.hasBegun = true;
+    const previousCut = this.#led.get(target);
+    if (previousCut && !previousCut.hasBegun) return previousCut.members;
+    const members = Promise.resolve(previousCut?.members).then(() => {
+      ledCut.hasBegun = true;
       // The id encodes the time of the cut, so it is generated only once the stores are prepared.
       let id = '';
       const call: CallStep = (node, step, timeoutMs) => {
@@ -217,8 +222,8 @@ export class BackupSnapshots {
         (nodes) => this.#areEnough(nodes),
       );
     });
-    const led: LedCut = { askedAtMs: clock.monotonicMs(), members, hasBegun: false };
-    this.#led.set(target, led);
+    const ledCut: LedCut = { askedAtMs: clock.monotonicMs(), members, hasBegun: false };
+    this.#led.set(target, ledCut);
     return members;
   }
 

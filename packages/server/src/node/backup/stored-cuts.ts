@@ -29,23 +29,23 @@ const TIME_DIGITS = 13;
 interface StoredCut {
   /** The stores whose part of the cut is in the target. */
   readonly stores: Set<StoreName>;
-  /** When this store was read for the cut. If it was not read, a time before any store was read. */
+  /** When this store was read for the cut. If it was not read, the cut's start time, taken from its id. */
   atMs: number;
   isUsable: boolean;
 }
 
 /**
- * Tracks which of the recent cuts a restore can use: those for which one
- * target has enough parts to cover this store's strong namespaces. Making a cut is not enough, because its parts are
- * uploaded afterwards. So each store notifies the others once its part is uploaded.
+ * Tracks which of the recent cuts in one target a restore can use. For each key of this store's strong namespaces, a
+ * majority of the replicas must have uploaded their parts. Making a cut is not enough, because its parts are uploaded
+ * afterwards. So each store notifies the others once its part is uploaded.
  */
 export class StoredCuts {
   readonly #context: Dependencies;
   readonly #targetName: string;
   readonly #cuts = new Map<string, StoredCut>();
   /** The id of the last cut of which this store has uploaded its part. */
-  #own: string | undefined;
-  #notifying = 0;
+  #lastUploadedCutId: string | undefined;
+  #runningNotifications = 0;
   #usableAtMs: number | null = null;
 
   constructor(context: Dependencies, targetName: string) {
@@ -54,7 +54,7 @@ export class StoredCuts {
   }
 
   get isNotifying(): boolean {
-    return this.#notifying > 0;
+    return this.#runningNotifications > 0;
   }
 
   /**
@@ -72,13 +72,13 @@ export class StoredCuts {
    * peers. Call it after the upload, and again periodically, because messages can be lost.
    */
   onCopied({ cut, atMs }: SegmentName, target: BackupTarget): void {
-    const isNew = cut !== this.#own;
+    const isNew = cut !== this.#lastUploadedCutId;
     if (cut === undefined || (!isNew && (this.isNotifying || this.#cuts.get(cut)?.isUsable))) return;
-    this.#own = cut;
+    this.#lastUploadedCutId = cut;
     this.#add(cut, this.#context.self.store, atMs);
-    this.#notifying += 1;
+    this.#runningNotifications += 1;
     void this.#notifyPeers(cut, target).finally(() => {
-      this.#notifying -= 1;
+      this.#runningNotifications -= 1;
     });
   }
 
@@ -110,14 +110,14 @@ export class StoredCuts {
     // Nodes of release 0.7.0 do not report their parts, so their directories in the target are searched instead.
     const oldReleaseDirectories = new Map<StoreName, string>();
     const ask = async ({ node, storeName, storeId }: (typeof live)[number]): Promise<void> => {
-      const [has, text] = await calls.call(
+      const [peerHasUploaded, text] = await calls.call(
         node,
         'cut',
         CALL_MS,
         [CUT, 'stored', this.#targetName, ID_PREFIX + id],
         cutResult,
       );
-      if (has) this.#add(id, storeName);
+      if (peerHasUploaded) this.#add(id, storeName);
       if (text !== STORED_ACK && storeId) oldReleaseDirectories.set(storeName, segmentsOf(storeId));
     };
     const search = async ([store, directory]: readonly [StoreName, string]): Promise<void> => {
@@ -125,9 +125,14 @@ export class StoredCuts {
       for (const { cut } of segments) if (cut && this.#cuts.has(cut)) this.#add(cut, store);
     };
     await Promise.allSettled(live.map(ask));
-    const isStillNeeded = (): boolean => id === this.#own && !this.#cuts.get(id)?.isUsable && !lifecycle.isStopping;
-    for (let left = oldReleaseDirectories.size > 0 ? SEARCHES_MAX : 0; left > 0 && isStillNeeded(); left--) {
-      if (left < SEARCHES_MAX) await sleep(clock, SEARCH_PAUSE_MS);
+    const isStillNeeded = (): boolean =>
+      id === this.#lastUploadedCutId && !this.#cuts.get(id)?.isUsable && !lifecycle.isStopping;
+    for (
+      let searchesLeft = oldReleaseDirectories.size > 0 ? SEARCHES_MAX : 0;
+      searchesLeft > 0 && isStillNeeded();
+      searchesLeft--
+    ) {
+      if (searchesLeft < SEARCHES_MAX) await sleep(clock, SEARCH_PAUSE_MS);
       await Promise.allSettled([...oldReleaseDirectories].map(search));
     }
   }

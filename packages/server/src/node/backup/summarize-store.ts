@@ -30,11 +30,14 @@ export function summarizerOf(context: Dependencies): Summarize {
     return () => {
       const removed: Record<string, Removals> = {};
       for (const namespace of catalog.held()) {
+        // `seen` covers the writes of the removed records. `upTo` is the highest local sequence that was removed, or 0.
         const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removedFrom(namespace.id) ?? {};
+        // An upper bound on the Paxos rounds of the removed registers, or 0 if none was removed.
         const { round } = floorOfNamespace(store, namespace.id);
         if (seen.size === 0 && round === 0) continue;
         const latest = isFirst ? latestRemovals(context, namespace.id) : undefined;
         removed[namespace.id] = {
+          // `meet` is the minimum per store, and `descends(a, b)` says that `a` covers all writes of `b`.
           seen: [...meet(seen, claims)],
           coversDeletes: descends(claims, seen),
           round,
@@ -52,6 +55,7 @@ export function summarizerOf(context: Dependencies): Summarize {
         },
         claims: Object.fromEntries(claims),
         removed,
+        // Omit the losses that were rollbacks, recognized by their `mark`. The writes that they undid must stay undone.
         losses: losses.known
           .filter(({ mark }) => !rollbackMarks(losses.known).includes(mark))
           .map(({ stores, namespaces, mark }) => ({ stores, namespaces, mark })),
@@ -60,6 +64,7 @@ export function summarizerOf(context: Dependencies): Summarize {
   };
 }
 
+/** Hashes of the keys of all removed registers whose Paxos round was above `aboveRound`. */
 function latestRemovals({ hashes, localStore, store }: Dependencies, id: NamespaceId): Removals['latest'] {
   // This process does not know what the other nodes of its store have removed.
   const known = store.shared ? undefined : localStore.removedRegisters.of(id);

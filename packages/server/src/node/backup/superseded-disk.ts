@@ -13,7 +13,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'self' | 'status' | 'store'>;
  * How long to wait before reporting that this disk was replaced. A disk that was merely rolled back, and that reaches
  * its peers, is allowed to accept writes within this time, and so causes no error.
  */
-const VERIFIED_MS_MAX = 2 * OLD_COPY_HELLOS_MS;
+const WRITABLE_WAIT_MS_MAX = 2 * OLD_COPY_HELLOS_MS;
 
 /** Whether another disk has backed up this store since this disk last did. @throws BackupTargetError */
 export async function isSuperseded(
@@ -33,7 +33,8 @@ export async function isSuperseded(
 
 /**
  * Keeps a replaced machine that boots again from writing to the backup. If its peers are unreachable, it looks like a
- * store that restarts during a network partition. Only its successor's newer files in the backup tell the two apart.
+ * store that restarts during a network partition. The only difference is that its replacement has written newer files
+ * to the backup.
  * A disk that accepts client writes is never stopped, because those writes need a backup. If another disk is running
  * too, both then write to the target, which `WriterWatch` reports.
  * @throws if the disk must not write to the target, BackupTargetError
@@ -45,7 +46,7 @@ export async function ensureNotReplaced(
 ): Promise<void> {
   const { clock, status } = context;
   if (status.mayWrite || !(await isSuperseded(context, target, targetName))) return;
-  if (await isDoneWithin(clock, VERIFIED_MS_MAX, () => status.mayWrite)) return;
+  if (await isDoneWithin(clock, WRITABLE_WAIT_MS_MAX, () => status.mayWrite)) return;
   throw new Error(
     'another disk has backed up this store since this one did; stop this machine if it was replaced, or else connect it to its peers',
   );

@@ -3,14 +3,18 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 
 /*
- * The writer log of a backup target, which reveals two machines that write as the same store. A clone has every id and metadata
- * entry of its original, so only their behaviour distinguishes them. Each process adds an entry to the target before it first
- * writes to a *copy* (a store's chain of backup files, called *segments*). The entry's parent is the last entry that
- * the process's disk has recorded. So the entries form a tree, like PostgreSQL's timelines, in which a clone branches
- * off.
- * A rollback also creates a branch. A branch is a *conflict* only if a running process has seen
- * another disk's entry appear. An operator resolves a conflict with an *exclusion*: an object that
- * references one entry of each branch. Release 0.9.0 ignores exclusions.
+ * A cloned disk can make two machines back up as one store, with identical ids and metadata. The *writer log* in the
+ * backup target reveals that.
+ *
+ * Each process adds an entry before it first writes to a *copy* (a store's chain of backup files, called *segments*).
+ * The entry's parent is the last entry that its disk has recorded. Suppose that a disk records entry A, and is then
+ * cloned. The original adds B and the clone adds C, both with parent A. The log now has two branches, like PostgreSQL's
+ * timelines.
+ *
+ * A rollback to a snapshot also creates a branch. So B and C are a *conflict* only if one of the two processes was
+ * still running and saw the other's entry appear. It then adds a *report*: an entry that names the other as its
+ * `rival`. An operator resolves the conflict with an *exclusion*: an object that says which branch a restore must
+ * ignore and which it keeps. Release 0.9.0 ignores exclusions.
  */
 
 const WRITERS = 'writers/';
@@ -18,7 +22,7 @@ const NONE = '0';
 const NAME = /^writers\/([^/]+)\/(\d+)-(\w+)-(\w+)-(\w+)-(\d+)-(\d+)-(\d+)$/;
 const EXCLUSION = /^writers\/[^/]+\/excluded-(\d+)-(\w+)-(\w+)$/;
 
-/** The last segment of a copy. `upTo` and `atMs` are 0 if the copy has no segment. */
+/** The end of the copy with the number `copy`: its last sequence and time. Both are 0 if the copy has no segment. */
 export type CopyEnd = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'atMs'>;
 
 /** An entry of the log. All fields are encoded in its object's name, so one listing reads the whole log. */
@@ -115,11 +119,12 @@ export class WriterLog {
 
   /** The entry with this id, followed by its ancestors. */
   ancestryOf(id: string | undefined): ReadonlySet<WriterEntry> {
-    const line = new Set<WriterEntry>();
-    for (let one = this.#byId.get(id); one && !line.has(one); one = this.#byId.get(one.parent)) line.add(one);
-    return line;
+    const ancestry = new Set<WriterEntry>();
+    for (let one = this.#byId.get(id); one && !ancestry.has(one); one = this.#byId.get(one.parent)) ancestry.add(one);
+    return ancestry;
   }
 
+  /** This entry and all its descendants. */
   branchOf(first: WriterEntry): readonly WriterEntry[] {
     const children = Map.groupBy(this.entries, ({ parent }) => parent);
     const branch = new Set([first]);
@@ -138,10 +143,10 @@ export class WriterLog {
 
   /** The first entries of the branches that lead to these two entries. */
   #forkOf(id: string, otherId: string): Conflict | undefined {
-    const [own, other] = [this.ancestryOf(id), this.ancestryOf(otherId)];
-    const one = [...own].findLast((entry) => !other.has(entry));
-    const two = [...other].findLast((entry) => !own.has(entry));
-    return one && two && [one, two];
+    const [ancestry, other] = [this.ancestryOf(id), this.ancestryOf(otherId)];
+    const one = [...ancestry].findLast((entry) => !other.has(entry));
+    const otherFirst = [...other].findLast((entry) => !ancestry.has(entry));
+    return one && otherFirst && [one, otherFirst];
   }
 
   /** The conflict with its excluded branch first, if an operator has resolved it. */
@@ -159,6 +164,7 @@ export class WriterLog {
     const number = 1 + (this.#exclusions.at(-1)?.number ?? 0);
     return this.entries.flatMap(({ id, rival, after }) => {
       const side = rival && this.#forkOf(id, rival)?.map(writerName).indexOf(writer);
+      // `side` is 0 if `writer` is the branch that made this report, and 1 if it is the rival's branch.
       if (side !== 0 && side !== 1) return [];
       return `${WRITERS}${after.store}/excluded-${number}-${(side === 0 ? [id, rival] : [rival, id]).join('-')}`;
     });
@@ -170,8 +176,10 @@ export class WriterLog {
    */
   contested(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
     return this.entries.flatMap(({ rival, after }) => {
-      const taken = this.#byId.get(rival)?.after;
-      return taken && copyKey(taken) === copyKey(after) ? { ...taken, isMixed: isAfter(after, taken) } : [];
+      const rivalStart = this.#byId.get(rival)?.after;
+      return rivalStart && copyKey(rivalStart) === copyKey(after)
+        ? { ...rivalStart, isMixed: isAfter(after, rivalStart) }
+        : [];
     });
   }
 

@@ -22,12 +22,12 @@ import {
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 
 /**
- * The metadata entry with the ids and targets of the last log entries that this store has added.
+ * The name of the store's metadata entry with the ids and targets of the last log entries that this store has added.
  * Because it is kept in the store, the nodes of a shared store count as one writer.
  */
 const WRITERS_ENTRY = 'backup-writers';
 /** How many ids that metadata entry keeps, per target and in total. */
-const [OF_TARGET_MAX, IN_ALL_MAX] = [8, 128];
+const [IDS_PER_TARGET_MAX, IDS_TOTAL_MAX] = [8, 128];
 const ID_LENGTH = 8;
 /** The current copy, and the weekly copy that will replace it. */
 const COPIES_MAX = 2;
@@ -45,7 +45,7 @@ export class WriterWatch {
   readonly #targetName: string;
   #target: BackupTarget | undefined;
   /** When this process first read the log, by the monotonic clock, and the store's id at that time. */
-  #since: { readonly ms: number; readonly store: StoreId } | undefined;
+  #firstCheck: { readonly ms: number; readonly store: StoreId } | undefined;
   /** The ids of the log entries that have already been evaluated, or that this process has written. */
   #seen: ReadonlySet<string> = new Set();
   /** The copies for which this process has added an entry, most recently used last. */
@@ -55,7 +55,7 @@ export class WriterWatch {
   /** The writers that conflict with this writer, and are not excluded. */
   #rivals: readonly string[] = [];
   /** The operation on the log that the target's credentials do not permit, if any. */
-  #denied: 'list' | 'write' | undefined;
+  #deniedOperation: 'list' | 'write' | undefined;
   /** A retry uses the same id, so that failures do not evict the useful ids from the metadata entry. */
   #pendingId: string | undefined;
   #lastStep: Promise<unknown> = Promise.resolve();
@@ -75,8 +75,8 @@ export class WriterWatch {
 
   get warning(): string | undefined {
     return (
-      this.#denied &&
-      `second writers to the backup ${this.#targetName}, such as clones of this node, are not detected: give this node's credentials permission to ${this.#denied} objects under writers/`
+      this.#deniedOperation &&
+      `second writers to the backup ${this.#targetName}, such as clones of this node, are not detected: give this node's credentials permission to ${this.#deniedOperation} objects under writers/`
     );
   }
 
@@ -112,7 +112,7 @@ export class WriterWatch {
    */
   async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
     // Without read access to the log, an entry could not reference its parent.
-    if (this.#endOf(after) || this.#denied === 'list') return;
+    if (this.#endOf(after) || this.#deniedOperation === 'list') return;
     await this.#enqueue(async () => {
       if (await this.#add(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
     });
@@ -120,8 +120,8 @@ export class WriterWatch {
 
   /** Records the new end of a copy. Call it before the segment is uploaded. */
   onSegment(end: CopyEnd): void {
-    const before = this.#endOf(end);
-    if (before) this.#ends = [...this.#ends.filter((one) => one !== before), end];
+    const previous = this.#endOf(end);
+    if (previous) this.#ends = [...this.#ends.filter((one) => one !== previous), end];
   }
 
   #endOf(copy: CopyEnd): CopyEnd | undefined {
@@ -139,46 +139,49 @@ export class WriterWatch {
     const startedMs = clock.monotonicMs();
     const log = await WriterLog.read(target, self.store).catch(unlessDenied);
     if (!log) {
-      [this.#denied, this.#rivals] = ['list', []];
+      [this.#deniedOperation, this.#rivals] = ['list', []];
       return;
     }
-    if (this.#denied === 'list') this.#denied = undefined;
+    if (this.#deniedOperation === 'list') this.#deniedOperation = undefined;
     // A new entry may come from another node of this store, which records it in the store's metadata before writing it
     // to the target. Reload the metadata, so that such an entry is not taken for a rival's.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
     // The first check accepts all existing entries. So does the first check after a database has taken a new id: it has
     // lost commits, perhaps including the record of its own entries.
-    if (!this.#since || (store.shared && this.#since.store !== store.id)) {
-      this.#since = { ms: startedMs, store: store.id };
+    if (!this.#firstCheck || (store.shared && this.#firstCheck.store !== store.id)) {
+      this.#firstCheck = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
     }
-    const rivals = this.#foreignIn(log, this.#since.ms);
+    const rivals = this.#newRivalEntriesIn(log, this.#firstCheck.ms);
     this.#avoided = new Set([...this.#avoided, ...rivals.map(({ after }) => copyKey(after))]);
     const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
+    // Report each rival in a new log entry. An entry's `after` is the position from which its writer continues a copy.
     for (const { id, after } of rivals)
       if (!(await this.#add(target, this.#endOf(after) ?? this.#ends.at(-1) ?? noCopy, id))) return;
-    const reported = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
+    const updatedLog = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
     // An entry that appears only in the second listing is evaluated by the next check.
-    const own = this.#ownIds.filter((id) => reported.entries.some((entry) => entry.id === id));
-    this.#seen = new Set([...log.entries.map(({ id }) => id), ...own]);
-    this.#learnFrom(reported);
+    const ownIds = this.#ownIds.filter((id) => updatedLog.entries.some((entry) => entry.id === id));
+    this.#seen = new Set([...log.entries.map(({ id }) => id), ...ownIds]);
+    this.#learnFrom(updatedLog);
   }
 
   /**
    * The entries of other disks that have appeared since the last check, except their conflict reports. An entry dated before the
    * first check is a late upload by a former process. If that process is still running, it reports the conflict itself.
    */
-  #foreignIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
+  #newRivalEntriesIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
     const { clock, clusterClock } = this.#context;
     const fromMs = Math.floor(clusterClock.wallMs() - (clock.monotonicMs() - sinceMs));
-    const added = log.entries.filter(({ id, rival, atMs }) => !rival && !this.#seen.has(id) && atMs >= fromMs);
-    if (added.length === 0) return [];
-    const own = new Set(this.#ownIds.flatMap((id) => [...log.ancestryOf(id)].map((entry) => entry.id)));
-    return added.filter(({ id }) => !own.has(id));
+    const newEntries = log.entries.filter(({ id, rival, atMs }) => !rival && !this.#seen.has(id) && atMs >= fromMs);
+    if (newEntries.length === 0) return [];
+    const ownIds = new Set(this.#ownIds.flatMap((id) => [...log.ancestryOf(id)].map((entry) => entry.id)));
+    return newEntries.filter(({ id }) => !ownIds.has(id));
   }
 
   /** Updates the rivals and the avoided copies from the conflicts in the log, and logs a new problem. */
   #learnFrom(log: WriterLog): void {
+    // Each entry names its disk's previous entry as its parent. A conflict is a pair of entries at which two disks'
+    // histories branch apart. Only conflicts in this disk's history concern it.
     const ownAncestry = log.ancestryOf(this.#lastId());
     const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => ownAncestry.has(first)));
     const otherIn = ([one, other]: Conflict): WriterEntry => (ownAncestry.has(one) ? other : one);
@@ -187,13 +190,13 @@ export class WriterWatch {
       .flatMap((first) => log.branchOf(first))
       .map(({ after }) => after);
     this.#avoided = new Set([...rivalCopies, ...log.contested()].map(copyKey));
-    const before = this.problem;
+    const previous = this.problem;
     const unresolved = conflicts.filter((conflict) => {
       const [excluded] = log.resolutionOf(conflict) ?? [];
       return excluded !== otherIn(conflict);
     });
     this.#rivals = [...new Set(unresolved.map(otherIn).map(writerName))];
-    if (this.problem && this.problem !== before)
+    if (this.problem && this.problem !== previous)
       this.#context.log.error(
         { event: 'backup.second_writer', reason: this.problem },
         "another machine, such as a clone, has written to this store's backup; the reason field says how to exclude it",
@@ -220,11 +223,12 @@ export class WriterWatch {
     try {
       await store.queue.updateFirst((view) => {
         const all = rememberedIn(view).filter(([, one]) => one !== id);
-        const oldest = all.filter(([name]) => name === this.#targetName).at(-OF_TARGET_MAX);
-        const kept = [...all.filter((one) => one !== oldest), [this.#targetName, id]].slice(-IN_ALL_MAX);
+        const oldest = all.filter(([name]) => name === this.#targetName).at(-IDS_PER_TARGET_MAX);
+        const kept = [...all.filter((one) => one !== oldest), [this.#targetName, id]].slice(-IDS_TOTAL_MAX);
         return {
           writes: [],
           notes: new Map([[WRITERS_ENTRY, JSON.stringify(kept)]]),
+          // This lets the update succeed on a full disk.
           leadsToRemoval: true,
           result: undefined,
         };
@@ -235,7 +239,7 @@ export class WriterWatch {
     }
     const entry = { id, parent: this.#lastId(), rival, atMs: Math.floor(clusterClock.wallMs()), after };
     const isWritten = await target.write(entryName(entry), Buffer.from('\n')).then(() => true, unlessDenied);
-    this.#denied = isWritten ? undefined : 'write';
+    this.#deniedOperation = isWritten ? undefined : 'write';
     if (!isWritten) return false;
     this.#seen = new Set([...this.#seen, id]);
     this.#pendingId = undefined;

@@ -145,7 +145,7 @@ export class Calls {
   readonly #permits = new Map<NodeName, WritePermits>();
   #lastId: number;
   /** The number of calls from peers that this node is executing. */
-  #executing = 0;
+  #executingCount = 0;
 
   /**
    * `firstId` is random, so that late responses to calls from before a restart match no new call. `epoch`
@@ -174,7 +174,7 @@ export class Calls {
 
   /** Whether this node is executing a peer's call. */
   get isWorking(): boolean {
-    return this.#executing > 0;
+    return this.#executingCount > 0;
   }
 
   /**
@@ -190,9 +190,9 @@ export class Calls {
     extras: Extras = [],
     forwarding?: Forwarding,
   ): Promise<Result> {
-    const waiting = this.#pendingCounts.get(to) ?? 0;
-    if (waiting >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls are queued for ${to}`, false);
-    this.#pendingCounts.set(to, waiting + 1);
+    const pendingCount = this.#pendingCounts.get(to) ?? 0;
+    if (pendingCount >= CALLS_PENDING_MAX) throw new CallFailed(`too many calls are queued for ${to}`, false);
+    this.#pendingCounts.set(to, pendingCount + 1);
     const id = ++this.#lastId;
     const timeoutMs = typeof timeout === 'number' ? timeout : timeout.timeoutMs;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
@@ -248,6 +248,7 @@ export class Calls {
     if (typeof timeout === 'number' || this.#clock.monotonicMs() - sentAtMs >= SLIDING_TIMEOUT_MS_MAX) return false;
     const isWanted = timeout.isWanted?.() ?? true;
     if (wasMoving && (isWanted || transfer?.hasBegun)) return true;
+    // Responses from the peer are still arriving, and this call's response may be among them.
     return isWanted && this.#links.isArriving(to, FLOW.answers);
   }
 
@@ -306,6 +307,7 @@ export class Calls {
   }
 
   #isRepeat(from: NodeName, id: number): boolean {
+    // The ids are kept in two sets. When `recent` is full, it replaces `earlier`, so that the oldest ids are forgotten.
     let ids = this.#executed.get(from);
     if (ids?.recent.has(id) || ids?.earlier?.has(id)) return true;
     if (!ids || ids.recent.size >= REMEMBERED_MAX) {
@@ -330,18 +332,18 @@ export class Calls {
     if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isRepeat(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficOfCall(call);
-    this.#executing++;
+    this.#executingCount++;
     const permit = isForwardedWrite(call) ? this.#permits.get(from)?.of(request) : undefined;
     this.#handler(from, request, permit).then(
       (result) => {
-        this.#executing--;
+        this.#executingCount--;
         const response: CallResponse = [RESPONSE, id, null, result];
         if (RESPONSES_RESENT.has(call[KIND])) this.#sendResponse(from, response, traffic, untilMs);
         else if (!this.#trySend(from, response, traffic))
           this.#sendResponse(from, [RESPONSE, id, NO_ROOM, null], traffic, untilMs);
       },
       (error: unknown) => {
-        this.#executing--;
+        this.#executingCount--;
         // The write may still be waiting for the disk. End its permit, so that it is not applied after this failure.
         permit?.end();
         this.#sendResponse(from, [RESPONSE, id, failureOf(error), null], traffic, untilMs);

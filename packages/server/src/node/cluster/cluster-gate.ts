@@ -15,6 +15,7 @@ const BUFFERED_MAX = 256;
 
 /** A connection whose incoming messages are not delivered to the node. */
 interface Unadmitted {
+  /** The buffered messages, which are delivered if the peer is admitted. */
   readonly held: Message[];
   /** Whether the node has been notified that the connection is up, and may send on it. */
   isUp: boolean;
@@ -95,6 +96,7 @@ export class ClusterGate extends WrappedTransport {
     return this.#isOpen(node) && this.inner.isUp(node);
   }
 
+  /** Whether this gate lets the node send to a peer. */
   #isOpen(node: NodeName): boolean {
     return this.#unadmitted.size === 0 || (this.#unadmitted.get(node)?.isUp ?? true);
   }
@@ -111,6 +113,7 @@ export class ClusterGate extends WrappedTransport {
 
   #onMessage(from: NodeName, message: Message): void {
     if (message[KIND] === ORIGIN) {
+      // A store `isBlank` if it has never joined a cluster. The first of `storeIds` is the peer's own.
       const [, id, name, formerNames, isBlank, storeIds, wantsReply] = message;
       if (!this.#handler && !this.earlyReports.has(from))
         this.earlyReports.set(from, { storeId: storeIds[0], reachesStore: true });
@@ -148,6 +151,7 @@ export class ClusterGate extends WrappedTransport {
     if (this.#membership.update()) for (const node of this.#versions.keys()) this.#sendOrigin(node, false);
     for (const [node, version] of this.#versions) {
       const verdict = this.#membership.verdictOn(node);
+      // The verdict says whether the peer belongs to the same cluster or to another.
       if (verdict === 'same') this.#admit(node, version);
       if (verdict === 'other') this.#reject(node);
     }

@@ -21,24 +21,25 @@ export class CurrentPlacement extends PlacementTable {
    */
   #byName: PlacementTable;
   /** The table that maps keys to replicas. It is `undefined` during a layout change, when `change` is used instead. */
-  #stable: PlacementTable | undefined;
+  #stableTable: PlacementTable | undefined;
   /** Maps keys to their old and new replicas during a layout change. `undefined` at all other times. */
   change: ChangingPlacement | undefined;
   /** Caches the tables of the old and the new layout, keyed by the JSON of their regions. */
   #tables = new Map<string, PlacementTable>();
 
-  constructor(ofFile: PlacementTable, hash: Hash64) {
-    super(ofFile.layout, hash, () => NO_RING);
+  constructor(clusterFileTable: PlacementTable, hash: Hash64) {
+    super(clusterFileTable.layout, hash, () => NO_RING);
     this.#hash = hash;
-    this.#byName = ofFile;
-    this.#stable = ofFile;
+    this.#byName = clusterFileTable;
+    this.#stableTable = clusterFileTable;
   }
 
+  /** Adopts an agreed layout. `before` and `after` are the regions of the old and the new layout. */
   follow({ before, after, phase, isCancelled }: RunningLayout): void {
     const tables = [before, after].map((regions) => [JSON.stringify(regions), regions] as const);
     this.#tables = new Map(tables.map(([text, regions]) => [text, this.#tables.get(text) ?? this.#tableOf(regions)]));
     const [from, to] = tables.map(([text]) => this.#tables.get(text)) as [PlacementTable, PlacementTable];
-    this.#stable = phase === 'stable' ? to : undefined;
+    this.#stableTable = phase === 'stable' ? to : undefined;
     this.change = phase === 'stable' ? undefined : new ChangingPlacement(from, to, phase, isCancelled);
     this.#byName = phase === 'stable' ? to : this.#tableOf(unionOf(before, after), () => NO_RING);
   }
@@ -52,18 +53,19 @@ export class CurrentPlacement extends PlacementTable {
     return this.#byName.layout;
   }
 
+  /** Builds the table for another layout, starting from the current table. */
   override continuedBy(layout: Layout, hash: Hash64): Coroutine<PlacementTable> {
-    return (this.#stable ?? this.#byName).continuedBy(layout, hash);
+    return (this.#stableTable ?? this.#byName).continuedBy(layout, hash);
   }
 
   /** The replicas that serve a partition. For a namespace that may be moving to another placement, use `Catalog.replicasAt` instead. */
   override replicas(placement: Placement, partition: Partition): readonly Replica[] {
-    return this.#stable?.replicas(placement, partition) ?? this.change!.replicas({ placement }, partition);
+    return this.#stableTable?.replicas(placement, partition) ?? this.change!.replicas({ placement }, partition);
   }
 
   /** Whether the store receives the writes of a partition. */
   override hosts(store: StoreName, placement: Placement, partition: Partition): boolean {
-    return this.#stable?.hosts(store, placement, partition) ?? this.change!.hosts(store, { placement }, partition);
+    return this.#stableTable?.hosts(store, placement, partition) ?? this.change!.hosts(store, { placement }, partition);
   }
 
   override region(name: RegionName): LayoutRegion | undefined {

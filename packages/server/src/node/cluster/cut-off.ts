@@ -9,21 +9,23 @@ import type { Peers } from './peers.ts';
  */
 export function isCutOff(peers: Peers, region: RegionName): boolean {
   const all = [...peers.all()].filter((peer) => !peers.isRetired(peer));
-  const reached = all.filter((peer) => peers.isResponding(peer));
-  if (reached.some((peer) => peer.region !== region)) return false;
-  // `beyond` holds the peers on the other side of the partition, and `here` counts the nodes on this side.
-  const beyond = all.filter((peer) => !reached.includes(peer) && !hadGoneBefore(peers, peer));
+  const respondingPeers = all.filter((peer) => peers.isResponding(peer));
+  if (respondingPeers.some((peer) => peer.region !== region)) return false;
+  const peersOnOtherSide = all.filter((peer) => !respondingPeers.includes(peer) && !hadGoneBefore(peers, peer));
   // Nodes that share this node's database cannot serve anything that this node cannot.
-  if (beyond.every((peer) => peers.sharesStore(peer))) return false;
-  const here = reached.length + 1;
-  return beyond.length > here && beyond.filter((peer) => peer.region === region).length >= here;
+  if (peersOnOtherSide.every((peer) => peers.sharesStore(peer))) return false;
+  const nodeCountOnThisSide = respondingPeers.length + 1;
+  return (
+    peersOnOtherSide.length > nodeCountOnThisSide &&
+    peersOnOtherSide.filter((peer) => peer.region === region).length >= nodeCountOnThisSide
+  );
 }
 
 /**
- * Whether an unreachable peer was probably down before the network partition, and so is not on its other side. That is
- * so if the peer had announced its shutdown, or if a *witness*, a node that became unreachable later, had also lost
- * contact with it. Pings report lost contact only for whole stores, so for a node of a shared store it is enough that
- * the witness became unreachable later.
+ * Whether an unreachable peer was probably down before the network partition, and so is not on its other side. Either
+ * it announced its shutdown, or there is a *witness*: A fell silent, B reported that it could not reach A either, and
+ * only later did B fall silent. Pings report only whole stores as unreachable, so if A is a node of a shared store,
+ * B's report is not required.
  */
 function hadGoneBefore(peers: Peers, peer: Peer): boolean {
   const { isLeaving, receivedAtMs, storeName } = peer;

@@ -29,8 +29,8 @@ export function worse(one: Grade, other: Grade): Grade {
 }
 
 /** Reads a grade that a peer has sent. */
-export function gradeIn(sent: number): Grade {
-  return Math.min(sent, VERY_SLOW) as Grade;
+export function gradeIn(reportedGrade: number): Grade {
+  return Math.min(reportedGrade, VERY_SLOW) as Grade;
 }
 
 /**
@@ -84,7 +84,7 @@ class StrikeCounter {
     this.lastedTicks = tick - this.#sinceTick;
     // Before a flapping component is trusted again, it must stay healthy for clearly longer than the gaps between its
     // strikes. Except after an outage, the longest gap is ignored, because one stray strike does not indicate flapping.
-    const gaps = strikes.map((at, place) => at - (strikes[place - 1] ?? at)).sort((one, other) => other - one);
+    const gaps = strikes.map((at, index) => at - (strikes[index - 1] ?? at)).sort((one, other) => other - one);
     const gap = gaps[count >= OUTAGE_STRIKES ? 0 : 1] ?? 0;
     this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));
   }

@@ -15,8 +15,8 @@ import type {
 import type { Deadline } from '../runtime/deadline.ts';
 import type { Peer } from './peer.ts';
 
-export type CallHandler<Asked extends Call = Call> = (
-  call: Asked,
+export type CallHandler<HandledCall extends Call = Call> = (
+  call: HandledCall,
   from: NodeName,
   request: Request,
   deadline: Deadline,
@@ -30,7 +30,7 @@ export type CallHandlers<Kinds extends CallKind = CallKind> = {
 /** These messages are consumed by the links or by the transport. */
 type LinkLevelKind = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG | typeof ECHO | typeof ORIGIN;
 
-export type MessageHandler<Sent extends Message = Message> = (message: Sent, peer: Peer) => void;
+export type MessageHandler<HandledMessage extends Message = Message> = (message: HandledMessage, peer: Peer) => void;
 
 /** A subsystem's handlers for peers' messages, by message kind. */
 export type MessageHandlers<Kinds extends MessageKind = Exclude<MessageKind, LinkLevelKind>> = {

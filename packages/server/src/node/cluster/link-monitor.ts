@@ -16,16 +16,17 @@ const ROUND_TRIPS_KEPT = 12;
 export class LinkMonitor {
   grading = new Grading(LATE_MS);
   /** Whether the peer is in another region. */
-  readonly #isFar: boolean;
+  readonly #isOtherRegion: boolean;
   #roundTripsMs: number[] = [];
+  /** The largest delay of a ping response since the last tick, beyond the baseline if the peer is in another region. */
   #lateMs = 0;
   #wasWorking = false;
   #isNewConnection = false;
   /** The node that relays the link, or `null` if the link is direct. */
   #via: NodeName | null = null;
 
-  constructor(isFar: boolean) {
-    this.#isFar = isFar;
+  constructor(isOtherRegion: boolean) {
+    this.#isOtherRegion = isOtherRegion;
   }
 
   /** The shortest of the latest round trips. */
@@ -58,7 +59,7 @@ export class LinkMonitor {
 
   onRoundTrip(ms: number): void {
     if (this.#roundTripsMs.push(ms) > ROUND_TRIPS_KEPT) this.#roundTripsMs.shift();
-    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isFar ? this.shortestMs : 0));
+    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isOtherRegion ? this.shortestMs : 0));
   }
 
   onTick(isWorking: boolean, isBulkStuck: boolean): void {

@@ -17,10 +17,12 @@ import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 import type { Rejections } from './rejections.ts';
 
-// Protects a cluster from a node that was started with the disk or database of another cluster. Connected nodes compare
-// their stores' *origins*: the cluster's id and names, and the store ids that the store knows. A store is *blank* if it
-// has never joined a cluster, and it then adopts the identity of its peers. A peer is *foreign* if its store belongs to
-// another cluster. A *witness* is a peer whose store can confirm or contradict this store's identity.
+// A production node may be started with a disk or database of the staging cluster by mistake. The two clusters' data
+// must not mix. So connected nodes compare their stores' *origins*: the cluster's id and names, and the store ids that
+// the store knows. A peer whose store belongs to another cluster is *foreign*, and is rejected.
+//
+// To decide which side has the wrong store, a node counts the votes of its *witnesses*, normally the nodes of the other
+// stores. A *blank* store has never joined a cluster, and adopts the identity of its peers.
 
 /** How long the report that another cluster has used the database persists after the last sign of that use, so that monitoring sees it. */
 const FOREIGN_USE_MS = 300_000;
@@ -58,7 +60,7 @@ export class Membership {
   isOutvoted = false;
   readonly #dependencies: Dependencies;
   readonly #origins = new Map<NodeName, StoreOrigin>();
-  readonly #foreign = new Map<NodeName, StoreOrigin>();
+  readonly #foreignOrigins = new Map<NodeName, StoreOrigin>();
   #identity: ClusterIdentity;
   /** Whether the store has been confirmed, and the node is still completing its start. */
   #isResuming = false;
@@ -69,9 +71,9 @@ export class Membership {
   #isSaving = false;
   #wasNameStored = false;
   /** The report that another cluster has used this node's database. */
-  #foreignUse: string | undefined;
-  #foreignUseAtMs = 0;
-  #announced = '';
+  #sharedDatabaseProblem: string | undefined;
+  #sharedDatabaseAtMs = 0;
+  #announcedIdentity = '';
   #onConfirmed: () => Promise<void> = () => Promise.resolve();
 
   constructor(dependencies: Dependencies) {
@@ -119,6 +121,7 @@ export class Membership {
     return this.#identity.id;
   }
 
+  /** Whether the cluster name in the store differs from the name in the cluster file. */
   get hasOtherName(): boolean {
     return this.#identity.name !== this.#dependencies.nameInFile;
   }
@@ -155,7 +158,7 @@ export class Membership {
 
   forget(node: NodeName): void {
     this.#origins.delete(node);
-    this.#foreign.delete(node);
+    this.#foreignOrigins.delete(node);
   }
 
   /** Lets a node that is waiting for confirmation report why its peers do not connect. */
@@ -164,10 +167,11 @@ export class Membership {
     if (peer) this.#dependencies.rejections.record(peer, rejection);
   }
 
+  /** Whether the peer belongs to the same cluster or to another. `undefined` while that is not known. */
   verdictOn(node: NodeName): 'same' | 'other' | undefined {
     const origin = this.#origins.get(node);
     if (!origin || this.#isDoubtful(origin)) return undefined;
-    return this.#foreign.has(node) ? 'other' : 'same';
+    return this.#foreignOrigins.has(node) ? 'other' : 'same';
   }
 
   /** Whether every store that is not retired is connected, and belongs to this cluster. */
@@ -187,8 +191,8 @@ export class Membership {
     // A majority would not be enough: two wrong disks out of three would adopt this cluster's name.
     if (this.hasOtherName && mayRename && this.isUnanimous) this.#identity = renamed(this.#identity, nameInFile);
     const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
-    const isChanged = text !== this.#announced;
-    this.#announced = text;
+    const isChanged = text !== this.#announcedIdentity;
+    this.#announcedIdentity = text;
     if (isChanged) for (const [node, origin] of this.#origins) this.#judge(node, origin);
     this.#countVotes();
     if (!this.hasOtherName || (this.#hasMetWitness && !this.isOutvoted)) void this.confirm();
@@ -200,13 +204,15 @@ export class Membership {
   /** Describes this store's cluster, and the cluster in which its node runs. */
   bothClusters(): string {
     const { nameInFile } = this.#dependencies;
-    const other = [...this.#foreign.values()].find(({ name }) => name === nameInFile);
+    const other = [...this.#foreignOrigins.values()].find(({ name }) => name === nameInFile);
     return `${clusterText(this.#identity)}, not ${other ? clusterText(other) : nameInFile}`;
   }
 
   problems(): readonly string[] {
-    const rejections = this.isOutvoted ? [] : [...this.#foreign].map(([node, origin]) => this.#rejection(node, origin));
-    return this.#foreignUse ? [...rejections, this.#foreignUse] : rejections;
+    const rejections = this.isOutvoted
+      ? []
+      : [...this.#foreignOrigins].map(([node, origin]) => this.#rejection(node, origin));
+    return this.#sharedDatabaseProblem ? [...rejections, this.#sharedDatabaseProblem] : rejections;
   }
 
   /**
@@ -217,15 +223,15 @@ export class Membership {
   #checkStoredName(): void {
     const { store, nameInFile, clock, log } = this.#dependencies;
     if (!store.shared || this.#isBlank || this.hasOtherName) return;
-    if (clock.monotonicMs() - this.#foreignUseAtMs >= FOREIGN_USE_MS) this.#foreignUse = undefined;
+    if (clock.monotonicMs() - this.#sharedDatabaseAtMs >= FOREIGN_USE_MS) this.#sharedDatabaseProblem = undefined;
     const stored = store.metadataEntry(CLUSTER_ENTRY) ?? nameInFile;
     this.#wasNameStored ||= stored === nameInFile;
     // A database that was rolled back may have a former name.
     if (!this.#wasNameStored || stored === nameInFile || this.#identity.formerNames.includes(stored)) return;
-    this.#foreignUseAtMs = clock.monotonicMs();
-    if (this.#foreignUse) return;
-    this.#foreignUse = `a node of the cluster ${stored} has used this database of ${nameInFile} in the last five minutes; give each cluster its own database, and check the data`;
-    log.error({ event: 'cluster.database_shared', cluster: stored }, this.#foreignUse);
+    this.#sharedDatabaseAtMs = clock.monotonicMs();
+    if (this.#sharedDatabaseProblem) return;
+    this.#sharedDatabaseProblem = `a node of the cluster ${stored} has used this database of ${nameInFile} in the last five minutes; give each cluster its own database, and check the data`;
+    log.error({ event: 'cluster.database_shared', cluster: stored }, this.#sharedDatabaseProblem);
   }
 
   #rejection(node: NodeName, origin: StoreOrigin): string {
@@ -235,19 +241,19 @@ export class Membership {
   #judge(node: NodeName, origin: StoreOrigin): void {
     const { nameInFile, log } = this.#dependencies;
     if (this.#isDoubtful(origin)) return;
-    const own = this.origin;
-    if (isSameCluster(own, origin, nameInFile)) {
-      this.#foreign.delete(node);
-      this.#identity = adopted(own, origin, nameInFile);
+    const ownOrigin = this.origin;
+    if (isSameCluster(ownOrigin, origin, nameInFile)) {
+      this.#foreignOrigins.delete(node);
+      this.#identity = adopted(ownOrigin, origin, nameInFile);
       this.#hasAdopted ||= !origin.isBlank;
       return;
     }
-    if (!this.#foreign.has(node))
+    if (!this.#foreignOrigins.has(node))
       log.error(
         { event: 'cluster.foreign_peer', peer: node },
         this.#rejection(node, origin).replace('it', 'this node'),
       );
-    this.#foreign.set(node, origin);
+    this.#foreignOrigins.set(node, origin);
   }
 
   /**
@@ -265,19 +271,19 @@ export class Membership {
    */
   #countVotes(): void {
     this.isOutvoted = false;
-    if (this.#hasMetWitness && this.#foreign.size === 0) return;
+    if (this.#hasMetWitness && this.#foreignOrigins.size === 0) return;
     const witnesses = this.#witnesses();
-    const agreeing = storeCount(
+    const agreeingStoreCount = storeCount(
       witnesses.filter(
         ({ node }) => this.verdictOn(node) === 'same' && !(this.hasOtherName && this.#origins.get(node)?.isBlank),
       ),
     );
     // A store that contradicts its own cluster file is no evidence against this store.
-    const against = storeCount(
-      witnesses.filter(({ node }) => this.#foreign.get(node)?.name === this.#dependencies.nameInFile),
+    const opposingStoreCount = storeCount(
+      witnesses.filter(({ node }) => this.#foreignOrigins.get(node)?.name === this.#dependencies.nameInFile),
     );
-    this.#hasMetWitness ||= agreeing > 0;
-    this.isOutvoted = against > (this.hasOtherName || !this.#hasMetWitness ? 0 : agreeing + 1);
+    this.#hasMetWitness ||= agreeingStoreCount > 0;
+    this.isOutvoted = opposingStoreCount > (this.hasOtherName || !this.#hasMetWitness ? 0 : agreeingStoreCount + 1);
   }
 
   /**

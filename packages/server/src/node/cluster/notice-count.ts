@@ -7,26 +7,30 @@ import { UNFLAGGED_MS } from '../runtime/limits.ts';
  * these numbers reveals a loss.
  */
 export class NoticeCount {
+  /** The number of notices that this node has sent to the peer. */
   sent = 0;
   /** The number of notices that the peer is known to have sent. */
-  #known = 0;
+  #peerSentCount = 0;
   #gapAtMs = Number.NEGATIVE_INFINITY;
 
   /** Call this for each notice, with the number that it carries. Nodes of earlier releases send no number. */
   onNotice(number: number | undefined, nowMs: number): void {
     if (number === undefined) return;
     this.onCount(number - 1, nowMs);
-    this.#known = Math.max(this.#known, number);
+    this.#peerSentCount = Math.max(this.#peerSentCount, number);
   }
 
   /** Call this when the peer reports how many notices it has sent. */
   onCount(count: number, nowMs: number): void {
-    if (count <= this.#known) return;
-    this.#known = count;
+    if (count <= this.#peerSentCount) return;
+    this.#peerSentCount = count;
     this.#gapAtMs = nowMs;
   }
 
-  /** Whether a notice was lost whose value may not have arrived through replication by `atMs`. */
+  /**
+   * Whether this node may still lack the value of a lost notice at `atMs`. Replication delivers the value too, but up
+   * to `UNFLAGGED_MS` later.
+   */
   hasGapAt(atMs: number): boolean {
     return atMs < this.#gapAtMs + UNFLAGGED_MS;
   }

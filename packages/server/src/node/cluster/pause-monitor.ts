@@ -4,7 +4,10 @@ import type { Grading } from './grade.ts';
 
 /** Each tick (ping interval) has one test timer, which is set this much later within its tick than the previous one. */
 const STEP_MS = 191;
-/** A late tick counts as one outage per full second. So after a long pause, a node does not get its work back immediately. */
+/**
+ * A late tick counts as one outage per full second. Outages worsen the node's *grade*, the health rating by which its
+ * peers route requests. So after a long pause, they keep avoiding the node for a while.
+ */
 const OUTAGE_MS = 1_000;
 
 /**

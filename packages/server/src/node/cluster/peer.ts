@@ -74,14 +74,18 @@ export class Peer {
   isLeaving = false;
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
-  /** The unused database timeline that a node of this store last confirmed, with the times on this node's clock. */
+  /**
+   * A PostgreSQL failover starts a new *timeline*. If its primary is gone and the previous primary is back, the nodes
+   * may return to the previous one, provided that none has used the timeline. This is the timeline that the peer, a
+   * node of this store, last confirmed as unused. The times are on this node's clock.
+   */
   unusedTimeline: (Omit<UnusedTimeline, 'abandon' | 'timeline'> & Pick<Timeline, 'number' | 'system'>) | undefined;
-  /** See `StreamSender.deliveredTo`. It refers to `storeId`. */
+  /** The sequence up to which all other stores have acknowledged the writes of the peer's store (`storeId`). */
   deliveredTo = NO_SEQUENCE;
   /** The claims of the peer's store: how far it has merged the writes of each other store. */
   applied: VersionVector = EMPTY_VECTOR;
   /**
-   * The expiry promise of the peer's store: it will not extend the TTL of values that had expired by this time
+   * The peer's store promises not to extend the TTL of values that had expired by this time. 0 means no promise
    * (`ExpiryPromise.pastMs`). This field, `sequence` and `applied` always come from the same message of the peer.
    */
   promisedPastMs = 0;
@@ -109,7 +113,7 @@ export class Peer {
    * it. So a store that has merged the peer's whole replication stream may still lack the value.
    */
   registersFreshAtMs: number | undefined;
-  /** Whether the peer has recently had a value chosen that it could not announce (`Peers.onUnannounced`), or whose notice was lost. */
+  /** Whether the peer has recently had a value chosen whose notice it could not send, or whose notice was lost. */
   hasUnannounced = false;
   /**
    * Whether this node may have missed one of the peer's notices, and the peer has not since reported
@@ -118,6 +122,7 @@ export class Peer {
   mayLackNotices = false;
   /** Counts the notices of chosen values between the two nodes. Each connection has its own count. */
   notices = new NoticeCount();
+  /** Whether the peer knows of data that replication does not deliver. */
   unstreamed: Unstreamed = ALL_STREAMED;
   /** The offset of the peer's wall clock from this node's monotonic clock, for `ClusterClock`. `undefined` before its first ping. */
   clockAheadMs: number | undefined;
@@ -139,8 +144,8 @@ export class Peer {
   /** The keys and bytes that the peer's store has received in the current layout change. */
   copied: Size = ZERO_SIZE;
 
-  constructor({ name, region, store, http }: LayoutNode, isFar: boolean) {
-    this.link = new LinkMonitor(isFar);
+  constructor({ name, region, store, http }: LayoutNode, isOtherRegion: boolean) {
+    this.link = new LinkMonitor(isOtherRegion);
     this.node = name;
     this.region = region;
     this.storeName = store;
@@ -150,8 +155,10 @@ export class Peer {
 
 /** The grades that a peer last reported for itself (`Standing`), and for its link to this node. */
 export interface ReportedGrades {
+  /** How long a commit takes on the peer's store. */
   readonly commitMs: number;
   readonly disk: Grade;
+  /** The grade of the peer's links in general, whereas `link` rates only its link to this node. */
   readonly links: Grade;
   readonly link: Grade;
   /** Whether the link's problem has persisted for a while. */

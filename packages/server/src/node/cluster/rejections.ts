@@ -19,7 +19,7 @@ export class Rejections {
   /** Records a peer's rejection. `rejection` is `undefined` if the peer has stopped rejecting this node, or cannot be reached. */
   record(peer: Peer, rejection: ConnectionRejection | undefined): void {
     peer.rejection = rejection;
-    if (isLasting(rejection)) this.#remembered.set(peer, rejection);
+    if (isPersistent(rejection)) this.#remembered.set(peer, rejection);
   }
 
   /** Call this when a peer has connected, or has left the layout. */
@@ -28,16 +28,18 @@ export class Rejections {
   }
 
   /**
-   * Whether this node is probably at fault. More peers must reject it than are connected to it. If they
-   * reject it for its settings, they must also be a majority of all nodes, or no peer may have accepted
-   * this node since its start, which is when its settings were read.
+   * Whether this node is probably at fault. That requires more rejecting peers than connected peers. If they reject it
+   * as a *stranger*, a node that is not in their layout, that is enough. If they reject its settings, one of these must
+   * also be true:
+   * - The rejecting peers are a majority of all nodes.
+   * - No peer has accepted this node since it started and read its settings.
    */
   get isRejected(): boolean {
     const all = [...this.#peers.all()];
-    const connected = all.filter(({ isUp }) => isUp).length;
-    const rejections = all.flatMap(({ isUp, rejection }) => (!isUp && isLasting(rejection) ? rejection : []));
-    if (rejections.filter(({ isStranger }) => isStranger).length > connected) return true;
-    return rejections.length > connected && (2 * rejections.length > all.length + 1 || !this.#peers.hasAnyHello);
+    const connectedCount = all.filter(({ isUp }) => isUp).length;
+    const rejections = all.flatMap(({ isUp, rejection }) => (!isUp && isPersistent(rejection) ? rejection : []));
+    if (rejections.filter(({ isStranger }) => isStranger).length > connectedCount) return true;
+    return rejections.length > connectedCount && (2 * rejections.length > all.length + 1 || !this.#peers.hasAnyHello);
   }
 
   /**
@@ -51,6 +53,6 @@ export class Rejections {
   }
 }
 
-function isLasting(rejection: ConnectionRejection | undefined): rejection is ConnectionRejection {
+function isPersistent(rejection: ConnectionRejection | undefined): rejection is ConnectionRejection {
   return rejection !== undefined && (rejection.isStranger || rejection.isOfSettings === true);
 }

@@ -34,8 +34,10 @@ interface Requester {
 
 /** A kind of call that has one form for a single operation, and another for a batch. */
 interface Sharable<Operation, Result> {
+  /** The call for a single operation, and the shape of its result. */
   readonly alone: (operation: Operation) => readonly [Call, Extras];
   readonly result: Shape<Result>;
+  /** The call for a batch, and the shape of its results. `null` stands for an operation that was not executed. */
   readonly together: (operations: readonly Operation[]) => Call;
   readonly results: Shape<readonly (Result | null)[]>;
 }
@@ -88,7 +90,7 @@ class SharedCalls<Operation, Result> {
     },
   });
   /** The number of operations in shared calls that are pending per peer. `Calls` counts a shared call as one. */
-  readonly #waiting = new WeakMap<Peer, number>();
+  readonly #pendingCounts = new WeakMap<Peer, number>();
 
   constructor(kind: Sharable<Operation, Result>, calls: Calls, clock: Clock) {
     this.#kind = kind;
@@ -123,14 +125,14 @@ class SharedCalls<Operation, Result> {
       first.resolve(this.#askAlone(peer, first.question, first.requester));
       return;
     }
-    const waiting = this.#waiting.get(peer) ?? 0;
-    if (waiting >= CALLS_PENDING_MAX) {
+    const pendingCount = this.#pendingCounts.get(peer) ?? 0;
+    if (pendingCount >= CALLS_PENDING_MAX) {
       const failure = new CallFailed(`too many calls are queued for ${peer.node}`, false);
       for (const { reject } of members) reject(failure);
       return;
     }
-    this.#waiting.set(peer, waiting + members.length);
-    const end = (): void => void this.#waiting.set(peer, (this.#waiting.get(peer) ?? 0) - members.length);
+    this.#pendingCounts.set(peer, pendingCount + members.length);
+    const end = (): void => void this.#pendingCounts.set(peer, (this.#pendingCounts.get(peer) ?? 0) - members.length);
     const call = this.#kind.together(members.map(({ question: operation }) => operation));
     const leftMs = Math.max(0, atMs - this.#clock.monotonicMs());
     this.#calls.call(peer.node, first.requester.requestId, leftMs, call, this.#kind.results).then(

@@ -6,9 +6,9 @@ import type { Peer } from './peer.ts';
 
 // A *grade* rates a disk, a CPU or a link: `WELL`, `SLOW` or `VERY_SLOW`. A link is *bad* if its grade is not `WELL`.
 
-/** A commit is late if it takes this much longer than `USUAL_TIMES` the median commit time of the other stores. */
+/** A commit is late if it takes this much longer than `MEDIAN_FACTOR` times the other stores' median commit time. */
 const LATE_COMMIT_MS = 40;
-const USUAL_TIMES = 3;
+const MEDIAN_FACTOR = 3;
 
 /** The grade of the link to a peer. It is the worse of the grades measured at its two ends, so both ends agree on it. */
 export function linkGradeOf({ link, reportedGrades, isUp }: Peer): Grade {
@@ -47,8 +47,8 @@ export class Standing {
 
   /** Grades this store's disk on each tick, relative to the other stores. If all are equally slow, none is avoided. */
   gradeDisk(commitMs: number | undefined, othersMs: readonly number[]): void {
-    const usualMs = othersMs.toSorted((one, other) => one - other)[othersMs.length >> 1];
-    const delayMs = commitMs === undefined || usualMs === undefined ? 0 : commitMs - USUAL_TIMES * usualMs;
+    const medianMs = othersMs.toSorted((one, other) => one - other)[othersMs.length >> 1];
+    const delayMs = commitMs === undefined || medianMs === undefined ? 0 : commitMs - MEDIAN_FACTOR * medianMs;
     this.isCommitLate = delayMs >= LATE_COMMIT_MS;
     this.disk.onTick(delayMs);
   }
@@ -71,12 +71,13 @@ export class Standing {
     if (areMostLinksAtLeast(VERY_SLOW)) this.links = VERY_SLOW;
     else this.links = areMostLinksAtLeast(SLOW) || isRecovering ? SLOW : WELL;
     this.links = worse(this.links, processor);
-    const until = (isOngoing: boolean, ms: number): number =>
+    // Peers may go on believing in a problem for `UNANSWERED_MS` after it has ended.
+    const believedUntilMs = (isOngoing: boolean, ms: number): number =>
       isOngoing ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
     const slowLinks = peers.filter((peer) => linkGradeOf(peer) !== WELL).map(({ node }) => node);
     this.slowLinks = this.links === WELL ? slowLinks : [];
     const isDoubted = this.grade !== WELL || slowLinks.length > 0;
-    this.lateUntilMs = until(this.links !== WELL, this.lateUntilMs);
-    this.doubtedUntilMs = until(isDoubted, this.doubtedUntilMs);
+    this.lateUntilMs = believedUntilMs(this.links !== WELL, this.lateUntilMs);
+    this.doubtedUntilMs = believedUntilMs(isDoubted, this.doubtedUntilMs);
   }
 }

@@ -48,11 +48,12 @@ export interface UpgradeDependencies {
 
 /**
  * Finishes a rolling upgrade: decides when features may be used that the previous release does not understand.
- * Until an operator finishes the upgrade, every node can be rolled back, so no node writes or sends anything that the previous
- * release cannot read. `finish` makes this node's store require the new version, after which the previous release cannot open it.
- * The other nodes see that in this node's pings, and do the same. Once all stores require the new version, no rollback is
- * possible, and the new features are enabled. A cluster whose stores were all created by this version does this without an
- * operator.
+ * 1. At first every node can be rolled back, so no node writes or sends anything that the previous release cannot read.
+ * 2. An operator calls `finish`. This node's store then requires the new version: the previous release cannot open it.
+ * 3. The other nodes see that in this node's pings, and do the same.
+ * 4. Once all stores require the new version, no rollback is possible, and the new features are enabled.
+ *
+ * A cluster whose stores were all created by this version does this without an operator.
  * The features of `PROTOCOL_VERSION_MIN` are always on. So a store from an older release is made to require that
  * version before the node serves, and `VersionGate` keeps out the nodes whose stores do not.
  * A new disk learns from any other node that the features are enabled, so it does not depend on stores that are down.
@@ -61,27 +62,28 @@ export interface UpgradeDependencies {
 export class Upgrade implements UpgradeService {
   readonly #dependencies: UpgradeDependencies;
   /** The newest protocol version that this program supports. */
-  readonly #newest: number;
+  readonly #newestVersion: number;
   /**
    * Caches the parsed metadata entry together with its text. The text is compared on each use, because
    * another node of a shared store may change it.
    */
   #cachedEntry: { readonly text: string | undefined; readonly noted: StoredVersions };
-  #changing: Promise<void> | undefined;
+  #runningUpdate: Promise<void> | undefined;
 
   constructor(dependencies: UpgradeDependencies) {
     this.#dependencies = dependencies;
-    this.#newest = dependencies.transport.newestVersion;
+    this.#newestVersion = dependencies.transport.newestVersion;
     this.#cachedEntry = {
       text: dependencies.store.metadataEntry(PROTOCOL_METADATA),
-      noted: storedVersionsIn(dependencies.store, this.#newest),
+      noted: storedVersionsIn(dependencies.store, this.#newestVersion),
     };
   }
 
-  get #stored(): StoredVersions {
+  get #storedVersions(): StoredVersions {
     const { store } = this.#dependencies;
     const text = store.metadataEntry(PROTOCOL_METADATA);
-    if (text !== this.#cachedEntry.text) this.#cachedEntry = { text, noted: storedVersionsIn(store, this.#newest) };
+    if (text !== this.#cachedEntry.text)
+      this.#cachedEntry = { text, noted: storedVersionsIn(store, this.#newestVersion) };
     return this.#cachedEntry.noted;
   }
 
@@ -92,13 +94,13 @@ export class Upgrade implements UpgradeService {
    */
   async start(): Promise<void> {
     const { store, transport, log } = this.#dependencies;
-    const isOld = Math.max(this.#stored.madeBy, this.#stored.needed) < PROTOCOL_VERSION_MIN;
+    const isOld = Math.max(this.#storedVersions.madeBy, this.#storedVersions.needed) < PROTOCOL_VERSION_MIN;
     if (isOld) await this.#rejectOldCluster();
     while (!this.isOn(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
       // Another node of a shared store may be doing the same, or be further ahead. Its metadata entry must not be reverted.
-      const needed = Math.max(this.#stored.needed, PROTOCOL_VERSION_MIN);
-      const stored: StoredVersions = { ...this.#stored, needed, neededByAll: PROTOCOL_VERSION_MIN };
+      const needed = Math.max(this.#storedVersions.needed, PROTOCOL_VERSION_MIN);
+      const stored: StoredVersions = { ...this.#storedVersions, needed, neededByAll: PROTOCOL_VERSION_MIN };
       if (!(await store.replaceMetadataEntry(PROTOCOL_METADATA, this.#cachedEntry.text, JSON.stringify(stored))))
         await store.shared?.refresh();
     }
@@ -108,9 +110,13 @@ export class Upgrade implements UpgradeService {
         'the store was upgraded; releases before 0.6.0 can no longer open it',
       );
     // A new single-node cluster has no peers to wait for, so even its first write uses the newest rules.
-    if (this.#others().length === 0 && this.#stored.madeBy >= this.#newest && !this.isOn(this.#newest))
-      await this.#enable(this.#newest);
-    transport.requireVersion(this.#stored.needed);
+    if (
+      this.#otherNodes().length === 0 &&
+      this.#storedVersions.madeBy >= this.#newestVersion &&
+      !this.isOn(this.#newestVersion)
+    )
+      await this.#enable(this.#newestVersion);
+    transport.requireVersion(this.#storedVersions.needed);
   }
 
   /**
@@ -119,46 +125,48 @@ export class Upgrade implements UpgradeService {
    */
   async #rejectOldCluster(): Promise<void> {
     const reported = await this.#dependencies.transport.askVersions();
-    const old = this.#others().filter(({ node }) => (reported.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
-    if (old.length === 0) return;
+    const outdatedPeers = this.#otherNodes().filter(
+      ({ node }) => (reported.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN,
+    );
+    if (outdatedPeers.length === 0) return;
     throw new Error(
-      `the upgrade to 0.6.0 is not finished at ${old.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.6.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
+      `the upgrade to 0.6.0 is not finished at ${outdatedPeers.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.6.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
     );
   }
 
   /** The protocol version that all stores require, as far as this node knows. Sent with each ping. */
   get neededByAll(): number {
-    return this.#stored.neededByAll;
+    return this.#storedVersions.neededByAll;
   }
 
   /** The other nodes, excluding those of retired stores. */
-  #others(): readonly Peer[] {
+  #otherNodes(): readonly Peer[] {
     const { peers, isRetired } = this.#dependencies;
     return [...peers.all()].filter(({ storeName }) => !isRetired(storeName));
   }
 
   /** Whether features that need this protocol version may be used. */
   isOn(version: number): boolean {
-    return this.#stored.neededByAll >= version;
+    return this.#storedVersions.neededByAll >= version;
   }
 
   /**
    * Checks that features of protocol `version` are enabled, and waits briefly if they are about to be, as in a new cluster. Returns the
    * request with its deadline.
-   * @throws UPGRADE_NOT_READY. Its message begins with `possible`, a phrase that says what can be done once the features are enabled
+   * @throws UPGRADE_NOT_READY. Its message begins with `allowedAction`: what the features will make possible
    */
-  async ensureOn(version: number, possible: string, options: RequestOptions): Promise<RunningRequest> {
+  async ensureOn(version: number, allowedAction: string, options: RequestOptions): Promise<RunningRequest> {
     const { clock } = this.#dependencies;
     const request = begin(clock, options);
     const isDecided = (): boolean => this.isOn(version) || !this.#isEnabling(version);
     if (!isDecided()) await isDoneWithin(clock, Math.min(NEW_CLUSTER_MS_MAX, request.deadline.leftMs), isDecided);
     if (this.isOn(version)) return request;
-    const waitingFor = this.#behind(version);
+    const waitingFor = this.#nodesBehind(version);
     const missing = waitingFor.length > 0 ? ` Missing: ${waitingFor.join(', ')}.` : '';
     const condition = this.#isEnabling(version)
       ? `all nodes have connected to each other.${missing}`
       : 'the upgrade is finished: meridian upgrade finish.';
-    throw new MeridianError('UPGRADE_NOT_READY', `${possible} once ${condition}`, { waitingFor });
+    throw new MeridianError('UPGRADE_NOT_READY', `${allowedAction} once ${condition}`, { waitingFor });
   }
 
   /**
@@ -167,18 +175,18 @@ export class Upgrade implements UpgradeService {
    */
   #isEnabling(version: number): boolean {
     return (
-      this.#madeBy(this.#met()) >= version ||
+      this.#madeBy(this.#peersWithKnownVersions()) >= version ||
       [...this.#dependencies.peers.all()].some((peer) => neededBy(peer) >= version)
     );
   }
 
   /** Whether no store known to this node was created by a program older than this version. */
   mayBeMadeSince(version: number): boolean {
-    return this.#madeBy(this.#met()) >= version;
+    return this.#madeBy(this.#peersWithKnownVersions()) >= version;
   }
 
   /** The peers whose versions are known. Peers report them in their first ping, shortly after connecting. */
-  #met(): readonly Peer[] {
+  #peersWithKnownVersions(): readonly Peer[] {
     return [...this.#dependencies.peers.all()].filter(
       ({ protocol, versions }) => protocol !== undefined && versions !== undefined,
     );
@@ -186,30 +194,30 @@ export class Upgrade implements UpgradeService {
 
   /** The versions of this program and its store, which every ping reports to the peers. */
   announced(): AnnouncedVersions {
-    return [this.#dependencies.program, this.#stored.madeBy, this.#stored.needed];
+    return [this.#dependencies.program, this.#storedVersions.madeBy, this.#storedVersions.needed];
   }
 
   /** Enables the features that the peer reports as enabled in the whole cluster, as far as this program supports them. */
   onPing({ versions }: Peer): void {
-    const version = Math.min(versions?.neededByAll ?? 0, this.#newest);
-    if (!this.isOn(version)) this.#change(() => this.#enable(version));
+    const version = Math.min(versions?.neededByAll ?? 0, this.#newestVersion);
+    if (!this.isOn(version)) this.#updateInBackground(() => this.#enable(version));
     // Running the tick early shortens the time in which a new cluster writes by the rules of the previous release.
     else this.onTick();
   }
 
   /** Called every `PING_MS`. Raises this store's required version to the version that the other stores require. */
   onTick(): void {
-    if (this.isOn(this.#newest)) return;
-    const others = this.#others();
-    const { madeBy, needed } = this.#stored;
+    if (this.isOn(this.#newestVersion)) return;
+    const others = this.#otherNodes();
+    const { madeBy, needed } = this.#storedVersions;
     const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
-    const wanted = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newest);
-    const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newest);
-    if (!this.isOn(neededByAll)) this.#change(() => this.#enable(neededByAll));
-    else if (wanted > needed) this.#change(() => this.#require(wanted));
+    const versionToRequire = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newestVersion);
+    const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newestVersion);
+    if (!this.isOn(neededByAll)) this.#updateInBackground(() => this.#enable(neededByAll));
+    else if (versionToRequire > needed) this.#updateInBackground(() => this.#require(versionToRequire));
     // Adopt the oldest `madeBy`. Otherwise an upgrade that replaces all disks one by one would look like a
     // new cluster, and finish by itself.
-    else if (oldest < madeBy) this.#change(() => this.#persist({ madeBy: oldest }));
+    else if (oldest < madeBy) this.#updateInBackground(() => this.#persist({ madeBy: oldest }));
   }
 
   /**
@@ -217,23 +225,24 @@ export class Upgrade implements UpgradeService {
    * if any of them has not reported it. Up to that version, no upgrade is involved.
    */
   #madeBy(others: readonly Peer[]): number {
-    return Math.min(this.#stored.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
+    return Math.min(this.#storedVersions.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
   }
 
   status(): UpgradeStatus {
-    const isFinished = this.isOn(this.#newest) || this.#madeBy(this.#met()) >= this.#newest;
+    const isFinished =
+      this.isOn(this.#newestVersion) || this.#madeBy(this.#peersWithKnownVersions()) >= this.#newestVersion;
     return {
       version: this.#dependencies.program,
       isFinished,
-      waitingFor: isFinished ? [] : this.#behind(this.#newest),
+      waitingFor: isFinished ? [] : this.#nodesBehind(this.#newestVersion),
     };
   }
 
   /** The nodes that are unreachable or run a protocol version below `version`. */
-  #behind(version: number): readonly NodeName[] {
+  #nodesBehind(version: number): readonly NodeName[] {
     const { peers } = this.#dependencies;
     const isBehind = (peer: Peer) => !peers.isLive(peer) || (peer.protocol ?? 0) < version;
-    return this.#others()
+    return this.#otherNodes()
       .filter(isBehind)
       .map(({ node }) => node);
   }
@@ -247,19 +256,23 @@ export class Upgrade implements UpgradeService {
     const { clock } = this.#dependencies;
     const { waitingFor, isFinished } = this.status();
     if (isFinished) {
-      await this.ensureOn(this.#newest, 'This cluster has no upgrade to finish. It enables all features', options);
+      await this.ensureOn(
+        this.#newestVersion,
+        'This cluster has no upgrade to finish. It enables all features',
+        options,
+      );
       return this.status();
     }
     if (waitingFor.length > 0) throw notReady(waitingFor);
     const deadline = new Deadline(clock, options.timeoutMs);
-    await this.#require(this.#newest).catch((error: unknown) => {
+    await this.#require(this.#newestVersion).catch((error: unknown) => {
       if (!(error instanceof StoreFailedError || error instanceof StoreFullError)) throw error;
       throw new MeridianError(
         'STORE_UNAVAILABLE',
         'The store could not record the upgrade. Its log says why. Try again.',
       );
     });
-    for (this.onTick(); !this.isOn(this.#newest); this.onTick()) {
+    for (this.onTick(); !this.isOn(this.#newestVersion); this.onTick()) {
       if (deadline.isOver) throw this.#unconfirmed();
       await sleep(clock, PING_MS / 10);
     }
@@ -267,8 +280,8 @@ export class Upgrade implements UpgradeService {
   }
 
   #unconfirmed(): MeridianError {
-    const unconfirmedNodes = this.#others()
-      .filter((peer) => neededBy(peer) < this.#newest)
+    const unconfirmedNodes = this.#otherNodes()
+      .filter((peer) => neededBy(peer) < this.#newestVersion)
       .map(({ node }) => node);
     return new MeridianError(
       'OUTCOME_UNKNOWN',
@@ -281,29 +294,29 @@ export class Upgrade implements UpgradeService {
    * Runs `change`, which updates the protocol versions recorded in the store, in the background. It is skipped if another such update is
    * running. The next tick or ping retries a failed or skipped update.
    */
-  #change(change: () => Promise<void>): void {
-    if (this.#changing) return;
-    this.#changing = change().finally(() => {
-      this.#changing = undefined;
+  #updateInBackground(change: () => Promise<void>): void {
+    if (this.#runningUpdate) return;
+    this.#runningUpdate = change().finally(() => {
+      this.#runningUpdate = undefined;
     });
-    inBackground(this.#dependencies.log, 'changing the version that the store needs', this.#changing);
+    inBackground(this.#dependencies.log, 'changing the version that the store needs', this.#runningUpdate);
   }
 
   async #require(version: number): Promise<void> {
     const { store, transport } = this.#dependencies;
-    if (this.#stored.needed >= version) return;
+    if (this.#storedVersions.needed >= version) return;
     // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
     // are repeated later, which is harmless.
     await store.requireVersion(version);
     // A node of 0.6.0 and a node of this release may finish an upgrade concurrently, each to its own
     // version. The lower version must not overwrite the higher.
-    await this.#persist({ needed: Math.max(this.#stored.needed, version) });
+    await this.#persist({ needed: Math.max(this.#storedVersions.needed, version) });
     transport.requireVersion(version);
   }
 
   async #enable(version: number): Promise<void> {
     await this.#require(version);
-    await this.#persist({ neededByAll: Math.max(this.#stored.neededByAll, version) });
+    await this.#persist({ neededByAll: Math.max(this.#storedVersions.neededByAll, version) });
     this.#dependencies.log.info(
       { event: 'upgrade.protocol_required', protocol: version },
       'all nodes must now support this protocol version',
@@ -311,7 +324,10 @@ export class Upgrade implements UpgradeService {
   }
 
   #persist(change: Partial<StoredVersions>): Promise<void> {
-    return this.#dependencies.store.setMetadataEntry(PROTOCOL_METADATA, JSON.stringify({ ...this.#stored, ...change }));
+    return this.#dependencies.store.setMetadataEntry(
+      PROTOCOL_METADATA,
+      JSON.stringify({ ...this.#storedVersions, ...change }),
+    );
   }
 }
 

@@ -7,7 +7,7 @@ import type { Log } from '../../ports/log.ts';
 import type { ConnectionRejection, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
 
-const UNFINISHED: ConnectionRejection = {
+const UNFINISHED_UPGRADE: ConnectionRejection = {
   reason:
     'its upgrade to 0.6.0 is not finished. Run 0.6.0 on all nodes, this one last, and then "meridian upgrade finish"',
   isStranger: false,
@@ -15,7 +15,7 @@ const UNFINISHED: ConnectionRejection = {
 };
 
 /** A node of 0.6.0 that is connected, but not admitted. */
-interface Waiting {
+interface UnadmittedPeer {
   hello?: Message;
   isRejected?: true;
 }
@@ -30,7 +30,7 @@ interface Waiting {
  */
 export class VersionGate extends WrappedTransport {
   readonly #log: Log;
-  readonly #waiting = new Map<NodeName, Waiting>();
+  readonly #waiting = new Map<NodeName, UnadmittedPeer>();
 
   constructor(inner: Transport, log: Log) {
     super(inner);
@@ -40,6 +40,7 @@ export class VersionGate extends WrappedTransport {
   start(handler: TransportHandler): Promise<void> {
     return this.inner.start({
       onUp: (node, version) => {
+        // `PROTOCOL_VERSION_MIN` is the protocol version of release 0.6.0.
         if (version === PROTOCOL_VERSION_MIN && version < this.newestVersion) this.#waiting.set(node, {});
         else handler.onUp(node, version);
       },
@@ -47,6 +48,7 @@ export class VersionGate extends WrappedTransport {
         const waiting = this.#waiting.get(node);
         this.#waiting.delete(node);
         if (!waiting) handler.onDown(node, reason);
+        // A rejection of `undefined` withdraws the earlier one.
         else if (waiting.isRejected) handler.onRejected?.(node, undefined);
       },
       onRejected: (node, rejection) => handler.onRejected?.(node, rejection),
@@ -63,7 +65,8 @@ export class VersionGate extends WrappedTransport {
     });
   }
 
-  #judge(node: NodeName, waiting: Waiting, ping: Message, handler: TransportHandler): void {
+  #judge(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
+    // The peer is ready if 0.6.0 created its store (`madeBy`), or if its store already requires 0.6.0 (`needed`).
     const [, madeBy = 0, needed = 0] = extraOf(ping, EXTRA.versions, announcedVersions) ?? [];
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
       this.#waiting.delete(node);
@@ -73,8 +76,8 @@ export class VersionGate extends WrappedTransport {
       handler.onMessage(node, ping);
     } else if (!waiting.isRejected) {
       waiting.isRejected = true;
-      this.#log.warn({ event: 'upgrade.peer_too_old', peer: node }, `rejected a peer: ${UNFINISHED.reason}`);
-      handler.onRejected?.(node, UNFINISHED);
+      this.#log.warn({ event: 'upgrade.peer_too_old', peer: node }, `rejected a peer: ${UNFINISHED_UPGRADE.reason}`);
+      handler.onRejected?.(node, UNFINISHED_UPGRADE);
     }
   }
 

@@ -18,6 +18,7 @@ export abstract class WrappedTransport implements Transport {
     return this.inner.isFailing?.(node) ?? false;
   }
 
+  /** The third node through which messages to `node` are relayed, if any. */
   detourTo(node: NodeName): NodeName | undefined {
     return this.inner.detourTo(node);
   }
@@ -30,6 +31,7 @@ export abstract class WrappedTransport implements Transport {
     return this.inner.stop();
   }
 
+  /** Updates the set of nodes to connect to, after a layout change. */
   follow(nodes: readonly TransportNode[]): void {
     this.inner.follow(nodes);
   }

@@ -32,9 +32,10 @@ const SLEEP_MS_MIN = 500;
  * Write permits let the receiver of a forwarded write know that its sender is still waiting
  * (docs/internals/placement.md). One instance serves both directions of one connection. All times are on the
  * receiver's monotonic clock, which the sender knows from pings. A delay only makes a write look older.
- * `Calls` implements the sender's side of the contract. It abandons a write before its timeout only if `SUSPECT_MS` has
- * passed both since it sent the write, and since the last ping to which it responded. All its later pongs then report
- * that the write was abandoned.
+ *
+ * The sender (`Calls`) promises to wait for `SUSPECT_MS` (two seconds) after sending a write, and after each ping to
+ * which it responds, unless the write times out first. So if the receiver pings at 10 s and gets a pong, the permit is
+ * good until almost 12 s. Once the sender has abandoned a write, all its later pongs say so.
  */
 export class WritePermits {
   readonly #clock: Clock;
@@ -66,9 +67,9 @@ export class WritePermits {
   }
 
   onPong(pong: Pong): void {
-    const [pingedAtMs = 0, givenUp = 0] = extraOf(pong, EXTRA.permit, permitRenewal) ?? [];
+    const [pingedAtMs = 0, abandonedCallId = 0] = extraOf(pong, EXTRA.permit, permitRenewal) ?? [];
     this.#renewedAtMs = Math.max(this.#renewedAtMs, pingedAtMs);
-    this.#givenUpThere = Math.max(this.#givenUpThere, givenUp);
+    this.#givenUpThere = Math.max(this.#givenUpThere, abandonedCallId);
   }
 
   /** Records that this node has abandoned the call with this id, and all earlier calls. */
@@ -80,10 +81,10 @@ export class WritePermits {
     this.#isClosed = true;
   }
 
-  /** The permit for a write that this node sends now. */
-  issue(forMs: number): SentPermit {
+  /** The permit for a write that this node sends now. Its send time is `null` until a ping shows the peer's clock. */
+  issue(validForMs: number): SentPermit {
     const sentAtMs = this.#aheadMs === undefined ? null : this.#clock.monotonicMs() + this.#aheadMs;
-    return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(forMs))];
+    return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(validForMs))];
   }
 
   /** The permit of a write that has just arrived. A read-only transaction carries no permit, so its time counts from now. */

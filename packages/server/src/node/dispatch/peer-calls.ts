@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
-import * as asked from '@meridian/core/protocol/calls';
+import * as rpc from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
@@ -18,31 +18,29 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'peers' | 'self' | 'sleeps'>;
 
 interface Collaborators {
+  /** Compares a peer's layout with this node's, and exchanges the newer one. */
   readonly layoutNews: LayoutManager['news'];
   readonly namespaces: Pick<Namespaces, 'learnOf'>;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
 /** All single-key calls have their key at the same index, and all multi-key calls have their list of keys at the same index. */
-const KEY = asked.READ_FIELD.key;
-const KEYS = asked.REGISTER_FIELD.keys;
+const KEY = rpc.READ_FIELD.key;
+const KEYS = rpc.REGISTER_FIELD.keys;
 
 /**
  * Whether a call must be rejected if its caller follows an incompatible layout. Calls that distribute
  * the layout itself are always served, because they must reach nodes that follow a different layout.
  * So are calls about status, inspections, backups and subscribers.
  */
-function dependsOnLayout(call: asked.Call): boolean {
-  if (call[KIND] === asked.MERGE) {
-    const rows = call[asked.MERGE_FIELD.rows];
+function dependsOnLayout(call: rpc.Call): boolean {
+  if (call[KIND] === rpc.MERGE) {
+    const rows = call[rpc.MERGE_FIELD.rows];
     return rows.length === 0 || !rows.every(([key]) => isInCatalog(key));
   }
-  if (call[KIND] === asked.SUBSCRIBERS || call[KIND] === asked.DESCRIBE) return false;
+  if (call[KIND] === rpc.SUBSCRIBERS || call[KIND] === rpc.DESCRIBE) return false;
   return (
-    call[KIND] !== asked.FETCH &&
-    call[KIND] !== asked.STATUS &&
-    call[KIND] !== asked.LATEST &&
-    call[KIND] !== asked.BACKUP
+    call[KIND] !== rpc.FETCH && call[KIND] !== rpc.STATUS && call[KIND] !== rpc.LATEST && call[KIND] !== rpc.BACKUP
   );
 }
 
@@ -135,34 +133,34 @@ export class PeerCalls {
     if (unknownKeys.length === 0) return handler(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would
     // wrongly report that it has no data.
-    const isPaxosBatch = call[KIND] === asked.REGISTER;
-    const learned = unknownKeys.map((key) => {
+    const isPaxosBatch = call[KIND] === rpc.REGISTER;
+    const lookups = unknownKeys.map((key) => {
       const learning = this.#collaborators.namespaces.learnOf(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
       return isPaxosBatch ? learning.catch(() => undefined) : learning;
     });
-    return Promise.all(learned).then(() => handler(call, from, request, deadline));
+    return Promise.all(lookups).then(() => handler(call, from, request, deadline));
   }
 
   /** The keys of a call whose namespace this node does not know. */
-  #unknownKeysOf(call: asked.Call): readonly RecordKey[] {
+  #unknownKeysOf(call: rpc.Call): readonly RecordKey[] {
     const { catalog } = this.#context;
     switch (call[KIND]) {
-      case asked.READ:
-      case asked.WRITE:
-      case asked.CHANGE:
-      case asked.CONSULT:
-      case asked.DIGESTS:
-      case asked.INSPECT:
-      case asked.RESOLVE:
+      case rpc.READ:
+      case rpc.WRITE:
+      case rpc.CHANGE:
+      case rpc.CONSULT:
+      case rpc.DIGESTS:
+      case rpc.INSPECT:
+      case rpc.RESOLVE:
         return catalog.knows(call[KEY]) ? NO_KEYS : [call[KEY]];
-      case asked.REGISTER:
-      case asked.READ_STEP:
+      case rpc.REGISTER:
+      case rpc.READ_STEP:
         return this.#unknownNamespacesOf(call[KEYS]);
-      case asked.WRITE_STEP:
-        return this.#unknownNamespacesOf(call[asked.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
-      case asked.MERGE:
-        return call[asked.MERGE_FIELD.rows].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
+      case rpc.WRITE_STEP:
+        return this.#unknownNamespacesOf(call[rpc.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
+      case rpc.MERGE:
+        return call[rpc.MERGE_FIELD.rows].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
       default:
         return NO_KEYS;
     }
@@ -180,17 +178,18 @@ export class PeerCalls {
    * know it yet. That store may still hold values whose tombstones this store has removed. Merging the
    * response with its own data could resurrect those deleted values.
    */
-  #isFromRetired(from: NodeName, call: asked.Call): boolean {
+  #isFromRetired(from: NodeName, call: rpc.Call): boolean {
     const { peers } = this.#context;
     const peer = peers.get(from);
     // Serve the reads of a retired store that is being bootstrapped again. It knows that it was retired,
     // and trusts the other replicas over its own data.
     if (!peer?.isBootstrapped || !peers.isRetired(peer)) return false;
-    if (call[KIND] === asked.REGISTER || call[KIND] === asked.READ_MANY) return !call[KEYS].every(isInCatalog);
-    if (call[KIND] === asked.SCAN_BACK || call[KIND] === asked.READ_STEP || call[KIND] === asked.WATCH) return true;
+    if (call[KIND] === rpc.REGISTER || call[KIND] === rpc.READ_MANY) return !call[KEYS].every(isInCatalog);
+    if (call[KIND] === rpc.SCAN_BACK || call[KIND] === rpc.READ_STEP || call[KIND] === rpc.WATCH) return true;
     return (
-      (call[KIND] === asked.READ && !isInCatalog(call[KEY])) ||
-      (call[KIND] === asked.SCAN && !call[asked.SCAN_FIELD.isFingerprints])
+      // The catalog (the cluster's definitions) stays readable. So do fingerprints, which contain no values.
+      (call[KIND] === rpc.READ && !isInCatalog(call[KEY])) ||
+      (call[KIND] === rpc.SCAN && !call[rpc.SCAN_FIELD.isFingerprints])
     );
   }
 

@@ -25,7 +25,7 @@ interface Collaborators {
 }
 
 /** The timeout for fetching a newer layout from a peer. */
-const LEARN_MS = 2_000;
+const LAYOUT_FETCH_MS = 2_000;
 
 /** Passes each peer message to the subsystem that handles it. A handler's error is logged, and never reaches the transport. */
 export class PeerMessages implements TransportHandler {
@@ -61,9 +61,9 @@ export class PeerMessages implements TransportHandler {
    * Called when the layout's set of nodes has changed. Joining nodes that are already connected become peers. Departed nodes that are still
    * connected move to `#strangers`, the connected nodes outside the layout.
    */
-  onPeersChange(gone: readonly Peer[]): void {
-    for (const peer of gone) this.#context.rejections.forget(peer);
-    for (const { node, isUp, protocol } of gone)
+  onPeersChange(departedPeers: readonly Peer[]): void {
+    for (const peer of departedPeers) this.#context.rejections.forget(peer);
+    for (const { node, isUp, protocol } of departedPeers)
       if (isUp && protocol !== undefined) this.#strangers.set(node, protocol);
       else this.#collaborators.sender.onLeft(node);
     for (const [node, protocol] of this.#strangers) {
@@ -112,9 +112,11 @@ export class PeerMessages implements TransportHandler {
    */
   #mayFollow(from: NodeName, message: wire.Follow): boolean {
     const { layoutNews } = this.#collaborators;
+    // The epoch numbers the phases of layout changes. `fit` says whether the peer is behind, ahead or compatible.
     const fit = layoutNews.fitOf(from, extraOf(message, EXTRA.epoch, requestEpoch) ?? 0);
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
-    if (fit === 'ahead') inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LEARN_MS));
+    if (fit === 'ahead')
+      inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LAYOUT_FETCH_MS));
     return fit === 'fits';
   }
 
@@ -129,6 +131,7 @@ export class PeerMessages implements TransportHandler {
     }
     if (peer.isFenced && !isHeartbeat(message[KIND])) return;
     if (isReply(message[KIND])) peers.replied(peer);
+    // With `FOLLOW`, a peer subscribes to this store's replication stream.
     if (message[KIND] === wire.FOLLOW) {
       this.#collaborators.notices.onPeerReconnected();
       if (!this.#mayFollow(from, message) || peer.hasDifferentPlacement) return;

@@ -38,9 +38,10 @@ export interface Absence {
 /**
  * Removes local records that another store has already deleted and garbage-collected. A store that was down, or
  * was restored from a snapshot, still has these records, and would resurrect deleted values.
- * The rule: if a fully bootstrapped replica has merged a write and yet has no record of its key, the
- * key was deleted there. This applies only if the local store may have missed the tombstone. Otherwise
- * the replica has lost the row (`repair/missing-rows.ts`).
+ *
+ * For example, this store has write 7 of store A. A fully bootstrapped peer has merged A's writes up to 9, yet has no
+ * record of the key. So the peer once had the value, and has deleted it. That conclusion is drawn only if this store
+ * may have missed the tombstone. Otherwise the peer has lost the row (`repair/missing-rows.ts`).
  */
 export class AbsentRecords {
   readonly #context: Dependencies;
@@ -82,27 +83,30 @@ export class AbsentRecords {
   }
 
   /**
-   * After this store has copied data from `sources`, removes those of `keys` that all their replicas among the sources
-   * have garbage-collected. A single replica is not enough, because it may have lost the row. A replica that still has
-   * a tombstone has sent it with the copied data.
+   * Call this after this store has copied data from `sources`. Removes a key if every source that is a replica of it
+   * has garbage-collected it. A single replica is not enough, because it may have lost the row. A replica that still
+   * has a tombstone has sent it with the copied data.
    * @throws CallFailed, MeridianError
    */
   async removeCopied(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { catalog, incompleteStores } = this.#context;
-    const left = new Set(keys);
+    const removableKeys = new Set(keys);
     const absences: Absence[] = [];
     for (const peer of sources) {
-      const asked = [...left].filter((key) => catalog.replicas(key).some(({ store }) => store === peer.storeName));
-      if (asked.length === 0) continue;
-      const absence = await this.ask(peer, asked, options);
+      const askedKeys = [...removableKeys].filter((key) =>
+        catalog.replicas(key).some(({ store }) => store === peer.storeName),
+      );
+      if (askedKeys.length === 0) continue;
+      const absence = await this.ask(peer, askedKeys, options);
       if (absence.claims.size === 0) continue;
       const absent = new Set(absence.keys);
-      for (const key of asked) if (!absent.has(key)) left.delete(key);
+      for (const key of askedKeys) if (!absent.has(key)) removableKeys.delete(key);
+      // A store that is known to have lost rows (an *incomplete* store) proves nothing by lacking a key.
       if (!incompleteStores.has(absence.id)) absences.push(absence);
     }
     for (const { keys: absent, claims } of absences)
       await this.remove(
-        absent.filter((key) => left.has(key)),
+        absent.filter((key) => removableKeys.has(key)),
         claims,
       );
   }
@@ -129,16 +133,18 @@ export class AbsentRecords {
       const bytes = view.record(at);
       if (bytes === undefined || isRegisterBytes(bytes)) return [];
       const record = decodeRecord(bytes);
-      const left = withoutRemoved(record, claims);
-      if (left === record) return [];
+      const remainder = withoutRemoved(record, claims);
+      if (remainder === record) return [];
       // Backups and watchers may still need to read a deleted or expired record, so it is left to regular garbage collection.
       if ((deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) <= nowMs) {
         leftToGc.push(key);
         return [];
       }
-      writes.push({ key, record: left ? encodeRecord(left) : null });
-      return left ? [] : [{ key, sequence: (view.nextSequence - 1) as Sequence, vector: record.vector }];
+      writes.push({ key, record: remainder ? encodeRecord(remainder) : null });
+      return remainder ? [] : [{ key, sequence: (view.nextSequence - 1) as Sequence, vector: record.vector }];
     });
+    // Update the store's summary of what it has removed. Also record the time of this *untraced* removal, one without a
+    // tombstone, which incremental backups cannot see.
     const metadata = new Map(localStore.removedSummaries.after(view, removedOf(removed, catalog)));
     if (writes.length > 0) metadata.set(...untracedRemoval(nowMs));
     return { writes, notes: metadata, result: new Set([...leftToGc, ...removed.map(({ key }) => key)]) };
@@ -157,10 +163,12 @@ export class AbsentRecords {
     const namespace = this.#context.catalog.byId(namespaceIdOf(key));
     const isEventual = namespace !== undefined && namespace !== 'dropped' && namespace.mode === 'eventual';
     if (!record || !isEventual || claims.size === 0) return record;
-    const left = withoutRemoved(record, claims);
-    // Leave a deleted or expired record unchanged: without the TTL that expired it, the rest could become visible
-    // again.
-    return left?.changes && left !== record && isDeadAt(record, this.#context.clusterClock.wallMs()) ? record : left;
+    const remainder = withoutRemoved(record, claims);
+    // If partial updates (`changes`) remain of a deleted or expired record, leave the record unchanged. Without the TTL
+    // that expired it, they could become visible again.
+    return remainder?.changes && remainder !== record && isDeadAt(record, this.#context.clusterClock.wallMs())
+      ? record
+      : remainder;
   }
 }
 

@@ -67,18 +67,20 @@ export class AwaitedClaims {
     const { catalog, store, bootstrap, clock, links } = this.#context;
     if (catalog.change || store.shared || write.store !== store.id || !bootstrap.isBootstrapped()) return undefined;
     const peers = liveReplicas(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
-    const farthest = peers[write.needed - 1];
-    if (!farthest || write.leftMs < (1 + TRIES_LEFT_MIN) * hedgeDelayFor(farthest)) return undefined;
+    const farthestNeededPeer = peers[write.needed - 1];
+    // The *hedge delay* is how long to wait for a peer before trying another way.
+    if (!farthestNeededPeer || write.leftMs < (1 + TRIES_LEFT_MIN) * hedgeDelayFor(farthestNeededPeer))
+      return undefined;
     return new Promise((end) => {
       const endsAtMs = clock.monotonicMs() + write.leftMs;
       const onTimeout = (): void => {
-        const leftMs = Math.min(hedgeDelayFor(farthest), endsAtMs - clock.monotonicMs());
-        const isMoving = write.bytes > LARGE_BYTES && peers.some(({ node }) => links.isSending(node, FLOW.stream));
+        const leftMs = Math.min(hedgeDelayFor(farthestNeededPeer), endsAtMs - clock.monotonicMs());
+        const isBeingSent = write.bytes > LARGE_BYTES && peers.some(({ node }) => links.isSending(node, FLOW.stream));
         // Keep waiting: an RPC would send the record a second time, and only slow down the first transfer.
-        if (isMoving && leftMs > 0) waiter.cancelTimer = clock.timer(leftMs, onTimeout);
+        if (isBeingSent && leftMs > 0) waiter.cancelTimer = clock.timer(leftMs, onTimeout);
         else finish(waiter, undefined);
       };
-      const cancelTimer = clock.timer(hedgeDelayFor(farthest), onTimeout);
+      const cancelTimer = clock.timer(hedgeDelayFor(farthestNeededPeer), onTimeout);
       const waiter: Waiter = { write, epoch: catalog.layout.epoch, confirmed: [], cancelTimer, end };
       peers.forEach((peer, at) => {
         const waiters = this.#waiters.get(peer) ?? [];

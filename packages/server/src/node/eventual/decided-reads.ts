@@ -28,7 +28,7 @@ type Dependencies = DeciderContext &
 
 type Outcomes = readonly ReadOutcome[];
 /** A callback that receives the number of bytes read so far, and may abort the read by throwing. `undefined` for a single-key read. */
-type Count = ((bytes: number) => void) | undefined;
+type ByteCounter = ((bytes: number) => void) | undefined;
 
 /**
  * Reads keys of an eventual namespace at their decider: the replica that serializes read-modify-writes in a
@@ -50,20 +50,24 @@ export class DecidedReads {
   /** The result includes the decider's state, and everything that the request's consistency level guarantees. */
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
     const { level, turn: reservation } = request;
-    const isNeeded = reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
-    if (!isNeeded) return this.#reads.read(key, token, request);
-    const decided = this.#readAtDecider([key], { ...request, level: 'eventual' }, undefined);
-    if (level !== 'eventual') return this.#mergeWithReadAtLevel(decided, key, token, request);
-    return decided instanceof Promise ? decided.then(([found]) => found as ReadOutcome) : (decided[0] as ReadOutcome);
+    // The decider is needed for a reservation, or if a region has several replicas and the level is below `quorum`.
+    const needsDecider =
+      reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
+    if (!needsDecider) return this.#reads.read(key, token, request);
+    const deciderOutcomes = this.#readAtDecider([key], { ...request, level: 'eventual' }, undefined);
+    if (level !== 'eventual') return this.#mergeWithReadAtLevel(deciderOutcomes, key, token, request);
+    return deciderOutcomes instanceof Promise
+      ? deciderOutcomes.then(([found]) => found as ReadOutcome)
+      : (deciderOutcomes[0] as ReadOutcome);
   }
 
   async #mergeWithReadAtLevel(
-    decided: Outcomes | Promise<Outcomes>,
+    deciderOutcomes: Outcomes | Promise<Outcomes>,
     key: RecordKey,
     token: SessionToken,
     request: RunningRequest,
   ): Promise<ReadOutcome> {
-    const first = (await decided)[0]?.record;
+    const first = (await deciderOutcomes)[0]?.record;
     const second = await this.#reads.read(key, token, request);
     return {
       ...second,
@@ -75,11 +79,11 @@ export class DecidedReads {
   readTogether(
     keys: readonly RecordKey[],
     request: RunningRequest,
-    count: NonNullable<Count>,
+    countBytes: NonNullable<ByteCounter>,
   ): Outcomes | Promise<Outcomes> {
     const { catalog } = this.#context;
     const isHere = !keys[0] || catalog.isSoleRegionalReplicaOfKey(keys[0]);
-    return isHere ? this.#readHere(keys, request, count) : this.#readAtDecider(keys, request, count);
+    return isHere ? this.#readHere(keys, request, countBytes) : this.#readAtDecider(keys, request, countBytes);
   }
 
   /** Ends a reservation under which nothing was written. If that fails, the reservation soon expires by itself. */
@@ -116,19 +120,25 @@ export class DecidedReads {
       const records = found.map(({ record }) => (record ? encodeRecord(record) : null));
       return [localStore.storeId, found[0]?.stalenessMs ?? null, records];
     } catch (error) {
+      // `null` tells the caller that the records are too large for one response.
       if (error instanceof NotAtomic) return null;
       throw error;
     }
   }
 
-  #readAtDecider(keys: readonly RecordKey[], request: RunningRequest, count: Count): Outcomes | Promise<Outcomes> {
+  #readAtDecider(
+    keys: readonly RecordKey[],
+    request: RunningRequest,
+    countBytes: ByteCounter,
+  ): Outcomes | Promise<Outcomes> {
+    // The route lists the peers to try, in order. With `endsHere`, this store is tried last.
     const { peers, endsHere } = routeOf(this.#context, keys);
-    if (endsHere && peers.length === 0) return this.#readHere(keys, request, count);
+    if (endsHere && peers.length === 0) return this.#readHere(keys, request, countBytes);
     const attempts: HedgedAttempt<Outcomes | null>[] = peers.map((peer) => ({
       hedgeDelayMs: forwardHedgeDelayFor(peer),
-      run: () => this.#readAtPeer(peer, keys, request, count),
+      run: () => this.#readAtPeer(peer, keys, request, countBytes),
     }));
-    if (endsHere) attempts.push({ hedgeDelayMs: 0, run: async () => await this.#readHere(keys, request, count) });
+    if (endsHere) attempts.push({ hedgeDelayMs: 0, run: async () => await this.#readHere(keys, request, countBytes) });
     if (attempts.length === 0)
       throw noReplicaReached(this.#context.catalog.replicas(keys[0] as RecordKey), 'Nothing was read.');
     return hedged(this.#context, attempts, request.deadline, noneInTime).then(
@@ -140,7 +150,7 @@ export class DecidedReads {
     peer: Peer,
     keys: readonly RecordKey[],
     request: RunningRequest,
-    count: Count,
+    countBytes: ByteCounter,
   ): Promise<Outcomes | null> {
     const { calls, clock } = this.#context;
     const { requestId, deadline, turn: reservation = null } = request;
@@ -152,9 +162,10 @@ export class DecidedReads {
       [READ_STEP, keys, reservation],
       readStepResult,
     );
+    // `null` means that the records are too large for one response.
     if (!result) return null;
     const [store, behindMs, records] = result;
-    count?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
+    countBytes?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
     const hops = [hopTo(this.#context, peer, startedAtMs)];
     const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(clock.monotonicMs() - startedAtMs);
     const served = { node: peer.node, region: peer.region, store, asked: 1, answered: 1, hops, rounds: 1, stalenessMs };
@@ -169,21 +180,21 @@ export class DecidedReads {
   #readHere(
     keys: readonly RecordKey[],
     request: RunningRequest,
-    count: Count,
+    countBytes: ByteCounter,
     isForPeer = false,
   ): Outcomes | Promise<Outcomes> {
     const read = (): Outcomes | Promise<Outcomes> => {
-      if (count) return this.#reads.readTogether(keys, request, count);
+      if (countBytes) return this.#reads.readTogether(keys, request, countBytes);
       const found = this.#reads.read(keys[0] as RecordKey, NO_TOKEN, request);
       return found instanceof Promise ? found.then((later) => [later]) : [found];
     };
     const { turn: reservation } = request;
-    const lagging = keys.filter((key) => mayLagNeighbours(this.#context, key));
-    if (keys.length === 0 || (reservation === undefined && lagging.length === 0)) return read();
+    const laggingKeys = keys.filter((key) => mayLagNeighbours(this.#context, key));
+    if (keys.length === 0 || (reservation === undefined && laggingKeys.length === 0)) return read();
     const prepare = async (): Promise<void> => {
       if (reservation !== undefined) await this.#reservations.take(reservation, keys, request);
-      if (lagging.length > 0)
-        await catchUpWithNeighbours(this.#context, lagging, request).catch((error: unknown) => {
+      if (laggingKeys.length > 0)
+        await catchUpWithNeighbours(this.#context, laggingKeys, request).catch((error: unknown) => {
           if (isForPeer) throw error;
         });
     };

@@ -42,10 +42,10 @@ export function decidersIn(context: DeciderContext, key: RecordKey, region: Regi
   if (!stores.every((name) => replicas.some(({ store }) => store === name))) return replicas;
   // Every store has all keys of the namespace. The keys all get the same decider, so that a step (an
   // atomic multi-key operation) can use any of them.
-  const first = Number(hashes.text(namespaceIdOf(key)) % BigInt(stores.length));
+  const rotation = Number(hashes.text(namespaceIdOf(key)) % BigInt(stores.length));
   stores.sort();
   const rankOf = ({ store }: Replica): number =>
-    stores.includes(store) ? (stores.indexOf(store) + first) % stores.length : stores.length;
+    stores.includes(store) ? (stores.indexOf(store) + rotation) % stores.length : stores.length;
   return sortFew(replicas, (one, other) => rankOf(one) - rankOf(other));
 }
 
@@ -60,12 +60,13 @@ export function haveOneDecider(context: DeciderContext, keys: readonly RecordKey
 export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Route {
   const { catalog, peers, self } = context;
   const first = keys[0] as RecordKey;
-  const lists = [...new Set(keys.map((key) => catalog.replicas(key)))];
+  const replicaLists = [...new Set(keys.map((key) => catalog.replicas(key)))];
   const holders = regionsOf(context, first).flatMap((region, distance) =>
     decidersIn(context, first, region)
-      .filter(({ store }) => lists.every((replicas) => replicas.some((replica) => replica.store === store)))
+      .filter(({ store }) => replicaLists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
+  // A *grade* rates a store's health, and higher is worse. `AWAY` is the worst: the store is unavailable.
   const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.own.grade : AWAY;
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
@@ -79,6 +80,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
     })
     .sort((one, other) => compareRegions(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.rank - other.rank)
     .map(({ peer }) => peer);
+  // `undefined` stands for this node's own store, at which the route ends.
   const here = ranked.indexOf(undefined);
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
 }

@@ -27,7 +27,7 @@ export class DivertedWrites {
   readonly #context: Dependencies;
   /** For each store that has received diverted writes, the sequence of the last of them. */
   readonly #last = new Map<StoreId, Sequence>();
-  #arriving: Promise<void> | undefined;
+  #arrival: Promise<void> | undefined;
   #givesUpAtMs: number | undefined;
   #isAfterStall = false;
 
@@ -42,10 +42,10 @@ export class DivertedWrites {
     // The time limit is meant for a slow link, so it restarts after another stall.
     if (isDatabaseStalled(this.#context)) this.#givesUpAtMs = undefined;
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
-    for (const [store, last] of this.#last) {
+    for (const [store, lastSequence] of this.#last) {
       const isReached =
         peers.isStoreServing(storeNameOf(store)) && peers.ofStore(storeNameOf(store))?.storeId === store;
-      if (isLate || !isReached || appliedSequences.appliedOf(store) >= last) this.#last.delete(store);
+      if (isLate || !isReached || appliedSequences.appliedOf(store) >= lastSequence) this.#last.delete(store);
     }
     if (this.#last.size === 0) this.#givesUpAtMs = undefined;
     return this.#last.size > 0;
@@ -57,7 +57,7 @@ export class DivertedWrites {
   }
 
   /**
-   * Records a diverted write. Does nothing on a node with an embedded store, whose own writes below level quorum always go to that store.
+   * Records a diverted write. Does nothing with an embedded store, which always gets its node's writes below quorum.
    */
   record({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;
@@ -68,12 +68,12 @@ export class DivertedWrites {
   /** Waits briefly for the diverted writes, once the database is back. Waiters continue in arrival order. Never rejects. */
   wait(deadline: Deadline): Promise<void> {
     this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + DIVERT_MS_MAX;
-    this.#arriving ??= this.#poll().finally(() => {
-      this.#arriving = undefined;
+    this.#arrival ??= this.#poll().finally(() => {
+      this.#arrival = undefined;
     });
     return deadline
       .share(1 / 2)
-      .race(this.#arriving, () => new Error('the diverted writes are late'))
+      .race(this.#arrival, () => new Error('the diverted writes are late'))
       .catch(() => undefined);
   }
 
@@ -83,8 +83,11 @@ export class DivertedWrites {
    */
   async untilArrived(deadline: Deadline): Promise<void> {
     const { appliedSequences, clock } = this.#context;
-    const awaited = [...this.#last];
-    while (this.areMissing && awaited.some(([store, last]) => appliedSequences.appliedOf(store) < last)) {
+    const awaitedSequences = [...this.#last];
+    while (
+      this.areMissing &&
+      awaitedSequences.some(([store, lastSequence]) => appliedSequences.appliedOf(store) < lastSequence)
+    ) {
       if (deadline.isOver) throw storeUnreachable();
       await sleep(clock, POLL_MS);
     }

@@ -26,9 +26,11 @@ type Dependencies = Pick<
 >;
 
 interface Collaborators {
+  /** Lets a write wait until the replication streams confirm that other replicas have it. */
   readonly awaitedClaims: AwaitedClaims;
   /**
-   * The form of a row that a reading peer receives. The row of a strong key may include a value that is marked as chosen only in memory.
+   * Prepares a stored row for a peer that reads it. This node may know that Paxos has chosen a strong key's value
+   * before the row on disk says so. `ofBytes` adds that fact.
    */
   readonly view: { ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array };
 }
@@ -45,10 +47,13 @@ export interface Eventual {
 
 /** Builds the components that read and write the records of eventual namespaces. */
 export function buildEventual(context: Dependencies, { awaitedClaims, view }: Collaborators): Eventual {
+  // Removes local records that other stores have deleted and garbage-collected.
   const absentRecords = new AbsentRecords(context);
+  // Tracks the writes that went to other regions while this node's database was unavailable.
   const diverted = new DivertedWrites(context);
   const recordReads = new RecordReads(context, absentRecords, diverted, (key, bytes) => view.ofBytes(key, bytes));
   const reservations = new KeyReservations(context);
+  // Reads a key at its *decider*, the replica that serializes the key's read-modify-writes in a region.
   const decidedReads = new DecidedReads(context, recordReads, reservations);
   const readBeforeWrite = new ReadBeforeWrite(context, recordReads, absentRecords);
   const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, reservations, diverted);
@@ -58,6 +63,7 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
     recordWrites,
     absentRecords,
     calls: {
+      // A `_MANY` call batches independent operations. A `_STEP` call reads or writes several keys atomically.
       [READ]: (call, _from, _request, deadline) => recordReads.onCall(call, deadline),
       [READ_MANY]: ([, keys]) => recordReads.onManyCall(keys),
       [READ_STEP]: (call, from, request, deadline) =>

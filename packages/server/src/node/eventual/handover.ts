@@ -26,7 +26,7 @@ type Dependencies = DeciderContext &
 // So each *announces* an update to its neighbours before committing it.
 
 /** An update between its announcement and its commit. */
-interface Announced {
+interface AnnouncedUpdate {
   readonly keys: readonly RecordKey[];
   /** Set if the update must restart: a neighbour has announced one of the same keys, or has not responded. */
   isOvertaken: boolean;
@@ -35,7 +35,7 @@ interface Announced {
 /** The timeout for a neighbour that is unlikely to be deciding, and may never respond: it has a stalled disk, no database or bad links. */
 const NOT_AWAITED_MS = 50;
 /** The minimum delay before a create or an edit is announced again. */
-const AGAIN_MS = 5;
+const REANNOUNCE_MS = 5;
 
 /**
  * Keeps updates, creates and ordered edits correct while the decider role (`deciders.ts`) passes from one running store to
@@ -48,7 +48,7 @@ const AGAIN_MS = 5;
  */
 export class Handover {
   readonly #context: Dependencies;
-  readonly #announced = new Set<Announced>();
+  readonly #announced = new Set<AnnouncedUpdate>();
   readonly #committing = new Set<Promise<unknown>>();
 
   constructor(context: Dependencies) {
@@ -56,8 +56,8 @@ export class Handover {
   }
 
   /** Whether a write depends on the current state of its keys, and another store of this region may be deciding them. */
-  isNeeded(all: readonly KeyAccess[], request: RunningRequest): boolean {
-    return all.some(
+  isNeeded(accesses: readonly KeyAccess[], request: RunningRequest): boolean {
+    return accesses.some(
       (one) =>
         (hasRead(one) || one.mutation?.kind === 'create' || isOrderedEdit(one.mutation, request)) &&
         neighboursOf(this.#context, one.key).length > 0,
@@ -65,37 +65,37 @@ export class Handover {
   }
 
   /**
-   * Runs `store`, which commits a write for which `isNeeded` holds.
+   * Runs `commitWrite`, which commits a write for which `isNeeded` holds.
    * @throws CONDITION_FAILED if the write's keys must be read again. A write that has read no key gets
    * SHUTTING_DOWN or REPLICA_UNAVAILABLE instead.
    */
   async commit<Result>(
-    all: readonly KeyAccess[],
+    accesses: readonly KeyAccess[],
     request: RunningRequest,
-    store: () => Promise<Result>,
+    commitWrite: () => Promise<Result>,
   ): Promise<Result> {
     const { clock, lifecycle } = this.#context;
-    const keys = all.map(({ key }) => key);
-    const read = all.find(hasRead);
+    const keys = accesses.map(({ key }) => key);
+    const accessWithRead = accesses.find(hasRead);
     while (keys.some((key) => mayLagNeighbours(this.#context, key))) {
       const announced = { keys, isOvertaken: false };
       this.#announced.add(announced);
       try {
         if (!(await this.#announce(keys, request))) announced.isOvertaken = true;
-        await this.#rejectIfStale(all);
+        await this.#rejectIfStale(accesses);
       } finally {
         this.#announced.delete(announced);
       }
       if (!announced.isOvertaken) break;
-      if (read) throw changedSinceRead(read.key);
+      if (accessWithRead) throw changedSinceRead(accessWithRead.key);
       // Any other write has nothing to reread, so it is only announced again. The delay keeps two such writes from colliding every time.
-      await sleep(clock, AGAIN_MS * this.#rankAmongNeighbours(keys));
+      await sleep(clock, REANNOUNCE_MS * this.#rankAmongNeighbours(keys));
       if (request.deadline.leftMs < request.timeoutMs / 4) throw undecided();
     }
     // The next decider may have taken over as soon as this node announced its shutdown.
     if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
-      throw read ? changedSinceRead(read.key) : stopping();
-    const committing = store();
+      throw accessWithRead ? changedSinceRead(accessWithRead.key) : stopping();
+    const committing = commitWrite();
     this.#committing.add(committing);
     return await committing.finally(() => this.#committing.delete(committing));
   }
@@ -152,6 +152,7 @@ export class Handover {
     };
     await untilNeighboursAreMet(this.#context, keys, request);
     const neighbours = this.#neighboursOf(keys);
+    // These are the neighbours that may be deciding. Slow ones that have announced nothing recently may be omitted.
     const rivals = withoutLate(this.#context, neighbours, keys);
     const responses = neighbours.flatMap((peer) => {
       const { isServing, isLeaving, upAtMs } = peer;
@@ -168,13 +169,15 @@ export class Handover {
    * Throws if any store of this region has written one of the keys since the client read it. The check in the store's
    * commit considers only that store's own writes.
    */
-  async #rejectIfStale(all: readonly KeyAccess[]): Promise<void> {
+  async #rejectIfStale(accesses: readonly KeyAccess[]): Promise<void> {
     const { clusterClock, localStore, peers, self } = this.#context;
-    const checked = all.filter(hasRead);
-    const records = await localStore.readAllBytes(checked.map(({ key }) => key));
-    for (const [at, { key, update, rejectsOverlap, context = NOTHING_SEEN }] of checked.entries()) {
+    const accessesWithRead = accesses.filter(hasRead);
+    const records = await localStore.readAllBytes(accessesWithRead.map(({ key }) => key));
+    for (const [at, { key, update, rejectsOverlap, context = NOTHING_SEEN }] of accessesWithRead.entries()) {
       const bytes = records[at];
       const record = bytes && isReadable(bytes) ? decodeStored(bytes) : undefined;
+      // `update` marks a read-modify-write. Otherwise the client has asked, with `rejectsOverlap`, that its write be
+      // rejected if there are writes that it has not seen.
       const hasOvertaken = (store: StoreId): boolean =>
         peers.ofStore(storeNameOf(store))?.region === self.region &&
         (update

@@ -25,9 +25,9 @@ const RESERVATION_MS_MAX = 2_000;
 
 /**
  * Reservations on the keys whose read-modify-writes this store serializes for its region.
- * A read-modify-write that has lost a conflict takes a reservation, and other writes then wait until it has written.
- * Otherwise it could starve, especially if it comes from another node. Reservations provide only fairness: an update's
- * correctness comes from the check in the store's transaction.
+ * A read-modify-write that must retry because of a concurrent write takes a reservation, and other writes then wait
+ * until it has written. Otherwise it could starve, especially if it comes from another node. Reservations provide only
+ * fairness: an update's correctness comes from the check in the store's transaction.
  */
 export class KeyReservations {
   readonly #context: Dependencies;
@@ -47,6 +47,7 @@ export class KeyReservations {
    */
   async take(name: string, keys: readonly RecordKey[], request: RunningRequest): Promise<void> {
     const { peers, self } = this.#context;
+    // Here `siblings` are not values, but the other healthy nodes that share this store.
     const siblings = peers.sharingStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
     for (const node of [self.node, ...siblings].sort()) {
       if (node === self.node) await this.takeHere(name, keys, request);
@@ -66,17 +67,17 @@ export class KeyReservations {
   /** Like `take`, but only on this node. */
   takeHere(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(RESERVATION_MS, () => this.end(name));
-    const known = this.#reservations.get(name);
+    const existing = this.#reservations.get(name);
     // Extend an existing reservation, unless it is too old or for other keys. In that case, end it and queue again, so
     // that a client that only reads cannot block writers forever.
     if (
-      known &&
-      (deadline.startedAtMs - known.beganAtMs > RESERVATION_MS_MAX || !known.keys.includes(keys[0] as RecordKey))
+      existing &&
+      (deadline.startedAtMs - existing.beganAtMs > RESERVATION_MS_MAX || !existing.keys.includes(keys[0] as RecordKey))
     )
       this.end(name);
-    else if (known) {
-      known.cancelTimer();
-      known.cancelTimer = timer();
+    else if (existing) {
+      existing.cancelTimer();
+      existing.cancelTimer = timer();
       return Promise.resolve();
     }
     return new Promise((begin, fail) => {
@@ -104,7 +105,8 @@ export class KeyReservations {
   }
 
   /**
-   * Runs `store` once no other request has reserved these keys. If the request holds the reservation itself, a successful write ends it.
+   * Runs the callback `store`, which commits the writes, once no other request has reserved these keys. If the request
+   * holds the reservation itself, a successful write ends it.
    */
   whenUnreserved<Result>(
     writes: readonly { readonly key: RecordKey }[],

@@ -25,12 +25,12 @@ export function mayHaveMissed(context: Dependencies, key: RecordKey): boolean {
   return sourcesOf(context, catalog.replicas(key)).stores.length > 0;
 }
 
-/** Merges such writes into this store, as far as they can be fetched in half of the request's remaining time. Never rejects. */
+/** Merges the missed writes that can be fetched in half of the request's remaining time. Never rejects. */
 export async function fetchMissed(context: Dependencies, keys: readonly RecordKey[], request: Request): Promise<void> {
   const groups = Map.groupBy(keys, (key) => context.catalog.replicas(key));
-  const merged = Promise.all([...groups].map(([replicas, some]) => fetchGroup(context, replicas, some, request))).then(
-    (fetched) => mergeFetched(context, fetched.flat(), request),
-  );
+  const merged = Promise.all(
+    [...groups].map(([replicas, groupKeys]) => fetchGroup(context, replicas, groupKeys, request)),
+  ).then((fetched) => mergeFetched(context, fetched.flat(), request));
   await request.deadline
     .share(1 / 2)
     .race(merged, storeTooSlow)
@@ -44,6 +44,7 @@ async function fetchGroup(
   request: Request,
 ) {
   const { peers } = context;
+  // `stores` may have writes that this store missed, and `needed` of them must respond.
   const { stores, needed } = sourcesOf(context, replicas);
   await untilConnected(context, stores, needed);
   return fetchFrom(

@@ -46,9 +46,9 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
 }
 
 /**
- * Omits the neighbours that respond slowly, if this store and the rest form a majority of the region, and
- * so have every acknowledged write. A slow neighbour announces each update to the other replicas before it commits
- * it, and waits for their responses. So it is omitted only if it has announced nothing recently.
+ * Omits the neighbours that respond slowly, where that is safe. With replicas A (this store), B and slow C, asking B is
+ * enough: A and B are a majority, and so have every acknowledged write. But C may be deciding updates itself. A slow
+ * store announces each update to the others before it commits, so C is omitted only if it has announced none recently.
  */
 export function withoutLate(
   context: Dependencies,
@@ -59,17 +59,18 @@ export function withoutLate(
   const nowMs = clock.monotonicMs();
   const isIdle = ({ reportedGrades, decidingAtMs }: Peer): boolean =>
     reportedGrades.links !== WELL && nowMs - decidingAtMs > SUSPECT_MS;
-  const rest = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isIdle));
-  if (rest.length === neighbours.length || nowMs < peers.own.lateUntilMs || catalog.layout.isChanging)
+  const remainingNeighbours = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isIdle));
+  // Omit nobody while the others may consider this node itself slow (`lateUntilMs`), or during a layout change.
+  if (remainingNeighbours.length === neighbours.length || nowMs < peers.own.lateUntilMs || catalog.layout.isChanging)
     return neighbours;
   const hasMajority = (key: RecordKey): boolean => {
     const all = neighboursOf(context, key);
-    const asked = all.filter(({ store }) =>
-      rest.some((peer) => peer.storeName === store && peer.isBootstrapped && peer.isServing),
+    const askedNeighbours = all.filter(({ store }) =>
+      remainingNeighbours.some((peer) => peer.storeName === store && peer.isBootstrapped && peer.isServing),
     );
-    return asked.length + 1 >= quorumOf(all.length + 1);
+    return askedNeighbours.length + 1 >= quorumOf(all.length + 1);
   };
-  return keys.every(hasMajority) ? rest : neighbours;
+  return keys.every(hasMajority) ? remainingNeighbours : neighbours;
 }
 
 /** Waits briefly for the neighbours to connect. A node that has just started can be asked to decide before they have. */
@@ -81,9 +82,9 @@ export function untilNeighboursAreMet(
   const { clock, lifecycle, peers, self } = context;
   const leftMs = (lifecycle.startedAtMs ?? 0) + SILENCE_MS - clock.monotonicMs();
   if (leftMs <= 0) return undefined;
-  const isMet = ({ store }: Replica): boolean => store === self.store || peers.isStoreServing(store, true);
-  const areMet = (): boolean => keys.every((key) => decidersIn(context, key, self.region).every(isMet));
-  return isDoneWithin(clock, Math.min(leftMs, deadline.leftMs / 2), areMet);
+  const isConnected = ({ store }: Replica): boolean => store === self.store || peers.isStoreServing(store, true);
+  const areConnected = (): boolean => keys.every((key) => decidersIn(context, key, self.region).every(isConnected));
+  return isDoneWithin(clock, Math.min(leftMs, deadline.leftMs / 2), areConnected);
 }
 
 /**
@@ -99,12 +100,12 @@ export async function catchUpWithNeighbours(
   await untilNeighboursAreMet(context, keys, request);
   const groups = Map.groupBy(keys, (key) => catalog.replicas(key));
   const fetched = await Promise.all(
-    [...groups].map(([replicas, ofGroup]) => {
+    [...groups].map(([replicas, groupKeys]) => {
       const inRegion = replicas.filter(({ region }) => region === self.region);
       const neighbours = inRegion.flatMap(({ store }) =>
         store === self.store ? [] : (context.peers.ofStore(store) ?? []),
       );
-      return fetchFrom(context, neighbours, quorumOf(inRegion.length) - 1, ofGroup, request);
+      return fetchFrom(context, neighbours, quorumOf(inRegion.length) - 1, groupKeys, request);
     }),
   );
   await mergeFetched(context, fetched.flat(), request);
@@ -134,11 +135,11 @@ export function fetchFrom(
   keys: readonly RecordKey[],
   { requestId, deadline }: Pick<RunningRequest, 'requestId' | 'deadline'>,
 ): Promise<readonly RowEntries[]> {
-  const asked = neighbours.filter((peer) => peer.isBootstrapped && peers.gradeOf(peer) !== AWAY);
+  const askedNeighbours = neighbours.filter((peer) => peer.isBootstrapped && peers.gradeOf(peer) !== AWAY);
   const timeoutMs = Math.ceil(Math.min(FETCH_MS, deadline.leftMs / 4));
   const responses: RowEntries[] = [];
   return new Promise((resolve) => {
-    const asking = asked.map(async ({ node }) => {
+    const asking = askedNeighbours.map(async ({ node }) => {
       const rows = await calls.call(node, requestId, timeoutMs, [FETCH, keys], fetchResult);
       if (responses.push(rows) === needed) resolve([...responses]);
     });

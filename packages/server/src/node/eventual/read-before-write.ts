@@ -40,8 +40,8 @@ const CONTEXT_WAIT_MS = 1_000;
  * - A context may include an earlier write by the same client that this store lacks, and that the new write must replace.
  * - In a last-writer-wins namespace, a context may include values that the winner hides. This store
  * needs them to keep them in the ledger.
- * - A context may include increments of counters in fields that this store lacks. If they are fetched, the write can
- * replace them directly, instead of leaving placeholders that apply when they arrive.
+ * - The client has read a counter in a field, including an increment that this store lacks. With the increment fetched,
+ * the write replaces it directly. Otherwise the write must leave a placeholder that cancels it when it arrives.
  * - A write that replaces only one of several siblings can replace only those partial updates that this store has.
  * - An edit that asks to be rejected on a concurrent write (`rejectsOverlap`) must replace the fields that its client
  * has read, so this store needs them.
@@ -61,31 +61,34 @@ export class ReadBeforeWrite {
 
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.bootstrap.isBootstrapped()) return true;
+    // This store is known to have lost rows.
     if (this.#context.incompleteStores.hasOwn) return true;
     if (mayHaveMissed(this.#context, write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
     if (!context || !mutation) return false;
     if (mutation.kind === 'edit') return Boolean(write.rejectsOverlap);
+    // `own` is an earlier write by the same client, which the context's vector does not cover.
     return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
   }
 
   async read(write: KeyAccess, request: RunningRequest): Promise<ReadBefore> {
     const { key } = write;
     if (mayHaveMissed(this.#context, key)) await fetchMissed(this.#context, [key], request);
-    const lost = this.#context.incompleteStores.hasOwn ? await this.#fetchLost(key, request) : undefined;
+    const lostRowRead = this.#context.incompleteStores.hasOwn ? await this.#fetchLost(key, request) : undefined;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
+    // `mergedBefore` is set if a replica had merged these writes and yet has no record, so their values were deleted.
     if (current?.mergedBefore && !this.#context.bootstrap.isBootstrapped())
       await storeWithin(
         this.#context,
         request.deadline.leftMs,
         this.#absentRecords.remove([key], current.mergedBefore),
       );
-    const seen = await this.#readContext(write, request);
+    const contextRead = await this.#readContext(write, request);
     return {
-      rounds: (lost?.rounds ?? 0) + (current?.rounds ?? 0) + (seen?.rounds ?? 0),
-      hops: [...(lost?.hops ?? []), ...(current?.hops ?? []), ...(seen?.hops ?? [])],
+      rounds: (lostRowRead?.rounds ?? 0) + (current?.rounds ?? 0) + (contextRead?.rounds ?? 0),
+      hops: [...(lostRowRead?.hops ?? []), ...(current?.hops ?? []), ...(contextRead?.hops ?? [])],
       majority: isDecidedByMajority(write, request) ? (current?.record?.vector ?? EMPTY_VECTOR) : undefined,
     };
   }
@@ -135,10 +138,12 @@ export class ReadBeforeWrite {
     const needsAll = isEdit || needsAllChanges(context);
     if (!(context.own || needsAll || isLastWriterWins)) return undefined;
     const localRecord = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
-    const known = localRecord?.vector ?? EMPTY_VECTOR;
-    const needed = coveringVector(context);
-    const lacksValues = isLastWriterWins ? !descends(known, needed) : !!context.own && !covers(known, context.own);
-    if (!lacksValues && (!needsAll || descends(known, needed))) return undefined;
+    const localVector = localRecord?.vector ?? EMPTY_VECTOR;
+    const contextVector = coveringVector(context);
+    const lacksValues = isLastWriterWins
+      ? !descends(localVector, contextVector)
+      : !!context.own && !covers(localVector, context.own);
+    if (!lacksValues && (!needsAll || descends(localVector, contextVector))) return undefined;
     // Without the missing versions a delete must fail, because it cannot remove them. A put proceeds, and becomes their sibling.
     return mutation?.kind === 'delete' && lacksValues
       ? this.#fetch(key, context, request)
