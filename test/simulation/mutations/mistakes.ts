@@ -12,7 +12,7 @@ export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'clone-taken-for-original': {
     rule: 'a renamed clone is another cluster',
-    edits: [{ file: IDENTITY, find: 'late.name !== nameInFile && ', replacement: '' }],
+    edits: [{ file: IDENTITY, find: 'outdatedStore.name !== nameInFile && ', replacement: '' }],
     foundBy: scenario('other-cluster', 'diskOfRenamedClone'),
   },
   'unconfirmed-store-used': {
@@ -27,7 +27,7 @@ export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'former-names-forgotten': {
     rule: 'a snapshot from before a rename belongs to the cluster',
-    edits: [{ file: IDENTITY, find: 'renamed.formerNames.includes(late.name)', replacement: 'false' }],
+    edits: [{ file: IDENTITY, find: 'renamed.formerNames.includes(outdatedStore.name)', replacement: 'false' }],
     foundBy: scenario('same-cluster', 'snapshotFromBeforeRename'),
   },
   'common-history-ignored': {

@@ -113,7 +113,7 @@ describe.each([
 });
 
 function inRuntime<Result>(versions: object, call: () => Result): Result {
-  vi.stubGlobal('process', { versions, getBuiltinModule: process.getBuiltinModule });
+  vi.stubGlobal('process', { versions, getBuiltinModule: process.getBuiltinModule.bind(process) });
   try {
     return call();
   } finally {
