@@ -44,7 +44,7 @@ const LAYERS = {
       ...['kv', 'admin', 'watch', 'pubsub', 'heartbeat', 'dispatch', 'wiring'],
     ],
   ],
-  strong: [`${S}/node/strong`, ['busy-keys', 'registers', 'transactions']],
+  strong: [`${S}/node/strong`, ['contention', 'registers', 'transactions']],
   restore: [`${S}/restore`, ['contract', 'points', 'merge', 'losses', 'read', 'compare', 'plan', 'write', 'manage']],
 };
 const inLayers = ([name, [root, folders]]) => [
@@ -185,7 +185,7 @@ module.exports = {
           CORE,
           `${CLIENT}/types`,
           `${S}/(ports|restore|bulk)/`,
-          `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|writer-log|cluster-folders)`,
+          `${S}/node/backup/(segment|listing|pack-file|concurrent-requests|copy-sidecars|writer-log|cluster-directories)`,
           CODINGS,
           HASHES,
           LEVEL_HANDLE,
@@ -208,7 +208,7 @@ module.exports = {
           `${S}/redis/commands/(table|unsupported)`,
           // An import says ahead which keys and values a node would refuse.
           `${S}/admission/check-key`,
-          `${CORE}/record/(values/collection-text|edits/edit-refusals)`,
+          `${CORE}/record/(values/collection-text|edits/edit-rejections)`,
           // A plan says what a layout would survive, and what it would cost.
           `${CORE}/cluster/placement/`,
           REDIS_LOGIN,

@@ -81,7 +81,8 @@ export function transactedLengthOf(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * Returns the values of a row that may be compressed. A row that certainly has none is not decoded, and gives an empty list.
+ * Returns the row's values, or an empty list without decoding the row if none of them can be compressed.
+ * A compressed value has an internal content type.
  */
 function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
   if (isRegisterBytes(bytes)) {

@@ -27,7 +27,8 @@ export interface WrittenTransaction {
 
 /**
  * The statements that write a transaction's changes. Each group is sent as one pipeline, with its large statement
- * first: no server timeout applies within a pipeline, so a client that froze there would keep its locks.
+ * first: the server's timeouts do not apply between the statements of a pipeline, so a client that froze while
+ * sending a large later statement would keep its locks.
  */
 export function writeStatements(
   statements: Statements,

@@ -161,7 +161,8 @@ export class RedisCache implements Cache {
       if (!(error instanceof CacheFailedError) || error.message !== 'NOSCRIPT') throw error;
       reply = await this.#connection.send(redisKeys[0], ['EVAL', script.source, ...rest]);
     }
-    if (!Array.isArray(reply) || reply.length !== redisKeys.length) throw new CacheFailedError('an unexpected reply');
+    if (!Array.isArray(reply) || reply.length !== redisKeys.length)
+      throw new CacheFailedError('Redis did not return one result per key');
     return reply;
   }
 

@@ -139,7 +139,7 @@ function corruptionAdvice(corruption: readonly CorruptCopy[]): string {
   if (unrepairedCopies.length === 0)
     return 'Later restore points are intact, and a new backup would not repair the earlier ones. This command fails until they are pruned.';
   return unrepairedCopies.every(({ isReported }) => isReported)
-    ? 'A node that still appends to a corrupt copy will soon start a new one. To start it now, run "meridian backup create".'
+    ? 'A node that still appends to a corrupt backup will soon start a new full backup. To start it now, run "meridian backup create".'
     : 'To ask the nodes for a new copy, run this again with permission to write to the backup.';
 }
 

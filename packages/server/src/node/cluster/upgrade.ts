@@ -319,7 +319,7 @@ export class Upgrade implements UpgradeService {
     await this.#persist({ neededByAll: Math.max(this.#storedVersions.neededByAll, version) });
     this.#dependencies.log.info(
       { event: 'upgrade.protocol_required', protocol: version },
-      'all nodes must now support this protocol version',
+      'the cluster now requires this protocol version; nodes that lack it can no longer connect',
     );
   }
 

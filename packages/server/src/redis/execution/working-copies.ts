@@ -58,13 +58,16 @@ export class WorkingCopies {
     this.random = random;
   }
 
-  /** `found` is missing for a key that is replaced without being read. */
+  /** `found` is omitted for a key that is overwritten without being read. */
   add(key: string, copy: WorkingCopy, found?: KeyReadResult): void {
     this.byKey.set(key, copy);
     if (found) this.#readResults.set(key, found);
   }
 
-  /** @throws EndOfAttempt */
+  /**
+   * The working copy of a key. A key that has not been read is recorded as missing, and assumed to be empty.
+   * @throws EndOfAttempt
+   */
   of(key: string): WorkingCopy {
     this.#countBuiltBytes();
     const copy = this.byKey.get(key) ?? this.#assumeEmpty(this.missing.push(key));

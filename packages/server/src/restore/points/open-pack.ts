@@ -5,8 +5,9 @@ import { type StoredSegment, segmentsOfPack } from '../../node/backup/pack-file.
 import type { BackupTarget } from '../../ports/backup-target.ts';
 
 /*
- * Opens packs. A pack is an archive of several small backup objects (*segments*). Those *originals* remain in the
- * target if the node may not delete them, or has found the pack corrupt. They then replace corrupt parts of the pack.
+ * Opens packs. A pack is an archive of several small backup objects (*segments*). The type `Segment` describes
+ * both. The objects that a pack was built from (*originals*) are normally deleted. They remain if the node may not
+ * delete them, or has found the pack corrupt, and then replace corrupt parts of the pack.
  */
 
 /**
@@ -31,7 +32,7 @@ export async function openPack(
   );
 }
 
-/** Identifies a segment by its last sequence and its time. A pack has the same result as its last segment. */
+/** Identifies a segment by its last sequence and its time. A pack gets the same string as its last segment. */
 const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
 
 /**
