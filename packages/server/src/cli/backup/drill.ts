@@ -110,7 +110,7 @@ async function drillAt(
     const { keys } = readBack;
     const missingKeysNote = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
       ? ''
-      : ' But it may lack keys, as the warnings above say.';
+      : ' But it may lack keys, as the restore plan above says.';
     const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. ${compared ? 'All values are as in the backup.' : 'All values are equal.'}${missingKeysNote}`;
     // The namespaces for which the backup has writes that the cluster lost with its disks.
     const recovered = plan.namespaces.flatMap(({ from: { id, name } }) =>
