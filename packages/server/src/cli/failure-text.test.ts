@@ -24,6 +24,7 @@ it.each([
     'http://app:p@ss@node:1 failed: http://app:p%40ss@node:1/kv/a',
     'http://app:...@node:1 failed: http://app:...@node:1/kv/a',
   ],
+  ['expected postgres://USER:PASSWORD@HOST', 'expected postgres://USER:PASSWORD@HOST'],
   ['http://node:1/kv/ada@example.com failed', 'http://node:1/kv/ada@example.com failed'],
 ])('prints no token or password: %s', (message, line) => {
   expect(failureText(new Error(message), false)).toBe(`meridian: ${line}\n`);

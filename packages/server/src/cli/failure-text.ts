@@ -9,8 +9,8 @@ import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 /** The message with which nodes before 0.8.0 reject `localReads: home`. */
 const HOME_IS_UNKNOWN = '"localReads" must be one of none, all.';
 
-/** The password in a URL, with the scheme and the user before it. */
-const URL_PASSWORD = /(:\/\/[^\s/:]*:)[^\s/]*@/g;
+/** The password in a URL, with the user before it. The word `password` is a placeholder in our own advice. */
+const URL_PASSWORD = /(:\/\/[^\s/:]*:)(?!password@)[^\s/]*@/gi;
 
 /** What a failed command writes to stderr: one line of text, or one of JSON. Empty if the error has no message. */
 export function failureText(error: unknown, isJson: boolean, hasClusterFile = false): string {
