@@ -21,7 +21,7 @@ const LAYERS = [
     'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup repair gc layout kv admin watch pubsub heartbeat dispatch wiring',
   ],
   ['record', 'packages/core/src/record', 'values causality entries legacy merge objects view codec edits write'],
-  ['strong', `${NODE}/strong`, 'busy-keys registers transactions'],
+  ['strong', `${NODE}/strong`, 'contention registers transactions'],
   ['restore', 'packages/server/src/restore', 'contract points merge losses read compare plan write manage'],
 ].map(([name, parent, directories]) => ({ name, parent, folders: directories!.split(' ') }));
 
