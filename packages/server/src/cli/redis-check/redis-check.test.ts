@@ -37,7 +37,7 @@ it.each([
   ['some with limits', 0, counted('eval')],
   ['The data was not checked', 0, { 'TYPE k': '-NOPERM no' }],
   ['would reject 1 of these', 1, counted('zadd')],
-  ['do not say whether 1 of these', 1, counted('client')],
+  ['do not show whether 1 of these', 1, counted('client')],
   ['no application commands', 1, counted('scan')],
   ['does not count its commands', 1, { 'INFO commandstats': bulk('') }],
   ['1 of its keys cannot move', 1, { 'TYPE k': '+list' }],
