@@ -18,14 +18,14 @@ import { dropMessagesOver, losePackets, PASSING_BYTES_MAX } from '../slow-parts/
 import { STRONG } from './busy-clients.testing.ts';
 import { createNamespace, until } from './staging.testing.ts';
 
-/** One region is down, another sends 90 requests a second, and for ten seconds the disks are slow. */
-function recoversFromHiccup(send: (cluster: TestCluster) => Promise<unknown>): Promise<void> {
+/** One region is down, another sends many requests, and for ten seconds the disks are slow. */
+function recoversFromHiccup(send: (cluster: TestCluster) => Promise<unknown>, perSecond = 90): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     let codes: Promise<string>[] = [];
     const sendFor = async (seconds: number, slowness: number): Promise<void> => {
       for (const { disk } of cluster.simulated.members) disk.slowness = slowness;
       codes = [];
-      while (codes.push(codeOf(send(cluster))) < 90 * seconds) await cluster.time.sleep(1_000 / 90);
+      while (codes.push(codeOf(send(cluster))) < perSecond * seconds) await cluster.time.sleep(1_000 / perSecond);
     };
     cluster.crash('us-1');
     await sendFor(1, 25);
@@ -41,9 +41,13 @@ export function busyTransactionsRecoverFromHiccup(): Promise<void> {
   return recoversFromHiccup((cluster) => transact(cluster, 'ap-1', [add('a', 1), add('b', 1)]));
 }
 
-export function transactionsOfTwoRegionsRecoverFromHiccup(): Promise<void> {
-  let sent = 0;
-  return recoversFromHiccup((cluster) => transact(cluster, sent++ % 2 ? 'eu-1' : 'ap-1', [add('a', 1), add('b', 1)]));
+/** Whether a queue gets stuck depends on timing, so this tries several rates. */
+export async function transactionsOfTwoRegionsRecoverFromHiccup(): Promise<void> {
+  for (const perSecond of [90, 110, 160]) {
+    let sent = 0;
+    const send = (cluster: TestCluster) => transact(cluster, sent++ % 2 ? 'eu-1' : 'ap-1', [add('a', 1), add('b', 1)]);
+    await recoversFromHiccup(send, perSecond);
+  }
 }
 
 export function busyKeyRecoversFromHiccup(): Promise<void> {
@@ -78,7 +82,11 @@ function returnAfterOneConflict(protocol: number): Promise<void> {
 }
 
 /** Hot keys meet in Frankfurt until Washington reports its distance. At that moment, Frankfurt still has a transaction from Tokyo. */
-export function replacedMeetingNodeStopsCompeting(): Promise<void> {
+export async function replacedMeetingNodeStopsCompeting(): Promise<void> {
+  for (const headStartMs of [0, 100, 150]) await replaceMeetingNode(headStartMs);
+}
+
+function replaceMeetingNode(headStartMs: number): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     const { time } = cluster;
     const transfer = (node: string) =>
@@ -87,6 +95,7 @@ export function replacedMeetingNodeStopsCompeting(): Promise<void> {
     for (let round = 0; round < 4; round++) await Promise.all(['eu-1', 'ap-1'].map(transfer));
     cluster.passes = () => true;
     const forwarded = transfer('ap-1');
+    if (headStartMs > 0) await time.sleep(headStartMs);
     const times: Promise<number>[] = [];
     while (times.push(transfer('us-1')) < 50) await time.sleep(100);
     const slowestMs = Math.max(...(await Promise.all(times)));
