@@ -33,7 +33,7 @@ it.each([
   ],
   [{ us: link('eu-1', 899) }, /^warning: the link from us to eu has been full for 14 min 59 s$/],
   [{ us: link('eu-1', 900) }, /^failure: the link from us to eu has been full/],
-  [{ health: { layout: { differingNodes: ['eu-1'], retired: [] } } }, /^failure: the cluster file of eu-1 lists/],
+  [{ health: { layout: { differingNodes: ['eu-1'], retired: [] } } }, /^failure: the cluster file of eu-1 has other/],
   [{ health: { layout: { differingNodes: [], retired: ['ap-1'] } } }, /^warning: retired: ap-1$/],
   [{ health: removal(0) }, /^warning: us-1 keeps 2 deleted .* for 2 min 00 s$/],
   [{ health: removal(0), eu: { reachable: false } }, /if it is lost: meridian layout retire eu-1$/],

@@ -149,12 +149,7 @@ function layoutConcerns(health: Health): Concern[] {
   return [
     ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
     ...(differingNodes.length > 0
-      ? [
-          concern(
-            'failure',
-            `the cluster file of ${differingNodes.join(', ')} lists different stores than the agreed layout`,
-          ),
-        ]
+      ? [concern('failure', `the cluster file of ${differingNodes.join(', ')} has other stores than the agreed layout`)]
       : []),
     ...(retired.length > 0 ? [concern('warning', `retired: ${retired.join(', ')}`)] : []),
   ];
