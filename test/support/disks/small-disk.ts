@@ -28,7 +28,12 @@ export class SmallDisk {
   /** Fills the disk, except for `leaveBytes`. */
   fill(leaveBytes: number): void {
     const { bavail, bsize } = statfsSync(this.#directory);
-    writeFileSync(join(this.#directory, FILLER), Buffer.alloc(bavail * bsize - leaveBytes));
+    try {
+      writeFileSync(join(this.#directory, FILLER), Buffer.alloc(bavail * bsize - leaveBytes));
+    } catch (error) {
+      // The node may have written a page since the free space was measured. The disk is then full, as intended.
+      if (leaveBytes > 0 || (error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    }
   }
 
   empty(): void {
