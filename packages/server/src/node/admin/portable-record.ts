@@ -52,7 +52,7 @@ function typeOfKind(kind: PortableSibling['kind']): string {
 
 /**
  * Converts a record to its JSON form. Values that are stored compressed are decompressed. Siblings cannot express the
- * CRDT entries of partial updates (`changes`), so a record that has any is also included in binary form, as `stored`.
+ * CRDT entries of partial updates (`changes`), so a record with such entries is also included in binary form, as `stored`.
  */
 export function toPortable(
   namespace: string,

@@ -84,8 +84,9 @@ export class WatcherCatchUp {
   async #step(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
     const { views, moves, pages } = this.#dependencies;
-    // `own` is the watcher's progress. Before it has any, it is a string: the reason why it needs the full state, or
-    // `now` if it wants only future changes. A *detour* is a view whose sources are not the nearest replicas.
+    // `own` is the watcher's progress. A watcher without progress has a string instead: the reason why it needs the full
+    // state, or `now` if it wants only future changes.
+    // A *detour* is a view whose sources are not the nearest replicas.
     const { namespace, own } = watcher;
     const { scope } = watcher.asked;
     const next =
