@@ -1,4 +1,6 @@
-// Lists the options that each client call accepts, with advice for unsupported options that users bring from other clients.
+// Lists the options that each client call accepts, with advice for unsupported options that users bring from other
+// clients. A constant is named after its call: `PUT` describes `put`, and `CLIENT` the constructor. Each call checks
+// its options against its constant, through `given-options.ts`.
 
 import type { OptionName } from './option-kinds.ts';
 import type * as Options from './options.ts';
@@ -84,12 +86,12 @@ export function writing(names: readonly OptionName[], ...rejected: Advice): Acce
   return { names, isWrite: true, refused: [...rejected, ...REJECTED_BY_WRITES] };
 }
 
-const request = { namespace: true, consistency: true, timeoutMs: true, signal: true } as const;
+const requestFields = { namespace: true, consistency: true, timeoutMs: true, signal: true } as const;
 const ttlFields = { ttlSeconds: true, ttl: true } as const;
-const conditions = { context: true, ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
-const write = { ...request, ...ttlFields, ...conditions, expiresAt: true, overlap: true } as const;
+const conditionFields = { context: true, ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
+const write = { ...requestFields, ...ttlFields, ...conditionFields, expiresAt: true, overlap: true } as const;
 const mediaFields = { contentType: true, encoding: true } as const;
-const read = namesOf<Options.ReadOptions>({ ...request, maxStalenessMs: true });
+const readOptionNames = namesOf<Options.ReadOptions>({ ...requestFields, maxStalenessMs: true });
 
 export const CLIENT = optionsForRead(
   namesOf<Options.ClusterOptions>({
@@ -118,9 +120,9 @@ export const CLIENT = optionsForRead(
 export const NO_OPTIONS = optionsForRead([]);
 /** For `ring`, `rings` and `inspectKey`, the calls that show where keys are stored. */
 export const RING = optionsForRead(['namespace']);
-export const LEDGER = optionsForRead(namesOf<Options.RequestOptions>(request));
-export const READ = optionsForRead(read);
-export const GET = optionsForRead([...read, 'schema']);
+export const LEDGER = optionsForRead(namesOf<Options.RequestOptions>(requestFields));
+export const READ = optionsForRead(readOptionNames);
+export const GET = optionsForRead([...readOptionNames, 'schema']);
 export const RANGE = namesOf<ListRange>({
   prefix: true,
   start: true,
@@ -134,7 +136,7 @@ export const RANGE = namesOf<ListRange>({
   cursor: true,
 });
 /** Other clients divide these options between two arguments in different ways, and call the page size `batchSize` or `count`. */
-export const LIST = optionsForRead([...RANGE, ...read, 'maxItems', 'batchSize', 'count'], FILTER);
+export const LIST = optionsForRead([...RANGE, ...readOptionNames, 'maxItems', 'batchSize', 'count'], FILTER);
 /** Rejects every unknown option: if a misspelled bound were ignored, the caller would operate on unintended keys. */
 export const LIST_RANGE = optionsForRead(LIST.names, FILTER, [/(?:)/, `A range has \`${RANGE.join('`, `')}\`.`]);
 
@@ -174,7 +176,7 @@ export const UPDATE = writing(
   namesOf<
     Options.UpdateOptions<unknown> & Omit<Options.CreateValueOptions & Options.WriteOptions, 'context' | 'overlap'>
   >({
-    ...request,
+    ...requestFields,
     ...ttlFields,
     ...mediaFields,
     ifMatch: true,
@@ -189,9 +191,12 @@ export const UPDATE = writing(
   [/^(?:xx|ifexists|mustexist)$/, 'Use `create: false`.'],
   [/^keepttl$/, 'It keeps the TTL anyway.'],
 );
-/** For `touch`, and the base of the other partial updates: `merge` and `increment`. */
+/** For `touch`, which only sets a TTL. Also the base of the other partial updates: `merge` and `increment`. */
 export const EDIT = writing(
-  namesOf<Options.RequestOptions & Pick<Options.WriteOptions, keyof typeof conditions>>({ ...request, ...conditions }),
+  namesOf<Options.RequestOptions & Pick<Options.WriteOptions, keyof typeof conditionFields>>({
+    ...requestFields,
+    ...conditionFields,
+  }),
   [TTL, 'The second argument of `touch` is the TTL.'],
 );
 export const MERGE = writing(
@@ -209,7 +214,7 @@ export const INCREMENT = writing([
   }),
 ]);
 export const DELETE_PREFIX = writing(
-  namesOf<Options.DeletePrefixOptions>({ ...request, dryRun: true, onProgress: true }),
+  namesOf<Options.DeletePrefixOptions>({ ...requestFields, dryRun: true, onProgress: true }),
   [
     /^(?:limit|maxitems|count|start|end|conflicts?|cursor)$/,
     'It deletes all keys with the prefix. To choose some, use `list` and `batch`.',
@@ -217,7 +222,7 @@ export const DELETE_PREFIX = writing(
   FILTER,
 );
 export const BATCH = writing(
-  read,
+  readOptionNames,
   [TTL, 'Pass `ttlSeconds` in each operation.'],
   [
     /^(?:atomic|transaction)$/,

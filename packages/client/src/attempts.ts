@@ -1,6 +1,6 @@
 // Sends one request to a list of nodes, with retries, failover and hedging. Each send is an *attempt*. A *lookup* is an
 // attempt that only asks a node for the result of an earlier one. A write is *in doubt* while an attempt without a
-// definite result may have been applied.
+// definite result may have been applied. An attempt's *ending* is its classified outcome, such as `done` or `unsent`.
 
 import {
   BODY_BYTES_PER_MS,
@@ -59,7 +59,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   readonly #abortController: AbortController | undefined;
   #hasEnded = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** Resolves with `undefined` if no attempt has a final response. */
+  /** Ends the wait in `run`, with the attempt whose response is final, or `undefined` if there is none. */
   #resolve: (attempt: TrackedAttempt | undefined) => void = () => {};
 
   constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
@@ -85,41 +85,41 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   async run(): Promise<Served<Node>> {
     const { signal } = this.#request;
     signal?.throwIfAborted();
-    const abort = (): void => this.#end(undefined);
+    const abort = (): void => this.#endCall(undefined);
     signal?.addEventListener('abort', abort);
     const attempt = await new Promise<TrackedAttempt | undefined>((resolve) => {
       this.#resolve = resolve;
       this.#advance();
     });
     signal?.removeEventListener('abort', abort);
-    if (attempt) return this.#served(attempt);
+    if (attempt) return this.#responseAndNode(attempt);
     signal?.throwIfAborted();
     // Created here, so that the error's stack shows the caller.
-    return this.#failure();
+    return this.#returnOrThrowFailure();
   }
 
   readonly #advance = (): void => {
     if (this.#hasEnded) return;
     clearTimeout(this.#timer);
     const nowMs = performance.now();
-    const step = nextStep(this.#call, this.#attempts, nowMs, this.#progressAt);
+    const step = nextStep(this.#call, this.#attempts, nowMs, this.#keyProgressAtNode);
     if (step.action === 'send') this.#send(step.attempt, nowMs);
-    else if (step.action === 'fail') this.#end(undefined);
+    else if (step.action === 'fail') this.#endCall(undefined);
     else if (step.action === 'return') {
       if (step.isInDoubt) this.#request.onDoubt?.();
-      this.#end(this.#attempts[step.at]);
+      this.#endCall(this.#attempts[step.at]);
     } else if (step.untilMs !== undefined)
       this.#timer = setTimeout(this.#advance, timerDelayMs(Math.ceil(step.untilMs - nowMs)));
   };
 
-  readonly #progressAt = (node: number): KeyProgress | undefined =>
+  readonly #keyProgressAtNode = (node: number): KeyProgress | undefined =>
     this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
 
   /**
    * Records that the node completed a write to this key. Other writes to the key then know that the node is not stuck.
    */
   #onKeyServed({ node }: TrackedAttempt, sentAtMs: number): void {
-    const latestMs = Math.max(sentAtMs, this.#progressAt(node)?.sentAtMs ?? sentAtMs);
+    const latestMs = Math.max(sentAtMs, this.#keyProgressAtNode(node)?.sentAtMs ?? sentAtMs);
     const progress = { servedAtMs: performance.now(), sentAtMs: latestMs };
     this.#request.keyProgress?.set((this.#nodes[node] as Node).endpoint, progress);
   }
@@ -150,25 +150,25 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
         // This header marks a response from a strong namespace, where the writes to a key queue behind each other.
         if (answer.headers.has('meridian-ticket')) this.#onKeyServed(attempt, sentAtMs);
         attempt.answer = answer;
-        this.#onEnded(attempt, endingOfResponse(answer, attempt));
+        this.#onAttemptEnded(attempt, endingOfResponse(answer, attempt));
       },
       (error: unknown) => {
         attempt.error = error;
         attempt.ending = endingOfError(error, this.#call.kind);
         // A framework such as Next.js threw from its own `fetch` instead of sending, so another node would not help.
-        if (isFrameworkSignal(error)) this.#end(undefined);
-        else this.#onEnded(attempt, attempt.ending);
+        if (isFrameworkSignal(error)) this.#endCall(undefined);
+        else this.#onAttemptEnded(attempt, attempt.ending);
       },
     );
   }
 
-  #onEnded(attempt: TrackedAttempt, ending: Ending): void {
+  #onAttemptEnded(attempt: TrackedAttempt, ending: Ending): void {
     attempt.ending = ending;
     attempt.endedAtMs = performance.now();
     this.#advance();
   }
 
-  #end(attempt: TrackedAttempt | undefined): void {
+  #endCall(attempt: TrackedAttempt | undefined): void {
     this.#hasEnded = true;
     clearTimeout(this.#timer);
     // Aborts only if needed: an abort creates an exception, which costs as much as the rest of a call.
@@ -176,20 +176,20 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     this.#resolve(attempt);
   }
 
-  #served({ answer, node }: TrackedAttempt): Served<Node> {
+  #responseAndNode({ answer, node }: TrackedAttempt): Served<Node> {
     return { answer: answer as HttpAnswer, node: this.#nodes[node] as Node };
   }
 
   /** Picks the failure that matters most to the caller: an unknown outcome first, then a response. */
-  #failure(): Served<Node> {
+  #returnOrThrowFailure(): Served<Node> {
     const nonLookupAttempts = this.#attempts.filter(({ isLookup }) => !isLookup);
     const attemptsInDoubt =
       this.#call.kind === 'read' ? [] : nonLookupAttempts.filter(({ ending }) => leavesDoubt(ending));
     const reportedAttempts = attemptsInDoubt.length > 0 ? attemptsInDoubt : nonLookupAttempts;
-    const denial = this.#denial();
+    const denial = this.#describeDeniedRetry();
     const lastResponded = reportedAttempts.findLast(({ answer }) => answer);
     if (lastResponded) {
-      const { answer, node } = this.#served(lastResponded);
+      const { answer, node } = this.#responseAndNode(lastResponded);
       return { answer: denial ? { ...answer, denial } : answer, node };
     }
     const error = allFailed([...new Map(reportedAttempts.map(({ node, error }) => [node, error])).values()]);
@@ -203,7 +203,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
    * Describes a retry that was denied access (401 or 403). The outcome of the earlier attempt then stays unknown, and
    * the caller must fix its credentials before it can find out.
    */
-  #denial(): string | undefined {
+  #describeDeniedRetry(): string | undefined {
     const isDenied = ({ answer, isLookup }: TrackedAttempt): boolean =>
       answer?.status === 401 || (answer?.status === 403 && !isLookup);
     const answer = this.#attempts.findLast(isDenied)?.answer;

@@ -1,4 +1,4 @@
-// Sends an explicit batch: a list of independent operations, each with its own result.
+// Sends the batch of a `client.batch` call: a list of independent operations, each with its own result.
 
 import type { HttpAnswer } from './connection.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
@@ -33,7 +33,8 @@ export async function sendBatch(
   const onServed = (untried: readonly string[]): void => {
     untriedEndpoints = untried;
   };
-  // A node rejects an invalid session per operation. Its response carries a session token if any operation ran.
+  // If the session token is invalid, the batch still gets status 200, and each operation gets the error. A response
+  // carries a new session token if any operation ran, so such a response is no rejection.
   const rejectsSession = (response: HttpAnswer): boolean => {
     if (response.status !== 200 || response.headers.has('meridian-session')) return false;
     const results = requests.listIn<BatchResult>(requests.json(response), 'results');
@@ -55,6 +56,7 @@ export async function sendBatch(
       },
       options,
     );
+    // `withText` decodes text values that arrived as base64.
     return requests.listIn<BatchResult>(requests.json(response), 'results').map(withText);
   };
   const results = await send(operations, BATCH_WAIT_MS);
@@ -75,8 +77,8 @@ export async function sendBatch(
       // so it sets `isEndUntold`, which makes a later call report the end to the application.
       if (error instanceof MeridianRequestError && error.code === 'INVALID_SESSION')
         requests.session.isEndUntold = true;
-      const isUnreadable = error instanceof MeridianRequestError && error.status < 300;
-      if (isUnreadable || mayBeApplied(error))
+      const isUnreadableSuccess = error instanceof MeridianRequestError && error.status < 300;
+      if (isUnreadableSuccess || mayBeApplied(error))
         for (const { at, op, key } of toRetry) if (op !== 'get') results[at] = unknownOutcomeResult(key);
       break;
     }

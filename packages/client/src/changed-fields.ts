@@ -1,4 +1,5 @@
-// The changes that an `update` callback made to an object, as a merge patch (RFC 7396).
+// Computes the changes that an `update` callback made to an object, as a merge patch (RFC 7396), so that only the
+// changed fields are written. `hasFields` tests whether a value is an object with fields.
 
 import { hasFields } from './edits.ts';
 import { type Digits, parseExact } from './exact-json.ts';

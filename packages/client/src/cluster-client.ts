@@ -1,4 +1,5 @@
 // The client's administrative calls. Each validates its arguments, sends a request, and checks the response.
+// - `requests.ask` sends a request, throws for an error status, and returns the parsed body.
 // - `taken(name, value, validator)` validates an argument, and returns its value.
 // - `writing(names)` describes a call that modifies something and accepts these options. `RING` describes a read-only
 //   call whose only option is `namespace`.
@@ -112,7 +113,7 @@ export class ClusterClient {
   /** Creates a namespace, or changes the given settings of an existing one. Changing `placement` moves its data. */
   async putNamespace(name: string, settings: Api.NamespaceSettings): Promise<Api.NamespaceInfo> {
     return this.#requests.withField<Api.NamespaceInfo>(
-      await this.#requests.ask('PUT', namespacePath(name), wholeBody('settings', withNullLimits(settings))),
+      await this.#requests.ask('PUT', namespacePath(name), bodyFromArgument('settings', withNullLimits(settings))),
       'mode',
     );
   }
@@ -145,7 +146,10 @@ export class ClusterClient {
     options?: { readonly replace?: boolean },
   ): Promise<Api.NamespaceInfo> {
     const { replace } = optionsOf('restoreNamespace', options, writing(['replace']));
-    const body = bodyOf({ id: id === undefined ? undefined : taken('id', id, TEXT), replace: replace || undefined });
+    const body = bodyFromFields({
+      id: id === undefined ? undefined : taken('id', id, TEXT),
+      replace: replace || undefined,
+    });
     const restored = await this.#requests.ask('POST', path`${namespacePath(name)}/restore`, body);
     return this.#requests.withField<Api.NamespaceInfo>(restored, 'mode');
   }
@@ -167,7 +171,7 @@ export class ClusterClient {
     // A 503 from a server that is not a Meridian node is an error.
     if (typeof health?.node !== 'string') ensureSuccess(response);
     if (typeof health?.status === 'string' && health.node === undefined)
-      throw healthHidden(this.#requests.options.token);
+      throw healthHiddenError(this.#requests.options.token);
     return this.#requests.withField<Api.Health>(health, 'node');
   }
 
@@ -208,7 +212,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/erasure`,
-      bodyOf({ step: taken('step', step, TEXT) }),
+      bodyFromFields({ step: taken('step', step, TEXT) }),
       {
         repeated: 'same',
       },
@@ -257,7 +261,7 @@ export class ClusterClient {
       await this.#requests.ask(
         'POST',
         path`/admin/tokens`,
-        bodyOf({ name: taken('name', name, TEXT), roles, ttl: ttlOf(ttlFields) ?? null }),
+        bodyFromFields({ name: taken('name', name, TEXT), roles, ttl: ttlOf(ttlFields) ?? null }),
       ),
       'token',
     );
@@ -274,7 +278,11 @@ export class ClusterClient {
 
   /** Creates a role, or replaces all its grants. */
   async putRole(name: string, grants: readonly Api.Grant[]): Promise<Api.RoleInfo> {
-    const response = await this.#requests.ask('PUT', path`/admin/roles/${segment('name', name)}`, bodyOf({ grants }));
+    const response = await this.#requests.ask(
+      'PUT',
+      path`/admin/roles/${segment('name', name)}`,
+      bodyFromFields({ grants }),
+    );
     return this.#requests.withField<Api.RoleInfo>(response, 'grants');
   }
 
@@ -294,7 +302,7 @@ export class ClusterClient {
    * @throws MeridianRequestError UPGRADE_NOT_READY while a node runs the previous release or is unreachable
    */
   async finishUpgrade(): Promise<Api.UpgradeStatus> {
-    const response = await this.#requests.ask('POST', path`/admin/upgrade`, bodyOf({ action: 'finish' }), {
+    const response = await this.#requests.ask('POST', path`/admin/upgrade`, bodyFromFields({ action: 'finish' }), {
       repeated: 'same',
     });
     return this.#requests.withField<Api.UpgradeStatus>(response, 'isFinished');
@@ -313,7 +321,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/layout`,
-      bodyOf({ action: 'retire', store: taken('store', store, TEXT) }),
+      bodyFromFields({ action: 'retire', store: taken('store', store, TEXT) }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.LayoutInfo>(response, 'regions');
@@ -325,7 +333,7 @@ export class ClusterClient {
    * rolled back to a snapshot, it raises the key versions in all strong namespaces, so that old ones are not reused.
    */
   async acceptLoss(): Promise<Api.AcceptedLoss> {
-    const response = await this.#requests.ask('POST', path`/admin/loss`, bodyOf({ action: 'accept' }), {
+    const response = await this.#requests.ask('POST', path`/admin/loss`, bodyFromFields({ action: 'accept' }), {
       repeated: 'same',
     });
     return this.#requests.withList<Api.AcceptedLoss>(response, 'stores');
@@ -336,7 +344,7 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
    */
   async refillStore(store: string): Promise<Api.StartedRefill> {
-    const body = bodyOf({ store: taken('store', store, TEXT) });
+    const body = bodyFromFields({ store: taken('store', store, TEXT) });
     const response = await this.#requests.ask('POST', path`/admin/refill`, body, { repeated: 'same' });
     return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
@@ -346,7 +354,7 @@ export class ClusterClient {
    * client with only that node's endpoint.
    */
   async startAlone(): Promise<Api.LoneStart> {
-    const response = await this.#requests.ask('POST', path`/admin/start`, bodyOf({ action: 'alone' }), {
+    const response = await this.#requests.ask('POST', path`/admin/start`, bodyFromFields({ action: 'alone' }), {
       repeated: 'same',
     });
     return this.#requests.withField<Api.LoneStart>(response, 'wasWaiting');
@@ -358,9 +366,14 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, with the reason
    */
   async planLayout(layout?: Api.WantedLayout): Promise<Api.LayoutPlan> {
-    const response = await this.#requests.ask('POST', path`/admin/rebalance`, bodyOf({ dryRun: true, layout }), {
-      repeated: 'same',
-    });
+    const response = await this.#requests.ask(
+      'POST',
+      path`/admin/rebalance`,
+      bodyFromFields({ dryRun: true, layout }),
+      {
+        repeated: 'same',
+      },
+    );
     return this.#requests.withList<Api.LayoutPlan>(response, 'moves');
   }
 
@@ -373,7 +386,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/rebalance`,
-      bodyOf({ dryRun: false, version, layout }),
+      bodyFromFields({ dryRun: false, version, layout }),
     );
     return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
   }
@@ -394,7 +407,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/rebalance`,
-      bodyOf({ action: taken('action', action, TEXT) }),
+      bodyFromFields({ action: taken('action', action, TEXT) }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
@@ -442,7 +455,7 @@ export class ClusterClient {
 
   /** Applies `change`, if given, and returns this node's emulated WAN links. Works only on nodes that run with `--wan-lab`. */
   async wan(change?: Api.WanChange): Promise<Api.WanStatus> {
-    const body = wholeBody('change', change ?? undefined);
+    const body = bodyFromArgument('change', change ?? undefined);
     const pendingResponse = this.#requests.ask(body ? 'POST' : 'GET', path`/admin/wan`, body);
     return this.#requests.withList<Api.WanStatus>(await pendingResponse, 'regions');
   }
@@ -469,7 +482,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/backups`,
-      bodyOf({ target: taken('target', target, TEXT), publicKey, takeOver }),
+      bodyFromFields({ target: taken('target', target, TEXT), publicKey, takeOver }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.BackupStatus>(response, 'stores');
@@ -492,7 +505,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/restore/${segment('name', name)}`,
-      wholeBody('settings', withNullLimits(settings)),
+      bodyFromArgument('settings', withNullLimits(settings)),
     );
     return this.#requests.withField<{ readonly id: string }>(response, 'id').id;
   }
@@ -511,7 +524,7 @@ export class ClusterClient {
     const response = await this.#requests.ask(
       'POST',
       path`/admin/restore`,
-      bodyOf({ into: taken('into', into, TEXT), replace, repeated, records }),
+      bodyFromFields({ into: taken('into', into, TEXT), replace, repeated, records }),
       { repeated: 'same' },
     );
     return this.#requests.withField<Api.RestoreCounts>(response, 'written');
@@ -519,7 +532,7 @@ export class ClusterClient {
 
   /** Adds the roles and tokens of a backup, and returns how many were new. An existing role keeps its permissions. */
   async restoreAccess(access: Api.RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }> {
-    const response = await this.#requests.ask('POST', path`/admin/restore-access`, wholeBody('access', access), {
+    const response = await this.#requests.ask('POST', path`/admin/restore-access`, bodyFromArgument('access', access), {
       repeated: 'same',
     });
     return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(response, 'tokens');
@@ -542,7 +555,7 @@ export class ClusterClient {
   /** Merges versioned records, as replication does. Idempotent. */
   async replicate(records: readonly unknown[]): Promise<Api.ReplicateAnswer> {
     return this.#requests.withField<Api.ReplicateAnswer>(
-      await this.#requests.ask('POST', path`/replicate`, bodyOf({ records }), { repeated: 'same' }),
+      await this.#requests.ask('POST', path`/replicate`, bodyFromFields({ records }), { repeated: 'same' }),
       'applied',
     );
   }
@@ -552,7 +565,7 @@ export class ClusterClient {
    * directions.
    */
   async sync(what: { region?: string; namespace?: string } = {}): Promise<Api.SyncAnswer> {
-    const response = await this.#requests.ask('POST', path`/replicate/sync`, wholeBody('what', what), {
+    const response = await this.#requests.ask('POST', path`/replicate/sync`, bodyFromArgument('what', what), {
       waitMs: SYNC_WAIT_MS,
     });
     return this.#requests.withField<Api.SyncAnswer>(response, 'partitionsCompared');
@@ -574,17 +587,17 @@ function withNullLimits(settings: Api.NamespaceSettings | undefined): unknown {
     : { ...settings, ...Object.fromEntries(unlimitedSettings.map((name) => [name, null])) };
 }
 
-function bodyOf(members: object): Json {
+function bodyFromFields(members: object): Json {
   return jsonObject(argumentTexts(members));
 }
 
 /** Serializes an argument that forms the whole request body. */
-function wholeBody(name: string, given: unknown): Json | undefined {
+function bodyFromArgument(name: string, given: unknown): Json | undefined {
   return given === undefined ? undefined : argumentText(name, given);
 }
 
 /** The error for hidden health details: in a cluster that requires authentication, a node shows unauthorized clients only its `status`. */
-function healthHidden(token: unknown): MeridianRequestError {
+function healthHiddenError(token: unknown): MeridianRequestError {
   return token === undefined
     ? new MeridianRequestError(401, 'UNAUTHENTICATED', 'The health of the node is shown only to clients with a token.')
     : new MeridianRequestError(

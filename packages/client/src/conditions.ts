@@ -1,3 +1,5 @@
+// Validates the conditions of a client's write (compare-and-set, idempotency key), and turns them into HTTP headers.
+
 import { tagsIn, versionTagOf } from '../../core/src/base/entity-tags.ts';
 import { MeridianRequestError } from './errors.ts';
 
@@ -33,7 +35,7 @@ export function conditionHeaders(conditions: WriteConditions): { readonly [name:
     throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'Idempotency-Key' });
   }
   return {
-    'if-match': ifMatch === undefined ? undefined : tagsOf(ifMatch),
+    'if-match': ifMatch === undefined ? undefined : normalizeEntityTags(ifMatch),
     'if-none-match': ifNoneMatch,
     'idempotency-key': idempotencyKey,
   };
@@ -44,7 +46,7 @@ export function conditionHeaders(conditions: WriteConditions): { readonly [name:
  * them, the tag would match nothing. Removes suffixes added by a proxy or for the response format,
  * because nodes of earlier releases recognize only the bare version tag.
  */
-function tagsOf(text: string): string {
+function normalizeEntityTags(text: string): string {
   if (!/^[ -~]*$/.test(text)) {
     const detail = 'An entity tag must have printable ASCII characters only.';
     throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'If-Match' });

@@ -49,16 +49,15 @@ export interface HttpRequest extends Target {
   readonly repeated?: RepeatedEffect;
   /**
    * For a caller that resolves unknown outcomes itself. Suppose that node A never responds to a write, and node B
-   * rejects the retry: A may still have applied it. If this callback is set, it is called, and B's rejection is
-   * returned.
-   * Otherwise the call fails with an unknown outcome.
+   * rejects the retry. A may still have applied the write, so the call normally fails with an unknown outcome. With
+   * this callback, the caller is notified instead, and gets B's rejection.
    */
   readonly onDoubt?: (() => void) | undefined;
   /**
    * Set on a write that has an id, by which nodes detect duplicates. Returns the `Accept` header that carries the id.
    */
   readonly identify?: (isRetry: boolean) => string;
-  /** A prefetched `Authorization` header. The first send consumes it, so that later sends fetch a fresh token. */
+  /** Holds at most one prefetched `Authorization` header. The first send removes it, so later sends fetch a new one. */
   readonly unusedTokens?: string[];
   /** Set on a duplicate of a write, sent while an earlier attempt may still be applied. */
   readonly isRetry?: boolean;
@@ -102,7 +101,7 @@ const LARGE_RESPONSE_BYTES_MIN = 8_192;
 /**
  * After a node rejects the new request format, its endpoint is sent the older format for this long. The node may be upgraded at any time.
  */
-const OLDER_FORM_MS = 10_000;
+const OLDER_FORMAT_MS = 10_000;
 
 /** The longest timeout that timers support. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -142,7 +141,7 @@ export class HttpConnection implements Sender {
     network: Network | typeof fetch,
     maxInFlight = Number.POSITIVE_INFINITY,
   ) {
-    this.endpoint = urlOf(endpoint).href.replace(/\/+$/, '');
+    this.endpoint = parseEndpointUrl(endpoint).href.replace(/\/+$/, '');
     this.slots = new Slots(this.endpoint, maxInFlight);
     this.#timeoutMs = timeoutMs;
     this.#transport = (typeof network === 'function' ? fetchNetwork(network) : network).transportTo(this.endpoint);
@@ -168,9 +167,9 @@ export class HttpConnection implements Sender {
   async attempt(request: HttpRequest, acquiredSlot?: Slot): Promise<HttpAnswer> {
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
     const startedMs = performance.now();
-    const claim = claimOf(request, startedMs, timeoutMs);
-    const immediateSlot = acquiredSlot ?? (claim && this.slots.takeNow(claim));
-    const slot = immediateSlot ?? (claim && (await this.slots.wait(claim)));
+    const slotRequest = claimOf(request, startedMs, timeoutMs);
+    const immediateSlot = acquiredSlot ?? (slotRequest && this.slots.takeNow(slotRequest));
+    const slot = immediateSlot ?? (slotRequest && (await this.slots.wait(slotRequest)));
     try {
       request.signal?.throwIfAborted();
       request.onSent?.();
@@ -185,25 +184,29 @@ export class HttpConnection implements Sender {
     }
   }
 
-  /** `firstTimeoutMs` is the full timeout if the request was not queued. Without it, the time until `endMs` is used. */
+  /**
+   * Sends the request, and resends it in the older format if the node or a gateway rejects the new format.
+   * `firstTimeoutMs` is the full timeout if the request was not queued. Without it, the time until `endMs` is used.
+   */
   async #sendWithFormatFallback(
     request: HttpRequest,
     endMs: number,
     firstTimeoutMs: number | undefined,
     slot: Slot | undefined,
   ): Promise<HttpAnswer> {
-    const send = (form: Target, leftMs = endMs - performance.now()) => this.#exchange(request, form, leftMs, slot);
+    const send = (form: Target, leftMs = endMs - performance.now()) => this.#sendOnce(request, form, leftMs, slot);
     const form = performance.now() < this.#olderFormatUntilMs ? olderForm(request) : proxySafeForm(request);
     let response = await send(form, firstTimeoutMs);
     if (form.isNew && refusesNewForm(response)) {
       // A gateway may reject only the lookup path, so a rejected lookup does not switch the format.
-      if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORM_MS;
+      if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
       response = await send(olderForm(request));
     } else if (form.isNew && isForbiddenByGateway(response)) {
       response = await send(olderForm(request));
       // Switches only if the older format succeeded. The gateway may forbid this request in any format, and a needless
       // switch would send later writes as PUT or DELETE, which proxies retry.
-      if (response.status >= 200 && response.status < 300) this.#olderFormatUntilMs = performance.now() + OLDER_FORM_MS;
+      if (response.status >= 200 && response.status < 300)
+        this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
     }
     // `foreign` is the error for a response from a server that is not a Meridian node.
     if (isRedirect(response))
@@ -211,13 +214,13 @@ export class HttpConnection implements Sender {
     return response;
   }
 
-  async #exchange(request: HttpRequest, form: Target, leftMs: number, slot: Slot | undefined): Promise<HttpAnswer> {
+  async #sendOnce(request: HttpRequest, form: Target, leftMs: number, slot: Slot | undefined): Promise<HttpAnswer> {
     const { signal, body, isStream = false } = request;
     signal?.throwIfAborted();
     // Round up, because nodes accept whole milliseconds only.
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const startedMs = performance.now();
-    let allowedMs = timeoutMs + overtimeOf(request);
+    let allowedMs = timeoutMs + extraWaitMs(request);
     let hasTimedOut = false;
     const giveUp = (): void => {
       hasTimedOut = true;
@@ -232,8 +235,9 @@ export class HttpConnection implements Sender {
       clearTimeout(timer);
       timer = setTimeout(giveUp, timerDelayMs(allowedMs - (performance.now() - startedMs)));
     };
+    // `RESULT_OF` is the path prefix under which a node returns the stored result of a write.
     const target = (request.isLookup ? RESULT_OF : '') + form.path + queryText(form.query);
-    const headers = headersOf(request, timeoutMs);
+    const headers = buildHeaders(request, timeoutMs);
     const exchange = this.#transport.send({ method: form.method, target, headers, body, isStream, onHead });
     let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
     const abort = (): void => exchange.abort();
@@ -273,16 +277,16 @@ export class HttpConnection implements Sender {
 export function claimOf(request: HttpRequest, startedMs: number, timeoutMs: number): Claim | undefined {
   if (request.skipsQueue || request.isStream || request.holdMs !== undefined) return undefined;
   const isRead = request.method === 'GET' || request.repeated === 'none';
-  return { startedMs, timeoutMs, overtimeMs: overtimeOf(request), signal: request.signal, isRead };
+  return { startedMs, timeoutMs, overtimeMs: extraWaitMs(request), signal: request.signal, isRead };
 }
 
 /** How long the client waits beyond the request's timeout for the response to start, in milliseconds. */
-function overtimeOf({ waitMs = 0, holdMs = 0, body }: HttpRequest): number {
+function extraWaitMs({ waitMs = 0, holdMs = 0, body }: HttpRequest): number {
   return waitMs + holdMs + TRAVEL_MS + (body?.length ?? 0) / BODY_BYTES_PER_MS;
 }
 
 /** Accepts `localhost:8001` too, as many tools do. */
-function urlOf(endpoint: string): URL {
+function parseEndpointUrl(endpoint: string): URL {
   if (Array.isArray(endpoint)) throw new TypeError('An endpoint is one URL. Name several nodes in `endpoints`.');
   const text = String(endpoint);
   const withScheme = text.includes('://') ? text : `http://${text}`;
@@ -322,7 +326,7 @@ function queryText(query: Target['query']): string {
 /** Matches text that needs no escaping in a query string. */
 const URL_SAFE_TEXT = /^[\w.-]*$/;
 
-function headersOf({ headers: given, identify, isRetry }: HttpRequest, timeoutMs: number): Record<string, string> {
+function buildHeaders({ headers: given, identify, isRetry }: HttpRequest, timeoutMs: number): Record<string, string> {
   const headers: Record<string, string> = { accept: 'application/json', 'meridian-timeout': String(timeoutMs) };
   for (const name in given) if (given[name] !== undefined) headers[name] = given[name];
   if (identify) headers.accept = identify(isRetry === true);

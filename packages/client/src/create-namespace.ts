@@ -1,3 +1,5 @@
+// Implements the client's `createNamespace`. `problemOf` parses an error response.
+
 import { ensureSuccess } from './answers.ts';
 import { MeridianRequestError, problemOf } from './errors.ts';
 import type { Json } from './json-text.ts';

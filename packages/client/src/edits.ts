@@ -27,7 +27,7 @@ export function hasFields(step: unknown): step is Fields {
 
 /**
  * Rejects options passed in place of the amount, which would otherwise be incremented as fields.
- * @throws MeridianRequestError INVALID_PARAMETER
+ * @throws MeridianRequestError INVALID_PARAMETER, as created by `refusal`
  */
 export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]): void {
   const isOption = ([name, value]: [string, unknown]): boolean =>
@@ -38,13 +38,13 @@ export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]
 
 /**
  * The counter's value after an increment: a `bigint` if it is an integer that a `number` cannot
- * represent. `undefined` if the response has no number.
+ * represent. `undefined` if the response has no number. `parse` is the client's JSON parser.
  */
 export function counterIn(response: HttpAnswer, parse: Parse): unknown {
   const parsed = (response.json as { readonly value?: unknown } | undefined)?.value;
   if (Number.isSafeInteger(parsed)) return parsed;
   const text = COUNTER.exec(textOf(response))?.[1];
-  return text === undefined ? undefined : exactSum(text, parse);
+  return text === undefined ? undefined : parseExactSum(text, parse);
 }
 
 /** The `value` of a response, with numbers at full precision. */
@@ -52,7 +52,10 @@ export function exactValueIn(response: HttpAnswer): unknown {
   return (parseExact(textOf(response)) as { readonly value?: unknown } | null)?.value;
 }
 
-/** Picks the fields named in `steps` from `value`, which comes from `exactValueIn`. A missing field counts as 0. */
+/**
+ * Picks the incremented fields from the whole `value`, which comes from `exactValueIn`. For the steps `{ tea: 2 }` and
+ * the value `{ tea: 5, milk: 1 }`, it returns `{ tea: 5 }`. A missing field counts as 0.
+ */
 export function sumsOf(steps: Fields, value: unknown, parse: Parse): Fields {
   const sumOf = (name: string, step: unknown): unknown => {
     const sum = hasFields(value) && Object.hasOwn(value, name) ? value[name] : 0;
@@ -60,13 +63,13 @@ export function sumsOf(steps: Fields, value: unknown, parse: Parse): Fields {
     // A Redis hash holds its numbers as strings.
     const text = exactTextOf(sum) ?? String(sum);
     if (!NUMBER.test(text)) return Number.NaN;
-    return typeof step === 'bigint' ? exactSum(text, parse) : parse(text);
+    return typeof step === 'bigint' ? parseExactSum(text, parse) : parse(text);
   };
   const definedSteps = Object.entries(steps).filter(([, step]) => step !== undefined);
   return Object.fromEntries(definedSteps.map(([name, step]) => [name, sumOf(name, step)]));
 }
 
-function exactSum(text: string, parse: Parse): unknown {
+function parseExactSum(text: string, parse: Parse): unknown {
   if (!INTEGER.test(text)) return parse(text);
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
 }

@@ -50,11 +50,11 @@ export function senderTo(
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
   if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
   return others.length === 0
-    ? onlyEndpoint(first, timeoutMs, retryUnsent)
+    ? singleNodeSender(first, timeoutMs, retryUnsent)
     : new Endpoints([first, ...others], timeoutMs, retryUnsent);
 }
 
-function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number, retryUnsent: boolean): Sender {
+function singleNodeSender(node: HttpConnection, defaultTimeoutMs: number, retryUnsent: boolean): Sender {
   const nodes = [node];
   return {
     endpoint: node.endpoint,
@@ -116,7 +116,7 @@ export class Endpoints implements Sender {
     const { timeoutMs = this.#timeoutMs, waitMs = 0, holdMs = 0 } = request;
     const startedMs = performance.now();
     if (startedMs >= this.#nextComparisonAtMs)
-      await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
+      await this.#joinOrRunComparison(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
     const isQuickRead = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
     // The hedging delay: how long to wait before the next node is tried too. It is shorter for reads, and for automatic
     // batches (`routedLike`) that only read (`repeated` is `none`).
@@ -155,6 +155,7 @@ export class Endpoints implements Sender {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
       if (node !== holder || response.status >= 500) dropHolder();
       else this.#holders.onHeard(node);
+      // If the response shows that the request was forwarded, this refreshes the cache of which node holds which keys.
       this.#holders.onAnswer(this.#nodes, request, response);
       return response;
     } catch (error) {
@@ -168,6 +169,7 @@ export class Endpoints implements Sender {
   async #sendToPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
     const sentAtMs = performance.now();
+    // If this count has not risen when the response is overdue, the node is suspected of having stopped.
     const responseCount = nodes[0]?.liveness.signs ?? 0;
     // Marks the node as slow well before the timeout. If it has stopped, later requests then go to another node.
     const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
@@ -192,7 +194,7 @@ export class Endpoints implements Sender {
    * Waits for a comparison that has just started, or else runs one.
    * @throws the reason of `signal` if it aborts
    */
-  async #untilCompared(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #joinOrRunComparison(withinMs: number, signal: AbortSignal | undefined): Promise<void> {
     const endMs = performance.now() + withinMs;
     const comparedAtMs = this.#comparedAtMs;
     for (
@@ -228,8 +230,8 @@ export class Endpoints implements Sender {
   }
 
   /**
-   * Handles an overdue response. Normally the next request starts a comparison. But watches and queued requests start
-   * none, and there may be no next request, so this starts one itself if any of them are waiting.
+   * Handles an overdue response. Normally the next request starts a comparison. But there may be no next request, while
+   * watches or queued requests still depend on the slow node. In that case this starts the comparison itself.
    */
   #onSlow(node: HttpConnection | undefined, responseCount: number): void {
     node?.liveness.onOverdue(responseCount);

@@ -1,5 +1,7 @@
 // Builds the JSON request bodies (envelopes) of writes: the value, its encoding and media type, and the TTL.
 // `digits` has the exact digits of the large integers that JavaScript rounded when the key was read.
+// `jsonText` serializes a stored value, and `argumentText` any other field. `JsonMembers` maps field names to such JSON
+// texts. `refusal` is the error for an invalid argument.
 
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
@@ -30,7 +32,7 @@ export async function contentOf(value: unknown, options: PutOptions = {}, digits
  * @throws MeridianRequestError INVALID_BODY like `jsonText`
  */
 export function valueFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
-  const bytes = bytesIn(value);
+  const bytes = asBytes(value);
   if (bytes) return bytesFields(bytes, contentType ?? BYTES_MEDIA);
   // Nodes of earlier releases accept text as base64 only.
   if (
@@ -39,7 +41,7 @@ export function valueFields(value: unknown, { contentType, encoding }: PutOption
     typeof value === 'string' &&
     valueForm(contentType) === 'text'
   )
-    return bytesFields(utf8Of(value), contentType);
+    return bytesFields(encodeUtf8(value), contentType);
   const text = jsonText(value, digits, true);
   return (encoding ?? contentType) === undefined
     ? { value: text }
@@ -69,6 +71,7 @@ export function editFields(change: Edit, isMerge: boolean, digits?: Digits): Jso
   };
 }
 
+/** A partial update: an increment, a merge of fields, or only a new TTL (a `touch`). */
 export interface Edit {
   readonly increment?: unknown;
   readonly merge?: unknown;
@@ -113,7 +116,7 @@ export function mediaTypeOf(contentType: unknown): string {
   return taken('contentType', contentType, HEADER);
 }
 
-function utf8Of(text: string): Uint8Array {
+function encodeUtf8(text: string): Uint8Array {
   return new TextEncoder().encode(wellFormed(text));
 }
 
@@ -122,8 +125,8 @@ function utf8Of(text: string): Uint8Array {
  * @throws MeridianRequestError INVALID_PARAMETER for anything else
  */
 export async function rawBytesOf(value: unknown): Promise<Uint8Array> {
-  if (typeof value === 'string') return utf8Of(value);
-  const bytes = bytesIn(isBlob(value) ? await value.arrayBuffer() : value);
+  if (typeof value === 'string') return encodeUtf8(value);
+  const bytes = asBytes(isBlob(value) ? await value.arrayBuffer() : value);
   if (!bytes)
     throw refusal('bytes', 'A raw value must be bytes, such as a Uint8Array. For JSON, use `put` or `create`.');
   return bytes;
@@ -131,24 +134,24 @@ export async function rawBytesOf(value: unknown): Promise<Uint8Array> {
 
 /** Warns that `get` returns a binary value as a string. Not for transaction callbacks, whose reads return bytes as bytes. */
 export function warnOfBytes(value: unknown): void {
-  if (bytesIn(value) || isBlob(value)) warnOnce(BYTES_WARNING, BYTES_WARNING);
+  if (asBytes(value) || isBlob(value)) warnOnce(BYTES_WARNING, BYTES_WARNING);
 }
 
 export function isBlob(value: unknown): value is Blob {
   return typeof Blob !== 'undefined' && value instanceof Blob;
 }
 
-function bytesIn(value: unknown): Uint8Array | undefined {
+function asBytes(value: unknown): Uint8Array | undefined {
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   return value instanceof ArrayBuffer ? new Uint8Array(value) : undefined;
 }
 
 export function bytesFields(bytes: Uint8Array, contentType: string): JsonMembers {
-  return argumentTexts({ value: base64Of(bytes), encoding: 'base64', contentType });
+  return argumentTexts({ value: encodeBase64(bytes), encoding: 'base64', contentType });
 }
 
 /** Like `toBase64` on newer platforms. Works in chunks, because a call takes a limited number of arguments. */
-function base64Of(bytes: Uint8Array): string {
+function encodeBase64(bytes: Uint8Array): string {
   const chunks: string[] = [];
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
     chunks.push(String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES)));

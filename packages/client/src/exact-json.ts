@@ -46,7 +46,7 @@ export type Digits = ReadonlyMap<number, string | undefined>;
 export function digitsIn(text: string): Digits | undefined {
   if (!LONG_INTEGER.test(text)) return undefined;
   const digits = new Map<number, string | undefined>();
-  outsideStrings(text, (part) => {
+  mapOutsideStrings(text, (part) => {
     for (const [source] of part.matchAll(NUMBERS)) {
       const number = Number(source);
       if (!INTEGER.test(source) || String(number) === source) continue;
@@ -66,7 +66,7 @@ export function parseExact(text: string): unknown {
   // Numbers that parsing would alter are parsed as strings with a marker prefix. The marker is random,
   // so no existing value can contain it.
   const mark = `${Math.random()}:`;
-  const markedText = outsideStrings(text, (part) =>
+  const markedText = mapOutsideStrings(text, (part) =>
     part.replace(NUMBERS, (source) => (String(Number(source)) === source ? source : `"${mark}${source}"`)),
   );
   if (markedText.length === text.length) return parseJson(text);
@@ -76,7 +76,7 @@ export function parseExact(text: string): unknown {
 }
 
 /** Applies `change` to the parts of a JSON text that are outside its strings. */
-function outsideStrings(text: string, change: (part: string) => string): string {
+function mapOutsideStrings(text: string, change: (part: string) => string): string {
   const parts: string[] = [];
   let at = 0;
   for (;;) {

@@ -1,3 +1,5 @@
+// A `fetch` for clients that have their own CA certificates or a client certificate.
+
 import type { IncomingMessage } from 'node:http';
 import type { Readable, Transform } from 'node:stream';
 import { certificatesOf } from './internal/certificates.ts';
@@ -37,7 +39,7 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
       request.on('error', reject);
       request.on('response', (incoming) => {
         try {
-          resolve(responseOf(incoming, createZstdDecompress));
+          resolve(toFetchResponse(incoming, createZstdDecompress));
         } catch (error) {
           // A status or header that is invalid in a `Response`: this is not an HTTP server.
           incoming.destroy();
@@ -49,7 +51,7 @@ export function fetchOverTls(options: TlsOptions): typeof fetch {
   };
 }
 
-function responseOf(incoming: IncomingMessage, createDecompressor: (() => Transform) | undefined): Response {
+function toFetchResponse(incoming: IncomingMessage, createDecompressor: (() => Transform) | undefined): Response {
   const headers = new Headers();
   for (let at = 0; at < incoming.rawHeaders.length; at += 2)
     headers.append(incoming.rawHeaders[at] as string, incoming.rawHeaders[at + 1] as string);
@@ -59,11 +61,14 @@ function responseOf(incoming: IncomingMessage, createDecompressor: (() => Transf
     return new Response(null, { status, headers });
   }
   const decompressor = headers.get('content-encoding') === 'zstd' ? createDecompressor?.() : undefined;
-  return new Response(bodyOf(incoming, decompressor ? incoming.pipe(decompressor) : incoming), { status, headers });
+  return new Response(toBodyStream(incoming, decompressor ? incoming.pipe(decompressor) : incoming), {
+    status,
+    headers,
+  });
 }
 
 /** Fails like the body of Node's own `fetch` if the connection breaks. */
-function bodyOf(incoming: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
+function toBodyStream(incoming: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
   return new ReadableStream({
     start: (controller) => {
       content.on('data', (part: Uint8Array) => {

@@ -44,7 +44,7 @@ const READ_RESULT_FIELDS: ReadonlySet<string> = new Set([
   'receipt',
 ]);
 
-/** Options for which `false` is a meaningful setting, not the same as unset. */
+/** `create: false` and its synonyms forbid creating the key, so unlike other `false` options they are not "unset". */
 const CREATE_OPTION_NAMES = /^(?:create|upsert|createif(?:missing|notexists|absent))$/;
 
 /** Caps the warnings, so that a program that passes its data as options does not flood the log or the memory. */
@@ -66,13 +66,13 @@ export function optionsOf<Options extends object>(
   if (Object(given)['~standard'])
     throw refusal('options', `\`${method}\` takes a schema as an option: \`{ schema }\`.`);
   if (!isRecord(given)) {
-    checkOtherArgument(method, given, accepted);
+    checkNonObjectOptions(method, given, accepted);
     return {} as Options;
   }
   const names: readonly string[] = accepted.names;
-  const isKnown = Object.keys(given).every((name) => names.includes(name));
+  const areAllAccepted = Object.keys(given).every((name) => names.includes(name));
   const options = plainOptions(
-    isKnown ? given : withUnknownOptionsChecked(method, given, names, accepted.refused),
+    areAllAccepted ? given : withUnknownOptionsChecked(method, given, names, accepted.refused),
     accepted.names,
   );
   // Copies the internal options that only the client itself and the CLI pass. Their keys are symbols.
@@ -91,7 +91,7 @@ function withUnknownOptionsChecked(
   const isReadResult = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
     if (value === false && CREATE_OPTION_NAMES.test(normalizedName(name)) && !names.includes(name))
-      warnOfCreating(method, name);
+      warnOfIgnoredCreateOption(method, name);
     if (names.includes(name) || isUnset(name, value) || (isReadResult && READ_RESULT_FIELDS.has(name))) continue;
     const intendedName = names.find((known) => normalizedName(known) === normalizedName(name));
     const rejectionAdvice = intendedName === undefined ? adviceFor(name, rejected) : `Use \`${intendedName}\`.`;
@@ -146,7 +146,7 @@ export function expectNoOptions<Client extends object>(
 }
 
 /** Handles what Redis clients accept in place of options: a callback, more keys, or words such as `'EX', 60`. */
-function checkOtherArgument(method: string, given: unknown, { names, isWrite }: Accepted): void {
+function checkNonObjectOptions(method: string, given: unknown, { names, isWrite }: Accepted): void {
   if (typeof given === 'function') throw refusal('options', `\`${method}\` takes no callback. It returns a promise.`);
   const problem = `\`${method}\` takes its options as an object`;
   // `keys.map(remove)` passes an index, which in these calls cannot be meant as a TTL or a limit.
@@ -156,7 +156,7 @@ function checkOtherArgument(method: string, given: unknown, { names, isWrite }: 
   else throw refusal('options', `${problem}${names.includes('ttlSeconds') ? ', such as `{ ttlSeconds: 60 }`' : ''}.`);
 }
 
-function warnOfCreating(method: string, name: string): void {
+function warnOfIgnoredCreateOption(method: string, name: string): void {
   const warning = `\`${method}\` ignores \`${name}: false\`. To write only a key that has a value, pass \`create: false\` to \`update\` or \`merge\`.`;
   warnOnce(`${name}: false`, warning);
 }

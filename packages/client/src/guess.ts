@@ -1,3 +1,5 @@
+// Optimistic reads, whose released name is *guess*. `update` uses them to save a round trip between regions.
+
 import { isOfEventualNamespace } from './answers.ts';
 import type { HttpAnswer } from './connection.ts';
 import { MeridianRequestError } from './errors.ts';
@@ -15,8 +17,9 @@ export interface WithGuess {
 }
 
 /**
- * Whether the response to an optimistic read may be stale. A response without the header counts as
- * optimistic, because a proxy may have removed it.
+ * Whether the response to an optimistic read may be stale. A node sends `Meridian-Guess: 0` if it is not. A response
+ * without that header counts as possibly stale, because a proxy may have removed it. Always `false` in an eventual
+ * namespace. `head` is the response's header metadata.
  */
 export function mayBeGuess({ headers }: HttpAnswer, head: AnswerHead): boolean {
   return headers.get('meridian-guess') !== '0' && !isOfEventualNamespace(head);

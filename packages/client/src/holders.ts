@@ -1,3 +1,5 @@
+// Lets a client with several endpoints send a request straight to a *holder*: a node whose store has the key.
+
 import { BoundedMap } from '../../core/src/base/bounded-map.ts';
 import { hashedPartOf, type PartitionBy } from '../../core/src/base/hash-tag.ts';
 import type { HttpAnswer, HttpConnection, HttpRequest } from './connection.ts';
@@ -9,7 +11,7 @@ import { TextDecoder } from './platform.ts';
 const REFRESH_INTERVAL_MS = 2_000;
 /**
  * A node that has not responded for this long may have stopped. Requests for its keys then go to the client's preferred
- * node instead, which by then has detected any such failure, and forwards them to a working replica.
+ * (fastest) node instead. By then that node knows whether the other is down, and forwards them to a working replica.
  */
 const SILENCE_MS_MAX = 2_000;
 const QUERY_TIMEOUT_MS = 2_000;
@@ -46,7 +48,7 @@ export class Holders {
    * Returns the same array if the order is unchanged.
    */
   inOrder(nodes: readonly HttpConnection[], request: HttpRequest): readonly HttpConnection[] {
-    const target = this.#namespaces.size > 0 ? keyOf(request) : undefined;
+    const target = this.#namespaces.size > 0 ? parseNamespaceAndKey(request) : undefined;
     const partitionsByNode = target && this.#namespaces.get(target.namespace)?.ofNodes;
     const firstNodePartitions = partitionsByNode?.get(nodes[0] as HttpConnection);
     const partition =
@@ -73,7 +75,7 @@ export class Holders {
 
   /** Queries the endpoints' partitions in the background, if this response shows that the request was forwarded. */
   onAnswer(nodes: readonly HttpConnection[], request: HttpRequest, response: HttpAnswer): void {
-    const namespace = response.headers.has('meridian-forwarded') ? keyOf(request)?.namespace : undefined;
+    const namespace = response.headers.has('meridian-forwarded') ? parseNamespaceAndKey(request)?.namespace : undefined;
     if (namespace === undefined) return;
     const cachedRouting = this.#namespaces.get(namespace);
     const askedAtMs = performance.now();
@@ -91,7 +93,7 @@ export class Holders {
     for (const node of nodes)
       node
         .send(partitionsRequest)
-        .then(partitionsIn)
+        .then(parsePartitions)
         .then(
           (partitions) => {
             ofNodes.set(node, partitions);
@@ -111,7 +113,7 @@ export class Holders {
  * The request's namespace and key, both URL-encoded as in the path. A POST names its key in `keyPath`, or if it is an
  * automatic batch, one of its keys in `routedLike`.
  */
-function keyOf({
+function parseNamespaceAndKey({
   method,
   path,
   keyPath,
@@ -123,7 +125,7 @@ function keyOf({
 }
 
 /** @throws if the response is not a partition list */
-function partitionsIn({ bytes }: HttpAnswer): Partitions {
+function parsePartitions({ bytes }: HttpAnswer): Partitions {
   const { id, partitionBy = 'key', region, held } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Partitions>;
   if (typeof id !== 'string' || typeof region !== 'string' || typeof held !== 'string')
     throw new TypeError('The response is not a list of partitions.');

@@ -47,7 +47,7 @@ export function jsonArray(items: readonly Json[]): Json {
  */
 export function checkedJson(name: string, given: unknown, isOperation = false): Json {
   try {
-    const text = textOf(given) ?? '';
+    const text = argumentAsString(given) ?? '';
     const { key } = Object(JSON.parse(text));
     if (text.isWellFormed()) return text as Json;
     if (!isOperation || String(key).isWellFormed()) return wellFormed(text) as Json;
@@ -57,7 +57,7 @@ export function checkedJson(name: string, given: unknown, isOperation = false): 
   throw invalid(name, `\`${name}\` must be the text of exactly one JSON value, in valid Unicode.`);
 }
 
-function textOf(given: unknown): string | undefined {
+function argumentAsString(given: unknown): string | undefined {
   if (typeof given !== 'object' || given === null || given instanceof String) return String(given);
   return given instanceof Uint8Array ? new TextDecoder('utf-8', { fatal: true }).decode(given) : ownTextOf(given);
 }

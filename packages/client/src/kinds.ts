@@ -45,7 +45,7 @@ const DECIMAL = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
 export const NUMBER: Kind<number> = {
   what: 'a number.',
   take: (given) => {
-    const value = primitiveOf(given);
+    const value = toPrimitive(given);
     if (typeof value === 'number') return Number.isFinite(value) ? value : INVALID;
     const isNumeric = typeof value === 'bigint' || (typeof value === 'string' && DECIMAL.test(value));
     return isNumeric && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? Number(value) : INVALID;
@@ -68,7 +68,7 @@ export const TTL: Kind<number | null> = {
 export const TEXT: Kind<string> = {
   what: 'a string of valid Unicode.',
   take: (given) => {
-    const value = primitiveOf(given);
+    const value = toPrimitive(given);
     if (typeof value === 'string') return value.isWellFormed() ? value : INVALID;
     return typeof value === 'bigint' || Number.isFinite(value) ? String(value) : INVALID;
   },
@@ -135,7 +135,7 @@ export const RECEIPT: Kind<unknown> = {
 export const ENDPOINT: Kind<string> = {
   what: 'one URL without a query, such as http://127.0.0.1:8001. Name several nodes in `endpoints`.',
   take: (given) => {
-    const text = primitiveOf(given);
+    const text = toPrimitive(given);
     return typeof text === 'string' && !/[?#]/.test(text) ? TEXT.take(text) : INVALID;
   },
 };
@@ -165,7 +165,7 @@ export function tagOf(given: unknown): string {
 }
 
 /** The primitive value that an object represents, for a number from `parseExact`, a `Date`, a `URL`, or a library's decimal or id type. */
-function primitiveOf(given: unknown): unknown {
+function toPrimitive(given: unknown): unknown {
   if (typeof given !== 'object' || given === null) return given;
   const exactText = exactTextOf(given);
   if (exactText !== undefined)

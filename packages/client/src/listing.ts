@@ -1,4 +1,5 @@
-// Normalizes the arguments of `list` and `listPage`.
+// Normalizes the arguments of the client's `list` and `listPage`. `optionsOf` validates an argument against the
+// options that it may have (`LIST_RANGE`, `LIST`), and `refusal` is the error for an invalid argument.
 
 import { LIST, LIST_RANGE } from './accepted-options.ts';
 import { optionsOf, refusal } from './given-options.ts';

@@ -1,6 +1,7 @@
 // Distributed locks on a key in a strong namespace: acquisition, TTL renewal, loss detection and release.
 // Waiters join a queue that nodes keep for the key. The option `TURN` identifies a waiter's place (its reservation).
 // `fence` is the fencing token: the key's version at acquisition, which is higher for each later holder.
+// A `head` is a response's ETag and version. `refusal` is the error for an invalid argument.
 
 import { TRAVEL_MS, timerDelayMs } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
@@ -43,6 +44,7 @@ export interface LockedKey {
   read(options: RequestOptions): Promise<ReadEntry | undefined>;
   /** Resolves when this caller is first in the queue for the free lock, or after `holdMs`. */
   untilTurn(holdMs: number, options: RequestOptions): Promise<void>;
+  /** Renews the key's TTL. */
   touch(ttlSeconds: number, options: WriteOptions): Promise<Written | undefined>;
   delete(options: WriteOptions): Promise<unknown>;
 }
@@ -78,7 +80,7 @@ export async function withLock<Result>(
   const fence = await unlessAborted(acquiring, signal).catch(async (error: unknown) => {
     const release = () => lock.release();
     await waitAtMost(CLEAN_UP_MS_MAX, acquiring.then(release, release));
-    throw needsStrongNamespace(error) ?? error;
+    throw rewordNamespaceModeError(error) ?? error;
   });
   try {
     const result = await work({ fence, signal: signal ? AbortSignal.any([signal, lock.lost]) : lock.lost });
@@ -109,7 +111,7 @@ function waitAtMost(ms: number, promise: Promise<void>): Promise<void> {
 }
 
 /** Rewords the error: the node's own message refers to request conditions that the caller did not specify. */
-function needsStrongNamespace(error: unknown): MeridianRequestError | undefined {
+function rewordNamespaceModeError(error: unknown): MeridianRequestError | undefined {
   if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_NEEDS_STRONG_NAMESPACE') return undefined;
   const detail =
     "A lock needs a namespace of mode strong. Create one with `putNamespace('locks', { mode: 'strong' })`, and pass `{ namespace: 'locks' }`.";
@@ -127,7 +129,7 @@ class Lock {
   /** The TTL minus the safety margin: how long the holder may rely on the lock after each renewal. */
   readonly #safeMs: number;
   /** The timeout per request, short enough to leave time to try another node if one hangs. */
-  readonly #requestMs: number;
+  readonly #requestTimeoutMs: number;
   readonly #holderId = randomHex(16);
   readonly #shownWarnings = new Set<string>();
   readonly #lossController = new AbortController();
@@ -135,10 +137,10 @@ class Lock {
   /** The ETag of the last version known to belong to this holder. */
   #etag: string | undefined;
   /**
-   * The time since sending the request that created or last renewed the lock, or the first request that may have
-   * created it. `undefined` as long as no request can have created the lock.
+   * A stopwatch that started when the request that created or last renewed the lock was sent. While it is unknown
+   * whether the lock was created, it runs from the first request that may have created it. `undefined` before that.
    */
-  #age: (() => number) | undefined;
+  #msSinceTtlStart: (() => number) | undefined;
   /**
    * The time since the last create request ended with an unknown outcome. A node may still apply that request until its timeout expires.
    */
@@ -146,7 +148,7 @@ class Lock {
   /** The error of the last renewal, if it failed. */
   #renewalError: unknown;
   #lossTimer: ReturnType<typeof setTimeout> | undefined;
-  #renewing: Promise<void> | undefined;
+  #renewalLoop: Promise<void> | undefined;
   /** Set once this waiter has joined the lock's queue. */
   #reservation: WithTurn | undefined;
 
@@ -154,7 +156,7 @@ class Lock {
     this.#key = key;
     this.#ttlSeconds = ttlSeconds;
     this.#safeMs = 1_000 * ttlSeconds - Math.min(MARGIN_MS_MAX, (1_000 * ttlSeconds) / 3);
-    this.#requestMs = Math.min(REQUEST_MS_MAX, Math.max(1_000, this.#safeMs / 4));
+    this.#requestTimeoutMs = Math.min(REQUEST_MS_MAX, Math.max(1_000, this.#safeMs / 4));
   }
 
   get lost(): AbortSignal {
@@ -178,7 +180,8 @@ class Lock {
           ...this.#reservation,
         });
       } catch (error) {
-        hasResponded ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
+        hasResponded ||=
+          error instanceof MeridianRequestError || timedOutInClientQueue(error) || this.#msSinceTtlStart !== undefined;
         if (!isTransient(error) || !hasResponded || waitedMs() >= waitMs) throw error;
         failingForMs ??= stopwatch();
         if (failingForMs() >= WARN_AFTER_FAILING_MS)
@@ -193,7 +196,7 @@ class Lock {
 
   /** Makes one attempt to create the key. Returns the fencing token, or `undefined` if the lock was not acquired. */
   async #tryAcquire(signal: AbortSignal | undefined): Promise<number | undefined> {
-    const [age, mayHaveCreatedEarlier] = [stopwatch(), this.#age !== undefined];
+    const [age, mayHaveCreatedEarlier] = [stopwatch(), this.#msSinceTtlStart !== undefined];
     let head: Written['head'] | undefined;
     try {
       // Not abortable: the node could still create the lock after an abort, and the cleanup must wait for that.
@@ -207,9 +210,10 @@ class Lock {
         [SKIPS_QUEUE]: this.#reservation !== undefined,
       } as const;
       ({ head } = await this.#key.create({ holder: this.#holderId }, conditions));
-      this.#age = age;
+      this.#msSinceTtlStart = age;
     } catch (error) {
-      if (mayBeApplied(error)) [this.#age, this.#msSinceUncertainCreate] = [this.#age ?? age, stopwatch()];
+      if (mayBeApplied(error))
+        [this.#msSinceTtlStart, this.#msSinceUncertainCreate] = [this.#msSinceTtlStart ?? age, stopwatch()];
       if (!isConditionFailure(error)) throw error;
       // The key exists. An earlier attempt whose response was lost may have created it for this holder.
       head = mayHaveCreatedEarlier ? await this.#readHeadIfHolder(this.#optionsOfRequest(signal)) : undefined;
@@ -223,8 +227,8 @@ class Lock {
     if (this.#leftMs() < this.#safeMs / 2 && !(await this.#renew(signal))) return undefined;
     if (this.#leftMs() <= 0)
       throw refusal('ttlSeconds', "The lock's requests take longer than its TTL allows. Give it a longer TTL.");
-    this.#watchTtl();
-    this.#renewing = this.#keepRenewing();
+    this.#scheduleExpiryCheck();
+    this.#renewalLoop = this.#keepRenewing();
     return head.version;
   }
 
@@ -238,12 +242,12 @@ class Lock {
 
   /** How much longer the holder may rely on the lock. */
   #leftMs(): number {
-    return this.#safeMs - (this.#age?.() ?? Number.POSITIVE_INFINITY);
+    return this.#safeMs - (this.#msSinceTtlStart?.() ?? Number.POSITIVE_INFINITY);
   }
 
-  #watchTtl(): void {
+  #scheduleExpiryCheck(): void {
     clearTimeout(this.#lossTimer);
-    const checkExpiry = (): void => (this.#leftMs() > 0 ? this.#watchTtl() : this.#markLostByExpiry());
+    const checkExpiry = (): void => (this.#leftMs() > 0 ? this.#scheduleExpiryCheck() : this.#markLostByExpiry());
     this.#lossTimer = setTimeout(checkExpiry, timerDelayMs(Math.min(EXPIRY_CHECK_MS, this.#leftMs())));
   }
 
@@ -254,8 +258,9 @@ class Lock {
         await pause(timerDelayMs(Math.max(RETRY_MS / 5, this.#leftMs() - (this.#safeMs * 2) / 3)), signal);
         if (this.#leftMs() <= 0) this.#markLostByExpiry();
         // The release does not abort an in-flight renewal, because it needs the renewal's ETag.
-        else if (!(await this.#renew(this.lost))) this.#lose('Its key has expired, or somebody else has changed it.');
-        else if (!signal.aborted) this.#watchTtl();
+        else if (!(await this.#renew(this.lost)))
+          this.#markLost('Its key has expired, or somebody else has changed it.');
+        else if (!signal.aborted) this.#scheduleExpiryCheck();
         this.#renewalError = undefined;
       } catch (error) {
         if (!signal.aborted) await this.#afterFailedRenewal(error, signal);
@@ -271,7 +276,7 @@ class Lock {
     this.#renewalError = error;
     if (isTransient(error)) return;
     if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND')
-      return this.#lose('Its namespace is gone.');
+      return this.#markLost('Its namespace is gone.');
     this.#warn('cannot be renewed, and will be lost', error);
     await pause(Math.min(SLOW_RETRY_MS, this.#safeMs / 8), signal).catch(() => undefined);
   }
@@ -284,22 +289,22 @@ class Lock {
       const written = await this.#key
         .touch(this.#ttlSeconds, { ...options, ifMatch: this.#etag })
         .catch(ignoreConditionFailure);
-      if (written) this.#age = age;
+      if (written) this.#msSinceTtlStart = age;
       this.#etag = (written?.head ?? (await this.#readHeadIfHolder(options)))?.etag;
       if (written || this.#etag === undefined) return written !== undefined;
     }
   }
 
   #optionsOfRequest(signal: AbortSignal | undefined): RequestOptions & WithSkipsQueue {
-    return { signal, timeoutMs: this.#requestMs, [SKIPS_QUEUE]: true };
+    return { signal, timeoutMs: this.#requestTimeoutMs, [SKIPS_QUEUE]: true };
   }
 
   #markLostByExpiry(): void {
     const why = this.#renewalError === undefined ? '' : ` (${messageOf(this.#renewalError)})`;
-    this.#lose(`It could not be renewed in time${why}.`);
+    this.#markLost(`It could not be renewed in time${why}.`);
   }
 
-  #lose(why: string): void {
+  #markLost(why: string): void {
     const error = this.#error('LOCK_LOST', `The lock is lost. ${why} Somebody else may hold it now.`);
     this.#lossController.abort(
       this.#renewalError === undefined ? error : Object.assign(error, { cause: this.#renewalError }),
@@ -319,12 +324,12 @@ class Lock {
   async release(): Promise<void> {
     this.#releaseController.abort();
     clearTimeout(this.#lossTimer);
-    await this.#renewing;
-    // If the lock was never acquired (`#renewing` is unset), leaves its queue, so that later waiters need not wait for
-    // this one. A wait of 0 ms gives up the reservation.
-    if (this.#reservation && !this.#renewing)
+    await this.#renewalLoop;
+    // If the lock was never acquired (`#renewalLoop` is unset), leaves its queue, so that later waiters need not wait
+    // for this one. A wait of 0 ms gives up the reservation.
+    if (this.#reservation && !this.#renewalLoop)
       void this.#key.untilTurn(0, { timeoutMs: CLEAN_UP_MS_MAX, ...this.#reservation }).catch(() => undefined);
-    if (this.#age === undefined) return;
+    if (this.#msSinceTtlStart === undefined) return;
     // If the delete fails, reads the key and tries once more: the ETag may have been stale, or another node may
     // respond.
     const failure = (await this.#remove(this.#etag)) && (await this.#remove());
@@ -336,7 +341,8 @@ class Lock {
    * a request with an unknown outcome may still create the lock.
    */
   async #keepRemoving(first: Failure | undefined): Promise<void> {
-    const [elapsedMs, requestLifetimeMs] = [stopwatch(), this.#requestMs + TRAVEL_MS];
+    // `TRAVEL_MS` is the allowance for network time.
+    const [elapsedMs, requestLifetimeMs] = [stopwatch(), this.#requestTimeoutMs + TRAVEL_MS];
     const mayStillBeCreated = (): boolean =>
       (this.#msSinceUncertainCreate?.() ?? requestLifetimeMs) < requestLifetimeMs;
     let failure = first;
@@ -380,7 +386,7 @@ function isConditionFailure(error: unknown): boolean {
 }
 
 /** Whether the request timed out in the client's own queue, which says nothing about the nodes. */
-function wasQueued(error: unknown): boolean {
+function timedOutInClientQueue(error: unknown): boolean {
   return error instanceof MeridianUnreachableError && error.isTimeout && !error.wasSent;
 }
 

@@ -33,7 +33,7 @@ export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certifica
   const clientIdentity = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
   const cacheKey = JSON.stringify([caCertificates?.map(String), clientIdentity?.map(String)]);
   const certificates =
-    certificatesCache.get(cacheKey) ?? newCertificates(contextOf(tls, caCertificates, clientCertificate));
+    certificatesCache.get(cacheKey) ?? newCertificates(createTlsContext(tls, caCertificates, clientCertificate));
   certificatesCache.set(cacheKey, certificates);
   return certificates;
 }
@@ -45,7 +45,7 @@ function newCertificates(secureContext: SecureContext): Certificates {
   return { id: ++lastId, secureContext, agent: () => (agent ??= newAgent()) };
 }
 
-function contextOf(
+function createTlsContext(
   { createSecureContext }: typeof import('node:tls'),
   caCertificates: readonly string[] | undefined,
   clientIdentity: ClientCertificate | undefined,

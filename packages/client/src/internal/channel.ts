@@ -1,3 +1,5 @@
+// Assembles, from a client's options, the layers through which its requests are sent.
+
 import type { Sender } from '../connection.ts';
 import { Endpoints, senderTo } from '../endpoints.ts';
 import { withDoubtsNamed } from '../lost-answers.ts';
@@ -40,8 +42,12 @@ export class Channel {
       checkedMaxInFlight(maxInFlight),
       otherOptions.retryUnsent,
     );
-    // From the outside in, a request passes through: write ids for duplicate detection, retries after a 429, the
-    // access token, the marking of writes with an unknown outcome, and the choice of a node.
+    // A request passes through these layers, in order:
+    // 1. `WriteIds` gives a write an id, by which nodes detect duplicates.
+    // 2. `withPatience` retries after a 429.
+    // 3. `withToken` adds the access token.
+    // 4. `withDoubtsNamed` marks a failed write that may nevertheless have been applied.
+    // 5. `#endpoints` chooses the node.
     const retryingSender = withPatience(
       withToken(withDoubtsNamed(this.#endpoints), otherOptions.token),
       this.timeoutMs,
@@ -62,7 +68,7 @@ export class Channel {
     return this.#batchesAlways || this.network.isDirect;
   }
 
-  /** The endpoint that receives the requests for this key. `undefined` if that is the preferred endpoint. */
+  /** The endpoint that gets this key's requests because it has a replica. `undefined` if they go to the fastest one. */
   holderOf(keyPath: string): string | undefined {
     return this.#endpoints instanceof Endpoints ? this.#endpoints.holderOf(keyPath) : undefined;
   }

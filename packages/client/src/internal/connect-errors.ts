@@ -1,5 +1,6 @@
-// Node.js uses the same error codes for a failed TLS handshake and for a connection that fails after the request was sent. So
-// connection errors are recorded where they occur. Other runtimes only emulate these hooks, and record nothing.
+// Tells whether an error occurred while connecting, in which case the request was not sent and is safe to retry.
+// Node.js uses the same error codes for a failed TLS handshake and for a connection that fails after the request was
+// sent, so connect errors are recorded where they occur. Bun and Deno only emulate Node's hooks, and record nothing.
 
 import type { ClientRequest } from 'node:http';
 

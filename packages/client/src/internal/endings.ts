@@ -1,6 +1,8 @@
-// Translates requests, responses and errors into the terms of the retry policy: a request's `CallKind` says what makes
-// it safe to retry, and an attempt's `Ending` is its outcome. A *lookup* only asks a node for the result of an earlier
-// write. A *ticket* is a header by which a strong namespace shows that it detects duplicates of a write by its id.
+// Classifies the client's requests, responses and errors for its retry policy. A request's `CallKind` says what makes
+// it safe to retry. An `Ending` is the outcome of one attempt to send it.
+// A *lookup* is an attempt that only asks a node for the result of an earlier write.
+// A *ticket* is a token that strong namespaces send in the header `meridian-ticket`. If the id of a later write
+// includes a ticket, every replica can detect duplicates of that write.
 
 import { isErrorCode } from '../../../core/src/base/errors.ts';
 import type { HttpAnswer, HttpRequest } from '../connection.ts';
@@ -9,17 +11,21 @@ import { outcomeOfCode, outcomeOfError, repeatedEffectOf } from '../retries.ts';
 import type { Attempt, CallKind, Ending } from './retry-policy.ts';
 
 /**
- * `repeated` is the effect of sending the request twice: `none` for a read, `same` if it is applied once, `again` if
- * twice. An idempotent request is `keyed` if the client retries it under an idempotency key, and otherwise
- * `repeatable`. A `plain` request is not safe to retry.
+ * - `read`: changes nothing.
+ * - `retryable`: a write with an id and a ticket, which may be retried on any node.
+ * - `identified`: a write with an id but no ticket. Only the node that received it knows its result.
+ * - `keyed`: a write that the client retries under an idempotency key.
+ * - `repeatable`: any other idempotent change.
+ * - `plain`: not safe to retry.
  */
 export function kindOf(request: HttpRequest): CallKind {
+  // The effect of sending the request twice: `none`, the `same` as sending it once, or it is applied `again`.
   const repeated = repeatedEffectOf(request);
   if (repeated === 'none') return 'read';
-  // A write with an id is `retryable` on any node if it also has a ticket, and otherwise merely `identified`.
+  // `identify` is set on a write with an id. Its effect is `same` only if the id includes a ticket.
   if (request.identify) return repeated === 'same' ? 'retryable' : 'identified';
   if (repeated === 'again') return 'plain';
-  // A caller with `onDoubt` does its own retries.
+  // A caller that sets `onDoubt` handles unknown outcomes, and does its own retries.
   return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
 }
 
@@ -38,7 +44,8 @@ export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Pa
     // counts too: a lookup succeeds only if the node has the result.
     if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
   } else if (status < 400) return 'done';
-  // A ticket in the response means that the result of this retry is stored with the key.
+  // An error with a ticket comes from a strong namespace. That stores the result of a retry with the key, even a
+  // rejection, so no duplicate can change the result.
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
   // The rejection of a first attempt is not stored, so it is not final while a duplicate may still be applied.
@@ -49,10 +56,11 @@ export function endingOfResponse(response: HttpAnswer, { isLookup, isRetry }: Pa
 /** Classifies an error status. */
 export function endingOfStatus(status: number, code = ''): Ending {
   if (status < 500 && status !== 408) return status === 429 ? 'postponed' : 'rejected';
-  return isErrorCode(code) ? ENDINGS[outcomeOfCode(code)] : 'gateway';
+  return isErrorCode(code) ? ENDING_BY_OUTCOME[outcomeOfCode(code)] : 'gateway';
 }
 
-const ENDINGS = { decided: 'rejected', 'not-applied': 'declined', unknown: 'unknown' } as const;
+/** Maps what an error code says about a request to an ending. `decided`: every node would respond the same way. */
+const ENDING_BY_OUTCOME = { decided: 'rejected', 'not-applied': 'declined', unknown: 'unknown' } as const;
 
 /** Classifies an attempt without a response: never sent (`unsent`), connection `broken`, or otherwise `unknown`. */
 export function endingOfError(error: unknown, kind: CallKind): Ending {

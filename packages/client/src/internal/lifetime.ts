@@ -1,3 +1,5 @@
+// Implements the graceful `close` of a client: new calls are rejected, and running calls finish first.
+
 import { MeridianUnreachableError } from '../errors.ts';
 import { atTurnEnd } from './turn-end.ts';
 
@@ -23,29 +25,29 @@ export class Lifetime {
   }
 
   /**
-   * Registers a request, or with `isLongCall` a call that makes several requests. Call `leave` when it ends.
+   * Registers a request, or with `isMultiRequest` a call that makes several. Call `leave` when it ends.
    * @throws MeridianUnreachableError if the client is closed
    */
-  enter(isLongCall = false): void {
-    if (this.#isClosing && (isLongCall || this.#multiRequestCalls === 0)) throw this.#closedError();
-    this.#parent?.enter(isLongCall);
+  enter(isMultiRequest = false): void {
+    if (this.#isClosing && (isMultiRequest || this.#multiRequestCalls === 0)) throw this.#closedError();
+    this.#parent?.enter(isMultiRequest);
     this.#runningCount += 1;
-    if (isLongCall) this.#multiRequestCalls += 1;
+    if (isMultiRequest) this.#multiRequestCalls += 1;
   }
 
-  leave(isLongCall = false): void {
-    this.#parent?.leave(isLongCall);
+  leave(isMultiRequest = false): void {
+    this.#parent?.leave(isMultiRequest);
     this.#runningCount -= 1;
-    if (isLongCall) this.#multiRequestCalls -= 1;
+    if (isMultiRequest) this.#multiRequestCalls -= 1;
     if (this.#runningCount === 0) this.#onIdle?.();
   }
 
-  async during<Result>(call: () => Promise<Result>, isLongCall = true): Promise<Result> {
-    this.enter(isLongCall);
+  async during<Result>(call: () => Promise<Result>, isMultiRequest = true): Promise<Result> {
+    this.enter(isMultiRequest);
     try {
       return await call();
     } finally {
-      this.leave(isLongCall);
+      this.leave(isMultiRequest);
     }
   }
 

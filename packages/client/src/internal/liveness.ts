@@ -1,6 +1,7 @@
 /**
- * Detects an unresponsive node: a request to it is overdue, it has sent nothing else since, and another node responds.
- * Watches would need many seconds to detect this themselves, because their node may simply have no events.
+ * The client's failure detector for one node. The node counts as unresponsive if a request to it is overdue, it has
+ * sent nothing else since, and another node responds. The listeners are the watches that stream from this node. They
+ * would need many seconds to detect the failure themselves, because a silent stream may simply have no events.
  */
 export class Liveness {
   readonly #listeners = new Set<() => void>();
@@ -24,10 +25,10 @@ export class Liveness {
 
   /**
    * Suspects the node if it has not responded to anything since an overdue request was sent.
-   * @param signs the value of `signs` when that request was sent
+   * @param responseCountAtSend the value of `signs` when that request was sent
    */
-  onOverdue(signs: number): void {
-    if (this.#responseCount === signs) this.#isSuspected = true;
+  onOverdue(responseCountAtSend: number): void {
+    if (this.#responseCount === responseCountAtSend) this.#isSuspected = true;
   }
 
   /**

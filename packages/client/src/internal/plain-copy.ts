@@ -1,3 +1,5 @@
+// A fast deep copy of JSON values, for client calls such as `update`, whose callback may modify a value in place.
+
 /** Deeper values may be circular. */
 const DEPTH_MAX = 100;
 

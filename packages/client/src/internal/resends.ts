@@ -1,5 +1,6 @@
-// Some runtimes resend a request when a reused connection closes without a response. If the second connection is refused, their error
-// looks as if nothing had been sent, and a failover would apply the write twice (docs/internals/retries.md).
+// Keeps the `fetch` of Deno and Bun from silently resending a write, as they do when a reused connection closes without
+// a response. If the second connection is refused, their error looks as if nothing had been sent. The client would then
+// fail over to another node, and apply the write twice (docs/internals/retries.md).
 
 import type { Outgoing } from './transport/transport.ts';
 

@@ -1,8 +1,8 @@
 // The retry policy: decides when a call is retried, on which node, and when it ends. Pure logic: callers pass the time, and
 // execute the steps. The table under "Errors and retries" in docs/guide/client.md states the same rules for users.
 // Each send of a call is an *attempt*. A write is *in doubt* while an attempt without a definite result may have been
-// applied. Nodes detect duplicates of a write by its id. With a *ticket* in the id, every replica can do so.
-// A strong namespace sends tickets with its responses. A ticket lets a node tell whether a retry is too old to detect.
+// applied. Nodes detect duplicates of a write by its id. A *ticket* is a timestamped token from an earlier response of
+// a strong namespace. With a ticket in the id, every replica can detect a duplicate, or reject a retry as too old.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 
@@ -79,15 +79,15 @@ export const SLOW_MS = 1_000;
 /** The backoff range before a call tries all nodes again. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 1_000];
 /** An unsent call is not retried with less than this fraction of its timeout left: its outcome could stay unknown. */
-const LEFT_SHARE_MIN = 0.1;
+const REMAINING_FRACTION_MIN = 0.1;
 /** A key's queue counts as stalled if it has completed nothing for this fraction of the timeout. */
-const STALLED_SHARE = 1 / 9;
+const STALLED_FRACTION = 1 / 9;
 /** Writes sent within this fraction of the timeout of each other may complete in any order. */
-const REORDERED_SHARE = 1 / 30;
+const REORDERED_FRACTION = 1 / 30;
 /** Allows a second lookup of a lost result, in case the first lookup is sent on a dead connection too. */
 const LOOKUPS_MAX = 2;
 /** A rate-limited call is not retried with less time left than this, because its outcome could stay unknown. */
-const LEFT_MS_MIN = 1_000;
+const REMAINING_MS_MIN = 1_000;
 /** A write's result is kept with its key for at least this long after the write was sent. */
 const RESULT_KEPT_MS_MIN = 60_000;
 const ID_REJECTIONS_MAX = 2;
@@ -144,7 +144,7 @@ export function nextStep(
 
   // This round is over. After a backoff, the next round starts at the first node, if one is still allowed.
   const nextRoundAtMs = dueMs + backoffMs(last.round + 1, PAUSE_MS_MIN, PAUSE_MS_MAX);
-  return nextRoundAtMs < lastRoundMs(call, last, isInDoubt) ? send(0, last.round + 1, nextRoundAtMs) : idle;
+  return nextRoundAtMs < latestRoundStartMs(call, last, isInDoubt) ? send(0, last.round + 1, nextRoundAtMs) : idle;
 }
 
 /** Looks up the result at the node whose response was lost. If that node does not have it, the outcome stays unknown. */
@@ -174,8 +174,9 @@ function duplicateDueMs(
   const dueMs = waitsSinceMs + patienceMs;
   const progress = call.kind === 'retryable' ? progressAt(node) : undefined;
   if (progress === undefined) return dueMs;
-  const isOvertaken = progress.sentAtMs > waitsSinceMs + REORDERED_SHARE * timeoutMs;
-  const stalledAtMs = isOvertaken ? dueMs : progress.servedAtMs + STALLED_SHARE * timeoutMs;
+  const isOvertaken = progress.sentAtMs > waitsSinceMs + REORDERED_FRACTION * timeoutMs;
+  const stalledAtMs = isOvertaken ? dueMs : progress.servedAtMs + STALLED_FRACTION * timeoutMs;
+  // The last term restarts the hedging delay with each completed write, but not beyond two thirds of the timeout.
   return Math.max(dueMs, stalledAtMs, Math.min(progress.servedAtMs + patienceMs, deadlineMs - timeoutMs / 3));
 }
 
@@ -194,11 +195,11 @@ function triesSameNode({ kind, nodeCount }: Call, attempts: readonly Attempt[], 
 /**
  * The latest time at which a call that has tried all nodes may start another round. Negative infinity if it may not.
  */
-function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): number {
+function latestRoundStartMs(call: Call, { ending }: Attempt, isInDoubt: boolean): number {
   if (call.kind === 'retryable' && isInDoubt) return call.deadlineMs;
   const isUnavailable = ending === 'unsent' || ending === 'declined' || ending === 'gateway';
   return call.retriesUnsent && isUnavailable
-    ? call.deadlineMs - LEFT_SHARE_MIN * call.timeoutMs
+    ? call.deadlineMs - REMAINING_FRACTION_MIN * call.timeoutMs
     : Number.NEGATIVE_INFINITY;
 }
 
@@ -208,15 +209,16 @@ function lastRoundMs(call: Call, { ending }: Attempt, isInDoubt: boolean): numbe
  */
 export function pauseAfterRateLimitMs(retryAfterMs: number, leftMs: number, jitter: number): number | undefined {
   const pauseMs = retryAfterMs * (1 + jitter / 4);
-  return pauseMs + LEFT_MS_MIN > leftMs ? undefined : pauseMs;
+  return pauseMs + REMAINING_MS_MIN > leftMs ? undefined : pauseMs;
 }
 
 /**
  * What a write does after a node rejects its id. This is reached only if none of the client's own attempts is in doubt.
- * But the JavaScript runtime may have sent the request twice, and its first copy may have been applied. So the write
- * first keeps its id, which lets a node detect that, and drops only the ticket. If the id is rejected again, a clone of
- * this process is using it too, and the write needs a new id. A write that is so old that nodes may have forgotten its
- * result is not resent, but reported as in doubt.
+ * - `drop-ticket`: resend with the same id, but no ticket. The JavaScript runtime may have sent the request twice on
+ *   its own, and if the first one was applied, the unchanged id lets the node detect the duplicate.
+ * - `new-id`: the id was rejected even without a ticket, so a clone of this process is using the same id.
+ * - `in-doubt`: do not resend, because the write is so old that nodes may have forgotten its result.
+ * - `give-up`: return the rejection.
  * @param ageMs the time since the write was first sent
  * @param rejections how many times the id was already rejected in this call
  */
@@ -231,7 +233,7 @@ export function afterRejectedId(
 }
 
 /**
- * What to do when an automatic batch ends without results.
+ * What to do when an automatic batch, which the client formed from concurrent calls, ends without results.
  * - `goesAlone`: its calls are retried individually, because that is safe, and so get their own errors.
  * - `pauses`: batching should pause, because the batch itself may be the cause. A gateway may forbid batches, and a
  *   rate limit admits a batch only as a whole.

@@ -1,7 +1,9 @@
-// Caches write tickets, which nodes send with the responses of strong namespaces. Nodes remember applied writes only
-// for a while, so a late retry could be applied twice. A ticket prevents that: it has the cluster's time, by which a
-// node rejects a retry that is too old, and an epoch, a string that changes when the namespace is replaced or loses
-// data. A write that carries a ticket can therefore be retried safely on any node.
+// Caches *tickets*: tokens that nodes send with the responses of strong namespaces, and that the client attaches to its
+// later writes. Nodes remember applied writes only for a while, so a late retry could be applied twice. A ticket lets a
+// node reject a retry whose first attempt it may have forgotten, so the write can be retried safely on any node.
+// A ticket has two fields:
+// - `timeMs`: the cluster's time, which shows how old the write is.
+// - `epoch`: a string that changes when the namespace is replaced or loses data.
 
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import { type Ticket, ticketIn } from '../../../core/src/base/write-id.ts';

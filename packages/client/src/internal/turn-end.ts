@@ -11,8 +11,8 @@ function realSetImmediate(): typeof setImmediate | undefined {
 let lastCheck: { readonly candidate: unknown; readonly isReal: boolean } | undefined;
 
 /**
- * One batch response resumes many callers. This many microtasks let them all issue their next calls, for the next
- * batch.
+ * How many microtasks to wait without `setImmediate`. The client batches the calls of one turn. A batch's response
+ * resumes many callers, and this many microtasks let all of them issue their next calls in time for the next batch.
  */
 const MICROTASKS = 16;
 

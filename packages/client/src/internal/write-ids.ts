@@ -1,7 +1,8 @@
 // Assigns writes the ids by which nodes detect duplicates (docs/internals/retries.md).
-// Each concurrent write to a key uses its own *lane*, a number that is reused once the write ends. A strong key stores
-// the last result of each lane. A *ticket* comes with a strong namespace's responses, and lets a node tell whether it
-// would still remember an earlier attempt. Only a write whose id includes a ticket can be retried on any node.
+// An id includes a *lane*: three concurrent writes to a key use lanes 0, 1 and 2, and a later write reuses a free lane.
+// A strong key stores only the last result of each lane, which bounds what it must remember.
+// An id may include a *ticket*: a token from an earlier response of a strong namespace, by which a node can tell
+// whether it would still remember a first attempt. Only a write with a ticket can be retried on any node.
 
 import { acceptHeaderOf, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
 import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
@@ -49,6 +50,7 @@ interface Call {
    * flight.
    */
   id?: WriteId;
+  /** Returns the time since the write was first sent. */
   ageMs?: () => number;
 }
 
@@ -106,6 +108,7 @@ export class WriteIds implements Sender {
   #sendWithinKeyLimit(call: Call): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
+    // Only writes with a ticket are limited. `claimOf` builds the request for a slot.
     const slotRequest = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;
     call.slot = slotRequest && key.slots.takeNow(slotRequest);
     if (!slotRequest || call.slot) return this.#send(call, timeoutMs);
@@ -119,6 +122,7 @@ export class WriteIds implements Sender {
     const { request, namespace = '', key } = call;
     const deadlineMs = performance.now() + timeoutMs;
     const ticket = call.id ? undefined : this.#tickets.get(namespace);
+    // Called for each attempt. The id travels in the `Accept` header.
     const identify = (isRetry: boolean): string => {
       call.id ??= this.#newWriteId(key.freeLanes.pop() ?? key.lanes++, ticket?.());
       call.ageMs ??= stopwatch();

@@ -1,4 +1,5 @@
-// Sends the concurrent calls of a client as batches. docs/internals/client.md has the rules.
+// Automatic batching: combines the single-key calls that an application makes at the same time into batch requests,
+// and gives each call its own response. docs/internals/client.md has the rules.
 
 import type { HttpAnswer, HttpRequest } from '../../connection.ts';
 import { MeridianUnreachableError, problemOf } from '../../errors.ts';
@@ -96,15 +97,15 @@ export class Batcher {
   readonly #flush = (): void => {
     const [waiting, hasWrites] = [this.#waiting, this.#hasWrites];
     [this.#waiting, this.#hasWrites] = [[], false];
-    const contendedKeys = hasWrites && waiting.length > 1 ? contendedKeysOf(waiting) : undefined;
+    const contendedKeys = hasWrites && waiting.length > 1 ? findContendedKeys(waiting) : undefined;
     const groups: WaitingCall[][] = [];
-    for (const one of waiting) {
+    for (const waiter of waiting) {
       // Calls on a contended key are sent individually, in order. In a batch, each would wait for the previous call's disk sync.
-      if (contendedKeys?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
+      if (contendedKeys?.has(waiter.call.keyPath)) waiter.resolve({ leftMs: waiter.call.timeoutMs });
       else {
-        const group = groups.findLast(([first]) => fitTogether((first as WaitingCall).call, one.call));
-        if (group && group.length < CALLS_MAX) group.push(one);
-        else groups.push([one]);
+        const group = groups.findLast(([first]) => canShareBatch((first as WaitingCall).call, waiter.call));
+        if (group && group.length < CALLS_MAX) group.push(waiter);
+        else groups.push([waiter]);
       }
     }
     for (const group of groups) this.#sendGroup(group);
@@ -133,12 +134,12 @@ export class Batcher {
     const responses = 'status' in batchOutcome ? splitBatchResponse(batchOutcome, group.length) : undefined;
     if (responses) {
       for (const [at, response] of responses.entries())
-        (group[at] as WaitingCall).resolve(callOutcomeOf(response, isRead, leftMs));
+        (group[at] as WaitingCall).resolve(decideCallOutcome(response, isRead, leftMs));
       return;
     }
-    // The batch failed as a whole. The retry policy decides whether its calls are resent individually (`goesAlone`),
-    // and whether batching pauses in this namespace.
-    // `ending` classifies the failure. `plain`: a batch is not safe to resend. `declined`: the node did nothing.
+    // The batch failed as a whole. `ending` classifies the failure, treating the batch as a request that is unsafe to
+    // resend (`plain`). An overloaded node has done nothing, which the ending `declined` expresses. The retry policy
+    // then decides whether the calls are resent individually, and whether batching pauses in this namespace.
     const ending =
       'status' in batchOutcome ? endingOfResponse(batchOutcome) : endingOfError(batchOutcome.error, 'plain');
     const { goesAlone, pauses } = afterBatch(
@@ -146,19 +147,20 @@ export class Batcher {
       'status' in batchOutcome && isOverload(batchOutcome) ? 'declined' : ending,
       leftMs,
     );
-    if (pauses && !('status' in batchOutcome && rejectsACall(batchOutcome))) this.offers.pause(call.namespace);
-    for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(batchOutcome));
+    if (pauses && !('status' in batchOutcome && isRejectedForInvalidCall(batchOutcome)))
+      this.offers.pause(call.namespace);
+    for (const waiter of group) waiter.resolve(goesAlone ? { leftMs } : outcomeOfFailedBatch(batchOutcome));
   }
 
   async #sendWithinLimit(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
     const { timeoutMs } = call;
-    if (texts.length < CALLS_MAX) return call.send(requestOf(call, texts), timeoutMs);
+    if (texts.length < CALLS_MAX) return call.send(buildBatchRequest(call, texts), timeoutMs);
     // A slot is a permit for one full batch in flight.
     const slotRequest = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };
     const slot = this.#fullBatches.takeNow(slotRequest) ?? (await this.#fullBatches.wait(slotRequest));
     const slowTimer = setTimeout(() => slot.release(), SLOW_MS);
     try {
-      return await call.send(requestOf(call, texts), slotRequest.startedMs + timeoutMs - performance.now());
+      return await call.send(buildBatchRequest(call, texts), slotRequest.startedMs + timeoutMs - performance.now());
     } finally {
       clearTimeout(slowTimer);
       slot.release();
@@ -170,12 +172,12 @@ export class Batcher {
  * Whether the batch was rejected for one invalid call. That fails the whole batch, but is no reason to avoid later
  * batches. An error that names the field `automatic` comes from an older node, which rejects every automatic batch.
  */
-function rejectsACall(response: HttpAnswer): boolean {
+function isRejectedForInvalidCall(response: HttpAnswer): boolean {
   const { code, detail } = problemOf(response);
   return code === 'INVALID_BODY' && !detail.includes('automatic');
 }
 
-function fitTogether(one: Candidate, other: Candidate): boolean {
+function canShareBatch(one: Candidate, other: Candidate): boolean {
   return (
     one.isRead === other.isRead &&
     one.send === other.send &&
@@ -187,7 +189,7 @@ function fitTogether(one: Candidate, other: Candidate): boolean {
 }
 
 /** The keys that one call writes while another reads or writes them. */
-function contendedKeysOf(waiting: readonly WaitingCall[]): ReadonlySet<string> {
+function findContendedKeys(waiting: readonly WaitingCall[]): ReadonlySet<string> {
   const isOnlyRead = new Map<string, boolean>();
   const contendedKeys = new Set<string>();
   for (const { call } of waiting) {
@@ -202,7 +204,10 @@ function contendedKeysOf(waiting: readonly WaitingCall[]): ReadonlySet<string> {
  * Builds the batch request. Nodes before 0.10.0 reject the `automatic` field. Unlike a header, a body
  * field cannot be silently dropped by a gateway.
  */
-function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, texts: readonly Json[]): BatchRequest {
+function buildBatchRequest(
+  { namespace, isRead, keyPath, authorization }: Candidate,
+  texts: readonly Json[],
+): BatchRequest {
   return {
     method: 'POST',
     path: path`${keysPath(namespace)}batch`,
@@ -215,7 +220,7 @@ function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, tex
   };
 }
 
-function callOutcomeOf(response: BatchedResponse, isRead: boolean, leftMs: number): CallOutcome {
+function decideCallOutcome(response: BatchedResponse, isRead: boolean, leftMs: number): CallOutcome {
   if (response.status < 300) return response;
   const { status, code } = response;
   const step = afterBatchedCall(isRead, endingOfStatus(status, code), code, leftMs);
@@ -228,7 +233,7 @@ function callOutcomeOf(response: BatchedResponse, isRead: boolean, leftMs: numbe
  * The outcome of each call of a failed batch. A successful response without results came from a non-Meridian server.
  * Its headers are removed, so that each call detects that, and does not mistake the response for its own success.
  */
-function failureOf(batchOutcome: HttpAnswer | { readonly error: unknown }): CallOutcome {
+function outcomeOfFailedBatch(batchOutcome: HttpAnswer | { readonly error: unknown }): CallOutcome {
   if (!('status' in batchOutcome) || batchOutcome.status >= 300) return batchOutcome;
   return { status: batchOutcome.status, headers: { get: () => null, has: () => false }, bytes: batchOutcome.bytes };
 }

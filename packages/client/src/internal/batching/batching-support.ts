@@ -1,3 +1,6 @@
+// The client may combine concurrent calls into an *automatic batch*, but only in a namespace whose responses have shown
+// that the nodes accept such batches. This file remembers which namespaces those are.
+
 import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
 import type { HttpAnswer } from '../../connection.ts';
 import { SLOW_MS } from '../retry-policy.ts';
@@ -20,8 +23,10 @@ interface FirstBurst {
 /** Tracks the namespaces in which the nodes accept automatic batches. */
 export class BatchingSupport {
   /**
-   * Per namespace, the `performance.now()` time from which calls are batched: 0 if batching is supported and was never
-   * paused, the end of the pause otherwise, and infinite if the namespace does not support batching.
+   * Per namespace, the `performance.now()` time from which calls are batched. No entry means that support is unknown.
+   * - 0: batching is supported, and was never paused.
+   * - A finite time: the end of the latest pause.
+   * - Infinity: batching is not supported.
    */
   readonly #batchFromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
   readonly #firstBursts = new BoundedMap<string, FirstBurst>(NAMESPACES_MAX);

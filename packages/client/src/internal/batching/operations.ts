@@ -1,4 +1,5 @@
-// Decides whether a request can join an automatic batch, and converts it to a batch operation.
+// Decides whether a request can join an automatic batch, which the client forms from concurrent calls, and converts
+// the request to an operation of that batch.
 
 import type { HttpRequest } from '../../connection.ts';
 import { GUESS, type WithGuess } from '../../guess.ts';

@@ -1,3 +1,6 @@
+// The client sends concurrent calls together, as an *automatic batch*. This file turns the batch's response back into
+// one HTTP response per call, so that the calling code need not know that it was batched.
+
 import type { HttpAnswer } from '../../connection.ts';
 import { digitsIn, parseExact } from '../../exact-json.ts';
 import { jsonText } from '../../json-text.ts';
@@ -27,7 +30,7 @@ interface Batch {
 export function splitBatchResponse(batchResponse: HttpAnswer, count: number): readonly BatchedResponse[] | undefined {
   const region = batchResponse.headers.get('meridian-region');
   const text = textOf(batchResponse);
-  const results = batchResponse.status === 200 && region !== null ? resultsIn(text) : undefined;
+  const results = batchResponse.status === 200 && region !== null ? parseResults(text) : undefined;
   if (results?.length !== count) return undefined;
   let exact: readonly Result[] | undefined;
   const batch = { region, exact: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
@@ -36,7 +39,7 @@ export function splitBatchResponse(batchResponse: HttpAnswer, count: number): re
   return results.map((result, at) => new BatchedResponse(batch, at, result, isRounded));
 }
 
-function resultsIn(text: string): readonly Result[] | undefined {
+function parseResults(text: string): readonly Result[] | undefined {
   try {
     const { results } = parseJson(text) as { readonly results: readonly Result[] };
     return results.every(({ status }) => typeof status === 'number') ? results : undefined;

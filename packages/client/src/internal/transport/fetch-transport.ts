@@ -1,3 +1,5 @@
+// Sends the client's HTTP requests to one node through `fetch`.
+
 import type { HttpAnswer } from '../../connection.ts';
 import { failureOf } from '../../fetch-failures.ts';
 import { uncachedRequests } from '../../runtimes.ts';
@@ -10,6 +12,7 @@ export class FetchTransport implements Transport {
   readonly #endpoint: string;
   readonly #fetch: typeof fetch;
   readonly #isGlobal: boolean;
+  /** Returns the options and headers that keep this runtime or framework from caching a request. */
   readonly #cacheBypassSettings = uncachedRequests();
 
   /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, as opposed to a function supplied by the application */

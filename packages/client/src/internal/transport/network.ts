@@ -12,11 +12,11 @@ type Options = Pick<ClientOptions, 'fetch' | 'ca' | 'clientCertificate'>;
 
 /** @throws TypeError if a certificate cannot be used */
 export function networkFor(options: Options): Network {
-  const choice = choiceOf(options);
+  const choice = chooseFetch(options);
   return nodeNetwork(choice) ?? fetchNetwork(choice.fetch, choice.isGlobal);
 }
 
-/** A network that sends every request through `fetch`. It is not *direct*, which would mean bypassing `fetch`. */
+/** A network that sends every request through `fetch`. */
 export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFunction === globalThis.fetch): Network {
   return {
     transportTo: (endpoint) => new FetchTransport(endpoint, fetchFunction, isGlobal),
@@ -29,7 +29,7 @@ export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFuncti
 const globalFetch: typeof fetch = (input, init) => platformFetch()(input, init);
 
 /** Picks the `fetch` to use. `isOption`: the application supplied it. `isGlobal`: it is or calls the global `fetch`. */
-function choiceOf({ fetch: customFetch, ca, clientCertificate }: Options): FetchChoice {
+function chooseFetch({ fetch: customFetch, ca, clientCertificate }: Options): FetchChoice {
   if (ca === undefined && clientCertificate === undefined)
     return {
       fetch: customFetch ?? globalFetch,

@@ -1,5 +1,5 @@
-// The network for Node.js, with shared undici connection pools. The build for browsers and edge
-// runtimes replaces this file with `no-node-network.ts`.
+// How the client sends HTTP requests in Node.js: through shared connection pools of undici, the library behind Node's
+// `fetch`. The build for browsers and edge runtimes replaces this file with `no-node-network.ts`.
 
 import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
 import type { HttpAnswer } from '../../connection.ts';
@@ -65,7 +65,7 @@ class NodeTransport implements Transport {
   readonly #pathPrefix: string;
   readonly #pool: Pool;
   readonly #fetchTransport: Transport;
-  readonly #mayBeDirect: boolean;
+  readonly #mayBypassFetch: boolean;
   readonly #hasCertificates: boolean;
 
   constructor(endpoint: string, { fetch: send, isGlobal, isOption, certificates }: FetchChoice) {
@@ -79,7 +79,7 @@ class NodeTransport implements Transport {
     this.#pathPrefix = endpoint.slice(origin.length);
     this.#hasCertificates = tlsCertificates !== undefined;
     // A URL with credentials does not begin with its origin, and `fetch` rejects it.
-    this.#mayBeDirect = !isOption && endpoint.startsWith(origin);
+    this.#mayBypassFetch = !isOption && endpoint.startsWith(origin);
     this.#fetchTransport = new FetchTransport(
       endpoint,
       isGlobal || (certificates && !tlsCertificates) ? this.#withPool(send) : send,
@@ -89,7 +89,7 @@ class NodeTransport implements Transport {
 
   /** Whether requests currently bypass `fetch`, and use undici's faster `dispatch`. */
   get isDirect(): boolean {
-    if (!this.#mayBeDirect) return false;
+    if (!this.#mayBypassFetch) return false;
     return (this.#hasCertificates || (isFetchUntouched() && isDispatcherUntouched())) && this.#pool.open();
   }
 
@@ -119,9 +119,10 @@ class NodeTransport implements Transport {
   }
 
   /**
-   * Passes the pool to the global `fetch` as its dispatcher, so that the pool's HTTP version and idle timeout
-   * apply. The option is not enumerable, so it cannot override the dispatcher of a wrapper that copies the
-   * options. In Next.js it is enumerable, because that wrapper copies the options but sets no dispatcher of its own.
+   * Passes the pool to the global `fetch` as the option `dispatcher`, so that the pool's HTTP version and idle timeout
+   * apply. An application may have wrapped `fetch` to pass `{ dispatcher: proxy, ...init }`. The option is therefore
+   * not enumerable, so that it does not override that proxy. Next.js is the exception: its wrapper copies the options
+   * but sets no dispatcher, so there the option is enumerable.
    */
   #withPool(send: typeof fetch): typeof fetch {
     const pool = this.#pool;

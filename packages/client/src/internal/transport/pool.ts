@@ -1,3 +1,6 @@
+// The client's HTTP connection pool in Node.js. It wraps an `Agent` of undici, the library behind Node's `fetch`, and
+// replaces that agent when its connections are probably dead.
+
 import { atTurnEnd } from '../turn-end.ts';
 import { IDLE_MS_MAX } from './transport.ts';
 import { type Agent, type Dispatcher, dispatchTo, hasFakeTimers, newAgent } from './undici.ts';
@@ -85,10 +88,10 @@ export class Pool implements Dispatcher {
   /**
    * Handles a connection that broke or stopped responding. If no connection has delivered a response since the failed
    * request was sent, the others are probably dead too, and are replaced.
-   * @param mark the value of `mark` when the failed request was sent
+   * @param counterAtSend the value of `mark` when the failed request was sent
    */
-  onLost(mark: number): void {
-    if (mark === this.#activityCounter) this.#replaceConnections();
+  onLost(counterAtSend: number): void {
+    if (counterAtSend === this.#activityCounter) this.#replaceConnections();
   }
 
   #replaceConnections(): void {

@@ -13,8 +13,9 @@ export interface Agent extends Dispatcher {
 }
 
 /**
- * The symbols of the global dispatchers. undici before 8 has the first, whose handlers have
- * `onConnect`. Handlers of the second have `onRequestStart`.
+ * The symbols under which undici stores its global dispatcher, the object that sends the requests of `fetch`. Versions
+ * before 8 use the older symbol. A request's callbacks (its *handler*) start with `onConnect` for the older dispatcher,
+ * and with `onRequestStart` for the newer.
  */
 const [OLDER_DISPATCHER, NEWER_DISPATCHER] = [1, 2].map((version) =>
   Symbol.for(`undici.globalDispatcher.${version}`),
@@ -32,7 +33,7 @@ export function hasUndici(): boolean {
 }
 
 /** Jest runs a program in a sandbox whose globals differ from undici's. */
-function outermostGlobals(): unknown {
+function globalsOutsideSandbox(): unknown {
   return process.getBuiltinModule('node:vm').runInThisContext('globalThis');
 }
 
@@ -42,7 +43,7 @@ function outermostGlobals(): unknown {
  * Elsewhere they keep the caller's context, which tracing needs.
  */
 const MODULE_CONTEXT =
-  hasUndici() && outermostGlobals() !== globalThis
+  hasUndici() && globalsOutsideSandbox() !== globalThis
     ? new (process.getBuiltinModule('node:async_hooks').AsyncResource)('meridian')
     : undefined;
 
@@ -63,7 +64,7 @@ export function dispatchTo(agent: Agent, options: object, handler: object): void
 
 function globals(): Globals {
   if (!nodeGlobals) {
-    nodeGlobals = outermostGlobals() as Globals;
+    nodeGlobals = globalsOutsideSandbox() as Globals;
     // This loads undici, which installs its dispatcher.
     Reflect.get(nodeGlobals, 'Headers');
   }
