@@ -8,21 +8,25 @@ import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
 /**
  * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A
  * segment's name describes its rows, so listing the names is enough to know what can be restored:
- * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<end | part | keys | cut.<id>>`
- * After an `end` segment, the backup has caught up with the store, and after a `part` segment not yet. A `keys` segment
- * is read in key order, and a `cut` segment is an `end` that belongs to a cut. `SegmentName` describes the other parts.
- * A pack is a tar file of consecutive segments of the kinds `end` and `cut`. It is listed like one long segment:
+ * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time>-<kind>`
+ * `SegmentName` describes the parts. The kinds are:
+ * - `keys`: rows read in key order, at the start of a full backup.
+ * - `part`: rows read in write order. The backup has not caught up with the store yet.
+ * - `end`: the backup has caught up with the store.
+ * - `cut.<id>`: an `end` that belongs to a cut.
+ *
+ * A *pack* is a tar file of consecutive segments of the kinds `end` and `cut`. It is listed like one long segment:
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
 export const BACKUP_FORMAT = 5;
 
 /**
- * The format that nodes write. Until an upgrade is finished, the previous release must be able to read it. `isOn`
- * returns whether the cluster may use the features of a protocol version.
+ * The format that nodes write. Until an upgrade is finished, the previous release must be able to read it.
+ * `isProtocolEnabled` returns whether the cluster may use the features of a protocol version.
  */
-export function backupFormatWith(isOn: (since: number) => boolean): number {
-  if (isOn(RETRYABLE_WRITES_SINCE)) return BACKUP_FORMAT;
-  return isOn(NULL_FIELDS_SINCE) ? 4 : 3;
+export function backupFormatWith(isProtocolEnabled: (since: number) => boolean): number {
+  if (isProtocolEnabled(RETRYABLE_WRITES_SINCE)) return BACKUP_FORMAT;
+  return isProtocolEnabled(NULL_FIELDS_SINCE) ? 4 : 3;
 }
 
 /**
@@ -102,13 +106,13 @@ export function covers(outer: SegmentName, inner: SegmentName): boolean {
 
 /** Matches a time in milliseconds since 1970. With 13 digits, names sort by time until the year 2286. */
 const TIME = '(\\d{13})';
-const NAME = new RegExp(
+const SEGMENT_NAME_PATTERN = new RegExp(
   `^stores/([^/]+)/${TIME}\\.(\\d+)/(\\d{16})-(\\d{16})-${TIME}-(end|part|keys|${TIME}-(\\d+)\\.tar|cut\\.([0-9a-z]+))$`,
 );
 
 /** Parses a name made by `segmentName`. Returns `undefined` if the object is not a segment. */
 export function parseSegmentName(name: string): SegmentName | undefined {
-  const [, store, copy, epoch, after, upTo, at, kind, from, segments, cut] = NAME.exec(name) ?? [];
+  const [, store, copy, epoch, after, upTo, at, kind, from, segments, cut] = SEGMENT_NAME_PATTERN.exec(name) ?? [];
   if (store === undefined || copy === undefined || at === undefined) return undefined;
   return {
     store: store as StoreId,

@@ -35,7 +35,8 @@ import {
  * field is one of these numbers.
  *
  * Each constant in lower case is a *shape*, which validates a value: `whole` is a non-negative integer, `flag` a
- * boolean, and `text(n)` a string of limited length. `extended` appends optional fields to a tuple.
+ * boolean, `vector` a version vector, and `text(n)` a string of limited length. `extended` appends optional fields to a
+ * tuple. A constant such as `READ_FIELD` maps a call's field names to their positions in the array.
  */
 
 export const READ = 0;
@@ -311,10 +312,14 @@ const resolveMarkers = tuple(
   { status: text(16) },
 );
 export const RESOLVE_FIELD = resolveMarkers.field;
+/**
+ * `lead` and `lead-now` ask the receiver to coordinate a cut (see `cut` below). The other steps are the phases of one
+ * cut at one store.
+ */
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
 /**
  * One step of a *cut*: a point at which the backups of all stores end together, so that no transaction is restored in
- * part. `lead` and `lead-now` ask the receiver to coordinate a cut. Result: `cutResult`.
+ * part. Result: `cutResult`.
  */
 const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
 export const CUT_FIELD = cut.field;

@@ -68,9 +68,10 @@ export class SentClaims {
   }
 }
 
-/** The receiver's copy of another store's claims. `places` has the store ids of the last full list, to which deltas refer by index. */
+/** The receiver's copy of another store's claims. */
 export interface ReceivedClaims {
   readonly number: number;
+  /** The store ids of the last full list, to which deltas refer by index. */
   readonly places: readonly StoreId[];
   readonly claims: VersionVector;
 }

@@ -7,9 +7,10 @@ const NO_BYTES = new Uint8Array(0);
 
 /**
  * Encodes the short form of an edit: [kind, step, min, max, TTL, JSON]. A *touch* is an edit that only sets the TTL.
- * This form has no field for a default TTL, so an increment without its own TTL carries the default as its TTL.
+ * This form has no field for the namespace's default TTL, so an increment without its own TTL carries the default. A
+ * JSON merge patch uses the `min` position for `removeWith`, the string that removes a field in the patch.
  */
-function editEntries(edit: Edit): SentEdit {
+function encodeShortForm(edit: Edit): SentEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
   if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];
   if (edit.kind === 'touch') return [edit.kind, '0', null, null, edit.ttlMs, null];
@@ -19,14 +20,13 @@ function editEntries(edit: Edit): SentEdit {
 }
 
 /**
- * Encodes an edit with all its options. The tuple has the short form, the edit's own TTL, the default TTL, a touch's
- * expiry time, the object type, and a flag. For an increment, the flag (`needsWhole`) requires an integer. For a
- * merge, it allows creating the key. Each TTL is wrapped in a list, which is empty if the TTL is unset, because `null`
- * means no expiry.
+ * Encodes an edit with all its options: [short form, own TTL, default TTL, a touch's expiry time, object type, flag].
+ * - Each TTL is wrapped in a list, which is empty if the TTL is unset, because `null` means no expiry.
+ * - For an increment, the flag (`needsWhole`) requires an integer. For a merge, it allows creating the key.
  */
 export function detailedEditEntries(edit: Edit): DetailedEdit {
   const listOf = (ttlMs: number | null | undefined) => (ttlMs === undefined ? [] : [ttlMs]);
-  const shortForm = editEntries(edit);
+  const shortForm = encodeShortForm(edit);
   if (edit.kind === 'touch') return [shortForm, [edit.ttlMs], [], edit.expiresAtMs ?? null, null, false];
   const [ownTtl, defaultTtl] = [listOf(edit.ttlMs), listOf(edit.defaultTtlMs)];
   if (edit.kind === 'increment') return [shortForm, ownTtl, defaultTtl, null, null, edit.needsWhole === true];
@@ -34,7 +34,7 @@ export function detailedEditEntries(edit: Edit): DetailedEdit {
 }
 
 export function detailedEditOf([shortForm, [ttlMs], [defaultTtlMs], expiresAtMs, type, isFlagged]: DetailedEdit): Edit {
-  // For a merge, the `min` position carries `removeWith`: the string that removes a field in the patch.
+  // For a merge, the `min` position carries `removeWith`.
   const [kind, by, min, max, , json] = shortForm;
   if (kind === 'touch') return { kind, ttlMs: ttlMs ?? null, expiresAtMs: expiresAtMs ?? undefined };
   if (kind === 'merge')

@@ -1,3 +1,7 @@
+// A region's hash ring depends on the order in which stores joined and left, because each change moves as few tokens
+// (ring positions) as possible. This file computes the ring from that history. In a layout, a store's `joined` and
+// `left` are layout versions, and `joined` defaults to 1.
+
 import type { Coroutine } from '../../base/coroutine.ts';
 import { historyOf, type LayoutRegion, type LayoutStore } from './layout.ts';
 import type { Hash64 } from './partition.ts';

@@ -1,3 +1,6 @@
+// Builds and updates a region's hash ring, and chooses a partition's replicas on it. Building returns a `Coroutine`: a
+// generator that yields between steps, so that the caller can interleave other work.
+
 import type { Coroutine } from '../../base/coroutine.ts';
 import { compareKeys, type StoreName } from '../../base/ids.ts';
 import type { LayoutStore } from './layout.ts';
@@ -20,7 +23,7 @@ export interface Ring {
  * layout compute the same ring. The tokens of each store are within 5% of its capacity share, or within one token.
  */
 export function buildRing(stores: readonly LayoutStore[], hash: Hash64): Coroutine<Ring> {
-  return ringOf(stores, (byName) => allocateTokens(byName, hash));
+  return ringFromAllocation(stores, (byName) => allocateTokens(byName, hash));
 }
 
 /**
@@ -34,10 +37,10 @@ export function changeRing(before: Ring, stores: readonly LayoutStore[], hash: H
   before.tokens.forEach((store, token) => {
     tokens.get(store)?.push(token);
   });
-  return ringOf(stores, (byName) => reallocateTokens(byName, tokens, hash));
+  return ringFromAllocation(stores, (byName) => reallocateTokens(byName, tokens, hash));
 }
 
-function* ringOf(
+function* ringFromAllocation(
   stores: readonly LayoutStore[],
   allocate: (byName: readonly LayoutStore[]) => Coroutine<Uint16Array>,
 ): Coroutine<Ring> {

@@ -1,3 +1,6 @@
+// Decides which store owns each token of a region's hash ring. There is one token (virtual node) per partition. A
+// store's *share* is the number of tokens that matches its capacity.
+
 import type { Coroutine } from '../../base/coroutine.ts';
 import type { StoreName } from '../../base/ids.ts';
 import { drawAffinities } from './affinity.ts';

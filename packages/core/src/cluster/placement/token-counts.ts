@@ -56,7 +56,7 @@ export function nextTokenCounts(
 
 /** The index of the first store with the highest `rank`. */
 function indexOfHighest(stores: number, rank: (store: number) => number): number {
-  let found = 0;
-  for (let store = 1; store < stores; store++) if (rank(store) > rank(found)) found = store;
-  return found;
+  let bestIndex = 0;
+  for (let store = 1; store < stores; store++) if (rank(store) > rank(bestIndex)) bestIndex = store;
+  return bestIndex;
 }

@@ -9,8 +9,8 @@ import type { ProposerId } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
 
 /**
- * An attempt with many keys is encoded or decoded once and then cached, so later uses only copy or
- * compare its bytes. The cache never affects a result.
+ * An attempt with many keys (at least `memoLimits.attemptsFromKeys`) is encoded or decoded once and then cached, so
+ * later uses only copy or compare its bytes. The cache never affects a result.
  */
 const CACHED_ATTEMPTS_MAX = 256;
 
@@ -21,11 +21,11 @@ const cacheWriter = new ByteWriter();
 
 export function writeAttempt(writer: ByteWriter, attempt: TransactionAttempt): void {
   if (attempt.keys.length < memoLimits.attemptsFromKeys) writeFields(writer, attempt);
-  else writer.raw(encodedCache.get(attempt) ?? encodedFor(writer, attempt));
+  else writer.raw(encodedCache.get(attempt) ?? encodeAndCache(writer, attempt));
 }
 
 /** Encodes and caches an attempt. On failure, it also discards the encoding in progress in the caller's `writer`. */
-function encodedFor(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array {
+function encodeAndCache(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array {
   try {
     writeFields(cacheWriter, attempt);
   } catch (error) {

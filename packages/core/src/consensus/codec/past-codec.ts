@@ -15,10 +15,10 @@ export const VERSION_BASE_MAX = 8e15;
  * @throws MalformedBytes
  */
 export function decodePast(bytes: Uint8Array): RegisterPast {
-  const past = decodeRegisterValue(bytes);
-  if (!past || past.body || past.version > VERSION_BASE_MAX)
+  const metadata = decodeRegisterValue(bytes);
+  if (!metadata || metadata.body || metadata.version > VERSION_BASE_MAX)
     throw new MalformedBytes('the metadata of a restored key is missing, has a body, or has too high a version');
   // `answer` holds the encoded results of a transaction. They are decoded only to validate them.
-  for (const { answer } of past.requests) if (answer) decodeResults(answer);
-  return past;
+  for (const { answer } of metadata.requests) if (answer) decodeResults(answer);
+  return metadata;
 }

@@ -1,3 +1,5 @@
+// Binary codec for a Paxos ballot (a round number and a proposer id), shared by the codecs of registers and messages.
+
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { type Ballot, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/ballot.ts';
 

@@ -40,7 +40,10 @@ import {
  */
 const REGISTER_FORMAT = 2;
 
-/** The values of the second byte, which specifies what follows the promised ballot. */
+/**
+ * The values of the second byte, which specifies what follows the promised ballot. A row is laid out as: format, kind,
+ * promised ballot, then up to two proposals, each a ballot and a value.
+ */
 const NOTHING_ACCEPTED = 0;
 const ACCEPTED = 1;
 /** The accepted proposal is also known to be chosen (committed), so it is stored only once. */
@@ -76,7 +79,7 @@ export function isSettledRegister(bytes: Uint8Array): boolean {
  * @throws MalformedBytes
  */
 export function isAbsentInRegister(bytes: Uint8Array): boolean {
-  const reader = readerOfAccepted(bytes);
+  const reader = readerAtAcceptedValue(bytes);
   return reader !== undefined && isAbsentNext(reader);
 }
 
@@ -85,13 +88,13 @@ export function isAbsentInRegister(bytes: Uint8Array): boolean {
  * @throws MalformedBytes
  */
 export function hasMarkersInRegister(bytes: Uint8Array): boolean {
-  const reader = readerOfAccepted(bytes);
+  const reader = readerAtAcceptedValue(bytes);
   return reader !== undefined && hasMarkersNext(reader);
 }
 
 /** Whether the last accepted value has an intent. @throws MalformedBytes */
 export function hasIntentInRegister(bytes: Uint8Array): boolean {
-  const reader = readerOfAccepted(bytes);
+  const reader = readerAtAcceptedValue(bytes);
   return reader !== undefined && hasIntentNext(reader);
 }
 
@@ -106,7 +109,7 @@ const addResultSize: RequestFold = (sum, _hasIdempotencyKey, _timeMs, resultByte
  * @throws MalformedBytes
  */
 export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
-  const reader = readerOfAccepted(bytes);
+  const reader = readerAtAcceptedValue(bytes);
   if (!reader || !isTransactedNext(reader)) return undefined;
   // If an intent writes the key, skip to the value that it would commit.
   passToIntended(reader);
@@ -121,13 +124,13 @@ export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
  * @throws MalformedBytes
  */
 export function wasInTransaction(bytes: Uint8Array): boolean {
-  const reader = readerOfAccepted(bytes);
+  const reader = readerAtAcceptedValue(bytes);
   return reader !== undefined && isTransactedNext(reader);
 }
 
 /** Whether the last accepted or the last chosen value is compressed. Decodes neither. @throws MalformedBytes */
 export function hasCompressedInRegister(bytes: Uint8Array): boolean {
-  const reader = readerOfAccepted(bytes);
+  const reader = readerAtAcceptedValue(bytes);
   if (!reader) return false;
   if (isCompressedNext(reader)) return true;
   if (bytes[1] !== ACCEPTED_ABOVE_COMMITTED && bytes[1] !== HEARSAY_ABOVE_COMMITTED) return false;
@@ -136,14 +139,14 @@ export function hasCompressedInRegister(bytes: Uint8Array): boolean {
   return isCompressedNext(reader);
 }
 
-/** Joins into `seen` the session token that is stored with the register's last accepted value. @throws MalformedBytes */
-export function addRegisterSession(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
-  const reader = readerOfAccepted(bytes);
-  if (reader) addSessionOfValue(seen, reader);
+/** Merges the token stored with the register's last accepted value into `sessionToken`. @throws MalformedBytes */
+export function addRegisterSession(sessionToken: Map<StoreId, Sequence>, bytes: Uint8Array): void {
+  const reader = readerAtAcceptedValue(bytes);
+  if (reader) addSessionOfValue(sessionToken, reader);
 }
 
 /** A reader that is positioned at the register's last accepted value. `undefined` if nothing was accepted. */
-function readerOfAccepted(bytes: Uint8Array): ByteReader | undefined {
+function readerAtAcceptedValue(bytes: Uint8Array): ByteReader | undefined {
   const reader = new ByteReader(bytes);
   const kind = readKind(reader);
   if (kind === NOTHING_ACCEPTED || kind === NOTHING_ACCEPTED_BUT_MISSED) return undefined;
@@ -237,22 +240,23 @@ function decodeWith<Value>(bytes: Uint8Array, read: (reader: ByteReader) => Valu
   const kind = readKind(reader);
   const promised = readBallot(reader, '');
   if (kind === NOTHING_ACCEPTED)
-    return atEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false });
+    return requireEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false });
   if (kind === NOTHING_ACCEPTED_BUT_MISSED) {
     const missed = readMissed(reader, promised);
-    return atEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false, missed });
+    return requireEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false, missed });
   }
   const accepted = readProposal(reader, promised, read);
   if (compareBallots(accepted.ballot, promised) > 0)
     throw new MalformedBytes('the accepted ballot is above the promised one');
   const isHearsay = kind === HEARSAY || kind === HEARSAY_ABOVE_COMMITTED;
   if (kind === ACCEPTED || kind === HEARSAY)
-    return atEnd(reader, { promised, accepted, committed: undefined, isHearsay });
-  if (kind === ACCEPTED_AND_COMMITTED) return atEnd(reader, { promised, accepted, committed: accepted, isHearsay });
+    return requireEnd(reader, { promised, accepted, committed: undefined, isHearsay });
+  if (kind === ACCEPTED_AND_COMMITTED)
+    return requireEnd(reader, { promised, accepted, committed: accepted, isHearsay });
   const committed = readProposal(reader, accepted.ballot, read);
   if (compareBallots(committed.ballot, accepted.ballot) >= 0)
     throw new MalformedBytes('the committed ballot is above the accepted one');
-  return atEnd(reader, { promised, accepted, committed, isHearsay });
+  return requireEnd(reader, { promised, accepted, committed, isHearsay });
 }
 
 function readKind(reader: ByteReader): number {
@@ -305,16 +309,16 @@ export function markChosenInBytes(bytes: Uint8Array, ballot: Ballot): Uint8Array
 /** Decodes only a value. @throws MalformedBytes unless `encodeRegisterValue` could have written `bytes` */
 export function decodeRegisterValue(bytes: Uint8Array): RegisterValue | null {
   const reader = new ByteReader(bytes);
-  return atEnd(reader, readValue(reader));
+  return requireEnd(reader, readValue(reader));
 }
 
 /** Checks a value, and decodes it when one of its fields is first read. @throws MalformedBytes */
 export function decodeEncodedValue(bytes: Uint8Array): EncodedValue | null {
   const reader = new ByteReader(bytes);
-  return atEnd(reader, readEncodedValue(reader));
+  return requireEnd(reader, readEncodedValue(reader));
 }
 
-function atEnd<Read>(reader: ByteReader, read: Read): Read {
+function requireEnd<Read>(reader: ByteReader, read: Read): Read {
   if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the register');
   return read;
 }
@@ -343,19 +347,20 @@ function readProposal<Value>(
  * @throws MalformedBytes
  */
 export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
-  return deadFromMsOf(bytes, readerOfAccepted(bytes));
+  return computeAbsentFromMs(bytes, readerAtAcceptedValue(bytes));
 }
 
 /** Like `registerDeadFromMs`, but a register without a value is needed for as long as clients may retry its requests. @throws MalformedBytes */
 export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
-  const atAccepted = readerOfAccepted(bytes);
-  const fromMs = deadFromMsOf(bytes, atAccepted);
+  const atAccepted = readerAtAcceptedValue(bytes);
+  const fromMs = computeAbsentFromMs(bytes, atAccepted);
   if (fromMs !== 0 || !atAccepted) return fromMs;
   // There is no value (`fromMs` is 0). The row still stores the results of recent writes and their idempotency keys.
   return Math.max(keptUntilMs(clientWritesNext(atAccepted)), foldRequests(atAccepted, extendedForRetries));
 }
 
-function deadFromMsOf(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {
+/** See `registerDeadFromMs`. `atAccepted` is a reader at the last accepted value, if there is one. */
+function computeAbsentFromMs(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {
   // Stores call this for every row that they write, so the common case, a value that never expires, is
   // decided from the value's first byte.
   if (atAccepted && isNonExpiringNext(atAccepted)) return undefined;

@@ -21,10 +21,11 @@ const HAS_NEXT = 8;
 /** The accept also reports an earlier ballot as chosen. */
 const HAS_CHOSEN = 16;
 /**
- * Marks an *offer*: a combined prepare and accept. Its *base* is the proposal from which the new value was computed.
- * Two assumptions of the proposer follow, which the replica checks: the highest version of any deleted and removed
- * register (`floorVersion`), and a time that has already passed (`pastMs`).
- * The base's ballot is not written again, because it is the message's `chosen` ballot.
+ * Marks an *offer*: a combined prepare and accept. Its `base` holds what the proposer assumed when it computed the
+ * value, for the replica to check:
+ * - `ballot`: the proposal that the value builds on. Not written, because it equals the message's `chosen` ballot.
+ * - `floorVersion`: an upper bound on the versions of deleted registers whose rows were removed.
+ * - `pastMs`: a time that has already passed.
  */
 const HAS_BASE = 32;
 /**

@@ -11,7 +11,7 @@ import { readEncodedValue, writeValue } from './register-value-codec.ts';
  */
 
 /** The reply to a prepare (`promised`) or to a query (`held`). Both report the replica's state of the register. */
-const HOLDING = 0;
+const STATE_REPORT = 0;
 const ACCEPTED = 1;
 /**
  * A shorter form of the `ACCEPTED` reply, which leaves out the ballot that the acceptor has promised. It is used if that is exactly the
@@ -23,14 +23,14 @@ const REJECTED = 3;
 const STALE_MEMBER = 4;
 const NO_REPLY = 5;
 const KIND_MASK = 7;
-/** The flags in the first byte of a `HOLDING` reply begin here. */
+/** The flags in the first byte of a `STATE_REPORT` reply begin here. */
 const HAS_ACCEPTED = 8;
 /** Set if the replica only copied its accepted proposal from others after losing its disk, so it is not a vote. */
 const IS_HEARSAY = 16;
 const HAS_COMMITTED = 32;
 /** Set if the last chosen ballot equals the accepted one, and so is not written again. */
 const SAME_COMMITTED = 64;
-/** Set if the replica's wall-clock time is the same as in the previous `HOLDING` reply, and so is omitted. */
+/** Set if the replica's wall-clock time is the same as in the previous `STATE_REPORT`, and so is omitted. */
 const SAME_CLOCK = 128;
 
 const writer = new ByteWriter();
@@ -53,7 +53,7 @@ export function encodeReplies(
     const clock = Math.max(0, Math.floor(clockMs));
     const isAcceptedChosen = committed !== null && sameBallot(accepted?.ballot, committed);
     writer.uint8(
-      HOLDING |
+      STATE_REPORT |
         (accepted ? HAS_ACCEPTED : 0) |
         (isHearsay ? IS_HEARSAY : 0) |
         (committed === null ? 0 : isAcceptedChosen ? SAME_COMMITTED : HAS_COMMITTED) |
@@ -107,7 +107,7 @@ class ReplyReader {
   readonly #reader: ByteReader;
   /** The last non-zero ballot read. The next ballot omits its proposer id if that is the same. */
   #lastBallot: Ballot = ZERO_BALLOT;
-  /** The replica's clock in the last `HOLDING` reply, or -1 before the first. */
+  /** The replica's clock in the last `STATE_REPORT` reply, or -1 before the first. */
   #wallMs = -1;
 
   constructor(bytes: Uint8Array) {
@@ -121,23 +121,23 @@ class ReplyReader {
   reply(question: Question): PaxosReply | undefined {
     const flags = this.#reader.uint8();
     const kind = flags & KIND_MASK;
-    if (kind !== HOLDING && flags !== kind) throw new MalformedBytes('a reply has an unknown kind');
+    if (kind !== STATE_REPORT && flags !== kind) throw new MalformedBytes('a reply has an unknown kind');
     if (kind === NO_REPLY) return undefined;
     if (kind === STALE_MEMBER) {
       const name = this.#reader.shortText() as StoreName;
       return { kind: 'stale-member', member: { name, id: this.#reader.shortText() as StoreId } };
     }
-    if (kind === HOLDING && question.kind !== 'accept') return this.#holding(flags, question);
+    if (kind === STATE_REPORT && question.kind !== 'accept') return this.#readStateReport(flags, question);
     if (kind === REJECTED && question.kind !== 'query')
-      return { kind: 'refused', ballot: question.ballot, promised: this.#ballot() };
+      return { kind: 'refused', ballot: question.ballot, promised: this.#readBallot() };
     if (kind === ACCEPTED_AS_ASKED && question.kind === 'accept')
       return { kind: 'accepted', ballot: question.ballot, promised: question.next ?? question.ballot };
     if (kind === ACCEPTED && question.kind === 'accept')
-      return { kind: 'accepted', ballot: question.ballot, promised: this.#ballot() };
+      return { kind: 'accepted', ballot: question.ballot, promised: this.#readBallot() };
     throw new MalformedBytes('a reply does not fit its question');
   }
 
-  #holding(flags: number, { kind }: Question): PaxosReply {
+  #readStateReport(flags: number, { kind }: Question): PaxosReply {
     const isAcceptedChosen = (flags & SAME_COMMITTED) !== 0;
     if (isAcceptedChosen && (!(flags & HAS_ACCEPTED) || flags & HAS_COMMITTED))
       throw new MalformedBytes('a reply has a committed ballot without an accepted one, or twice');
@@ -145,15 +145,15 @@ class ReplyReader {
     if (this.#wallMs < 0) throw new MalformedBytes('a reply has no clock');
     const wallMs = this.#wallMs;
     const isHearsay = (flags & IS_HEARSAY) !== 0;
-    const promised = this.#ballot();
-    const ballot = flags & HAS_ACCEPTED ? this.#ballot() : undefined;
-    const committed = isAcceptedChosen && ballot ? ballot : flags & HAS_COMMITTED ? this.#ballot() : null;
+    const promised = this.#readBallot();
+    const ballot = flags & HAS_ACCEPTED ? this.#readBallot() : undefined;
+    const committed = isAcceptedChosen && ballot ? ballot : flags & HAS_COMMITTED ? this.#readBallot() : null;
     const accepted = ballot && { ballot, value: readEncodedValue(this.#reader) };
     if (kind === 'query') return { kind: 'held', accepted, isHearsay, promised, committed, wallMs };
     return { kind: 'promised', ballot: promised, accepted, isHearsay, committed, wallMs };
   }
 
-  #ballot(): Ballot {
+  #readBallot(): Ballot {
     const ballot = readBallot(this.#reader, this.#lastBallot.proposer);
     if (ballot.round > 0) this.#lastBallot = ballot;
     return ballot;

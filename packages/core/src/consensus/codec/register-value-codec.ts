@@ -14,6 +14,10 @@ import { beginsWithIntent, readMarkers, skipMarkers, skipToIntended, writeMarker
  *
  * A value lists the recent requests that were applied to it, so that retries are recognized. In values from earlier releases, these
  * requests lack the id of the proposing store. Such values can still be read.
+ *
+ * The fields, in order, with optional ones in brackets: flags, version, writer (the proposing store), time, content
+ * type, [expiry], [session token], [client writes], [requests], [body], [transaction markers].
+ * Below, "the next value" is the encoded value at the reader's position.
  */
 
 /** The first byte of `null`, the value of a register that was never written. Other values set the bit `VALUE`. */
@@ -55,7 +59,7 @@ const REQUEST_WROTE_VALUE = 4;
 const REQUEST_EXPIRES = 8;
 const REQUEST_WRITER = 16;
 /** Set if the request was an increment, whose result follows its id. */
-const REQUEST_COUNTED = 32;
+const REQUEST_HAS_COUNTER = 32;
 /** Set in the idempotency record of a transaction, whose results follow the id. */
 const REQUEST_HAS_RESULT = 64;
 /** The flags for a request's own expiry and writer. The request that wrote the current value must not have them: it uses the value's. */
@@ -66,7 +70,7 @@ const REQUEST_FLAGS =
   REQUEST_WROTE_VALUE |
   REQUEST_EXPIRES |
   REQUEST_WRITER |
-  REQUEST_COUNTED |
+  REQUEST_HAS_COUNTER |
   REQUEST_HAS_RESULT;
 
 /** Up to this many requests are checked for duplicate ids by comparing every pair. */
@@ -77,7 +81,7 @@ const REQUEST_LIST_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 const skippedIds = new Int32Array(2 * REQUEST_LIST_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
-type ReadableValue = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
+type ValueWithoutRequests = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
 
 /**
  * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
@@ -87,7 +91,7 @@ export class EncodedValue implements RegisterValue {
   /** The encoded value, as `writeValue` writes it. These bytes have already been validated. */
   readonly bytes: Uint8Array;
   #decoded: RegisterValue | undefined;
-  #readable: ReadableValue | undefined;
+  #withoutRequests: ValueWithoutRequests | undefined;
 
   constructor(bytes: Uint8Array, decoded?: RegisterValue) {
     this.bytes = bytes;
@@ -100,9 +104,9 @@ export class EncodedValue implements RegisterValue {
     return this.#decoded;
   }
 
-  get #fields(): ReadableValue {
-    this.#readable ??= this.#decoded ?? readReadableValue(new ByteReader(this.bytes));
-    return this.#readable;
+  get #fields(): ValueWithoutRequests {
+    this.#withoutRequests ??= this.#decoded ?? readReadableValue(new ByteReader(this.bytes));
+    return this.#withoutRequests;
   }
 
   get #flags(): number {
@@ -225,7 +229,7 @@ function hasValidIdentity(flags: number, version: number, hasWriter: boolean): b
 
 function writeRequests(writer: ByteWriter, value: RegisterValue): void {
   const { requests } = value;
-  const problem = problemOfRequests(value);
+  const problem = findRequestListProblem(value);
   if (problem) writer.reject(problem);
   writer.varint(requests.length);
   let previousWriter = value.writer;
@@ -238,7 +242,7 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
         (wroteValue ? REQUEST_WROTE_VALUE : 0) |
         (wroteValue || expiresAtMs === null ? 0 : REQUEST_EXPIRES) |
         (wroteValue || requestsWriter === null ? 0 : REQUEST_WRITER) |
-        (counter === undefined ? 0 : REQUEST_COUNTED) |
+        (counter === undefined ? 0 : REQUEST_HAS_COUNTER) |
         (request.answer ? REQUEST_HAS_RESULT : 0),
     );
     writer.shortText(id);
@@ -256,7 +260,7 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
 }
 
 /** Returns the reason why a value's list of recently applied requests is invalid, or `undefined` if it is valid. */
-function problemOfRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
+function findRequestListProblem({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
   if (requests.length > REQUEST_LIST_MAX) return 'a value has too many requests';
   let previousVersion = 0;
   for (const request of requests) {
@@ -307,14 +311,14 @@ export function readValue(reader: ByteReader): RegisterValue | null {
     clientWrites,
   };
   checkCompressed(value);
-  const problem = flags & FLAG_REQUESTS ? problemOfRequests(value) : undefined;
+  const problem = flags & FLAG_REQUESTS ? findRequestListProblem(value) : undefined;
   if (problem) throw new MalformedBytes(problem);
   if (!(flags & FLAG_TRANSACTED)) return value;
   return withMarkers(value, flags & FLAG_MARKERS ? readMarkers(reader, readIntentValue) : NO_MARKERS);
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
-export function readReadableValue(reader: ByteReader): ReadableValue {
+export function readReadableValue(reader: ByteReader): ValueWithoutRequests {
   const flags = reader.uint8();
   const { version, writer, timeMs, contentType, expiresAtMs, session } = readHead(reader, flags);
   if (flags & FLAG_REQUESTS) skipRequestsUnchecked(reader);
@@ -340,7 +344,7 @@ function advanceToSession(reader: ByteReader, flags: number): number {
   return timeMs;
 }
 
-function readHead(reader: ByteReader, flags: number): Omit<ReadableValue, 'body'> {
+function readHead(reader: ByteReader, flags: number): Omit<ValueWithoutRequests, 'body'> {
   const version = reader.varint();
   const writer = reader.shortText() as StoreId;
   if (!hasValidIdentity(flags, version, writer !== '')) throw new MalformedBytes('a value has no version or no writer');
@@ -378,7 +382,7 @@ export function hasMarkersNext(reader: ByteReader): boolean {
   return (reader.peek() & FLAG_MARKERS) !== 0;
 }
 
-/** Whether the next value has an intent. Does not decode its markers. @throws MalformedBytes */
+/** Whether the next value has an intent. May move the reader. Does not decode the markers. @throws MalformedBytes */
 export function hasIntentNext(reader: ByteReader): boolean {
   if (!hasMarkersNext(reader)) return false;
   advanceToMarkers(reader);
@@ -432,12 +436,12 @@ export function isNonExpiringNext(reader: ByteReader): boolean {
   return (reader.peek() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
 }
 
-/** Joins into `seen` the session token that is stored with the next value in `reader`. @throws MalformedBytes */
-export function addSessionOfValue(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
+/** Merges the token that is stored with the next value into `sessionToken`. @throws MalformedBytes */
+export function addSessionOfValue(sessionToken: Map<StoreId, Sequence>, reader: ByteReader): void {
   const flags = reader.uint8();
   if (!(flags & FLAG_SESSION)) return;
   advanceToSession(reader, flags);
-  addVector(seen, reader);
+  addVector(sessionToken, reader);
 }
 
 /** Checks and skips a value. @throws MalformedBytes */
@@ -485,8 +489,8 @@ function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: num
     const flags = reader.uint8();
     const wroteValue = (flags & REQUEST_WROTE_VALUE) !== 0;
     if (flags > REQUEST_FLAGS || (wroteValue && flags & EARLIER_REQUEST_FLAGS)) return false;
-    if (flags & (REQUEST_WRITER | REQUEST_COUNTED) && !(flags & REQUEST_HAS_KEY)) return false;
-    if (!skipId(reader, 2 * count) || (flags & REQUEST_COUNTED && reader.skipText() === 0)) return false;
+    if (flags & (REQUEST_WRITER | REQUEST_HAS_COUNTER) && !(flags & REQUEST_HAS_KEY)) return false;
+    if (!skipId(reader, 2 * count) || (flags & REQUEST_HAS_COUNTER && reader.skipText() === 0)) return false;
     if (flags & REQUEST_HAS_RESULT) reader.skipBlob();
     const version = wroteValue ? valuesVersion : reader.varint();
     if (version <= previousVersion || version > valuesVersion || (version === valuesVersion && !wroteValue))
@@ -555,7 +559,7 @@ function skipRequestsUnchecked(reader: ByteReader, fold?: RequestFold, valuesTim
   for (let left = reader.count(); left > 0; left--) {
     const flags = reader.uint8();
     reader.skipTextUnchecked(); // id
-    if (flags & REQUEST_COUNTED) reader.skipTextUnchecked();
+    if (flags & REQUEST_HAS_COUNTER) reader.skipTextUnchecked();
     const resultBytes = flags & REQUEST_HAS_RESULT ? reader.skipBlob() : undefined;
     let timeMs = valuesTimeMs;
     if (!(flags & REQUEST_WROTE_VALUE)) {
@@ -585,7 +589,7 @@ function readRequests(
     const id = reader.shortText();
     const hasIdempotencyKey = (flags & REQUEST_HAS_KEY) !== 0;
     const existed = (flags & REQUEST_EXISTED) !== 0;
-    const counter = flags & REQUEST_COUNTED ? reader.shortText() : undefined;
+    const counter = flags & REQUEST_HAS_COUNTER ? reader.shortText() : undefined;
     const encodedResults = flags & REQUEST_HAS_RESULT ? reader.blob() : undefined;
     if (wroteValue) {
       const { version, timeMs, expiresAtMs } = value;

@@ -1,3 +1,5 @@
+// Binary codec for the results of a transaction's steps (its gets, checks and writes).
+
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
 import type { StepResult } from '../transactions/transaction.ts';
@@ -6,7 +8,7 @@ import { readValue, writeValue } from './register-value-codec.ts';
 /** Set if the key had a live value before the step. */
 const EXISTED = 1;
 /** Set if the step was an increment, whose result follows the value. */
-const COUNTED = 2;
+const HAS_COUNTER = 2;
 
 const writer = new ByteWriter();
 
@@ -17,7 +19,7 @@ const writer = new ByteWriter();
 export function encodeResults(results: readonly StepResult[]): Uint8Array {
   writer.varint(results.length);
   for (const { value, existed, counter } of results) {
-    writer.uint8((existed ? EXISTED : 0) | (counter === undefined ? 0 : COUNTED));
+    writer.uint8((existed ? EXISTED : 0) | (counter === undefined ? 0 : HAS_COUNTER));
     writeValue(writer, value);
     if (counter !== undefined) writer.blob(utf8BytesOf(counter));
   }
@@ -29,12 +31,12 @@ export function decodeResults(bytes: Uint8Array): readonly StepResult[] {
   const reader = new ByteReader(bytes);
   const results = Array.from({ length: reader.count() }, (): StepResult => {
     const flags = reader.uint8();
-    if (flags > (EXISTED | COUNTED)) throw new MalformedBytes('a result has an unknown kind');
+    if (flags > (EXISTED | HAS_COUNTER)) throw new MalformedBytes('a result has an unknown kind');
     const value = readValue(reader);
     return {
       value,
       existed: (flags & EXISTED) !== 0,
-      counter: flags & COUNTED ? textOfUtf8(reader.blob()) : undefined,
+      counter: flags & HAS_COUNTER ? textOfUtf8(reader.blob()) : undefined,
     };
   });
   if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the results');

@@ -7,6 +7,9 @@
 //
 // An accepted proposal is *hearsay* if the store only copied it from other replicas after losing its disk. It is
 // reported to proposers, but does not count as this store's vote.
+//
+// Each prepare, accept and query lists the key's replicas with their store ids (`members`). If this store knows another
+// id for a replica, a disk was replaced, and the reply is `stale-member`.
 
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, higherBallot, sameBallot } from './ballot.ts';
@@ -44,7 +47,7 @@ export function prepare(
   floor = NO_FLOOR,
 ): AcceptorStep<PrepareReply> {
   const state = stateAbove(floor, storedState);
-  const stale = staleMember(members, knownId);
+  const stale = findStaleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   // A ballot equal to the promised one is not rejected, because replication may have copied the promise
   // from another replica's row before this prepare arrived.
@@ -64,10 +67,12 @@ export function accept(
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
   const state = stateAbove(floor, storedState);
-  const stale = staleMember(members, knownId);
+  const stale = findStaleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const isRepeat = sameBallot(state.accepted?.ballot, ballot) && !state.isHearsay;
   if (!isRepeat && compareBallots(ballot, state.promised) < 0) return unchanged(state, rejection(ballot, state));
+  // `chosen` is an earlier ballot that the proposer knows to be chosen. `next` is a ballot to promise in advance, so
+  // that the proposer's next change can skip phase 1.
   const stateWithChosen = chosen ? flaggedAsChosen(state, chosen) : state;
   const promised = higherBallot(state.promised, next ?? ballot);
   const reply: AcceptReply = { kind: 'accepted', ballot, promised };
@@ -98,8 +103,9 @@ export function acceptOffer(
   const [{ ballot }, base, acceptedBallot] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have propagated the proposal to this replica before the offer arrived.
   if (sameBallot(acceptedBallot, ballot)) return accept(storedState, offer, knownId, floor);
-  // If this replica has no value, the key may have been deleted and its row removed since the base was
-  // read. Only the floor can rule that out.
+  // If this replica has no value, the key may have been deleted and its row removed since the base was read. The floor
+  // rules that out if the base's round is above it. For a key that the proposer found empty, the floor must be no
+  // higher than the one that the proposer assumed (`floorVersion`).
   const mayBeRemoved = base.ballot ? base.ballot.round <= floor.round : base.floorVersion < floor.version;
   if (!acceptedBallot && mayBeRemoved)
     return unchanged(state, { kind: 'refused', ballot, promised: floorBallot(floor) });
@@ -118,7 +124,7 @@ export function query(
   floor = NO_FLOOR,
 ): AcceptorStep<QueryReply> {
   const state = stateAbove(floor, storedState);
-  const stale = staleMember(members, knownId);
+  const stale = findStaleMember(members, knownId);
   if (stale) return unchanged(state, { kind: 'stale-member', member: stale });
   const { accepted, promised, isHearsay } = state;
   const committed = committedBallot(state, floor);
@@ -200,7 +206,7 @@ function flaggedAsChosen(state: RegisterState, ballot: Ballot): RegisterState {
 }
 
 /** The first replica that the message lists under a different store id than this store knows, with the known id. */
-function staleMember(members: Members, knownId: KnownId): Member | undefined {
+function findStaleMember(members: Members, knownId: KnownId): Member | undefined {
   for (const { name, id } of members) {
     const currentId = knownId(name);
     if (currentId !== undefined && currentId !== id) return { name, id: currentId };

@@ -33,17 +33,17 @@ export const CHANGES_PER_PROPOSAL_MAX = 64;
  */
 export const OWN_REQUEST_VERSIONS = 2_048;
 
-/** Finds the remembered request that has the same idempotency key as one of `ids`, if there is one. */
+/** Finds the request in the current value's list that has the same idempotency key as one of the request `ids`. */
 export function appliedUnderKey(current: RegisterValue | null, ids: readonly string[]): AppliedRequest | undefined {
   if (ids.length === 0) return undefined;
   const keys = ids.map((id) => id.slice(0, IDEMPOTENCY_KEY_LENGTH));
   return current?.requests.find(
-    ({ id, hasIdempotencyKey }) => hasIdempotencyKey && keys.some((key) => hasKey(id, key)),
+    ({ id, hasIdempotencyKey }) => hasIdempotencyKey && keys.some((key) => startsWithKeyHash(id, key)),
   );
 }
 
 /** Comparing the first character rules out most ids without allocating a string. */
-function hasKey(id: string, key: string): boolean {
+function startsWithKeyHash(id: string, key: string): boolean {
   return unitAt(id, 0) === unitAt(key, 0) && id.slice(0, IDEMPOTENCY_KEY_LENGTH) === key;
 }
 
@@ -55,20 +55,20 @@ export function mayBeSame(left: string, right: string): boolean {
   return left === right || left.length < REQUEST_ID_LENGTH_MAX || right.length < REQUEST_ID_LENGTH_MAX;
 }
 
-/** Whether the register has applied the proposal `ownId` (see `ownRequestId`), and still remembers it. */
-export function isRemembered(current: RegisterValue | null, ownId: string): boolean {
-  return current?.requests.some(({ id, hasIdempotencyKey }) => !hasIdempotencyKey && id === ownId) ?? false;
+/** Whether the register has applied the proposal `proposalId` (see `ownRequestId`), and still remembers it. */
+export function isRemembered(current: RegisterValue | null, proposalId: string): boolean {
+  return current?.requests.some(({ id, hasIdempotencyKey }) => !hasIdempotencyKey && id === proposalId) ?? false;
 }
 
 /**
- * Prunes a register's list of applied requests for its next value. Drops entries that are too old, and entries of this proposer's earlier
- * proposals. `ownId` is the id of the proposal being built. Idempotency keys age by `agreedMs`, the median of the replicas' clocks, and
- * are all kept if it is `null`.
+ * Prunes a register's list of applied requests for its next value. Drops entries that are too old, and entries of this
+ * proposer's earlier proposals. `proposalId` is the id of the proposal being built. Idempotency keys age by `agreedMs`,
+ * the median of the replicas' clocks, and are all kept if it is `null`.
  */
 export function keptRequests(
   current: RegisterValue | null,
   proposer: ProposerId,
-  ownId: string,
+  proposalId: string,
   agreedMs: number | null,
 ): readonly AppliedRequest[] {
   if (!current) return [];
@@ -78,15 +78,15 @@ export function keptRequests(
     request.hasIdempotencyKey
       ? !isOutdated(request, agreedMs)
       : version + 1 - request.version < OWN_REQUEST_VERSIONS &&
-        (request.id === ownId || !request.id.startsWith(proposerPrefix)),
+        (request.id === proposalId || !request.id.startsWith(proposerPrefix)),
   );
 }
 
 /**
- * Makes an id for a proposal, so that the proposer's own retry does not apply its changes twice. The register stores this id for changes
- * that have no idempotency key. The proposer's next operation on the register may drop the id, because it starts only after this
- * operation and all its retries have ended. The id begins with the proposer's `incarnation`, a random string that is
- * new with each start of the process.
+ * Makes the id under which a register lists a proposal's changes that have no idempotency key, so that the proposer's
+ * own retry does not apply them twice. `incarnation` is a random string that is new with each start of the process.
+ * The proposer's next operation on the register may drop the id, because a proposer runs one operation at a time,
+ * including its retries.
  */
 export function ownRequestId(proposer: ProposerId, round: number): string {
   return `${splitProposerId(proposer).incarnation}/${round}`;

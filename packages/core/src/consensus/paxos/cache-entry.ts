@@ -1,3 +1,7 @@
+// Ballots that replicas have promised, but that the proposer has not used yet. When a replica accepts a value, it also
+// promises the proposer's next ballot. The proposer caches that ballot, so its next change of the key needs only the
+// accept phase of Paxos. A transaction likewise *reserves* a ballot for each key before it proposes anything.
+
 import { outdatedRequests } from './applied-requests.ts';
 import { type Ballot, type ProposerId, sameBallot } from './ballot.ts';
 import type { Floor } from './floor.ts';
@@ -51,13 +55,13 @@ export function isUsable(
 }
 
 /**
- * Another node may have deleted a key since its entry was cached, and the replicas may have removed its row. Returns
- * whether this can be ruled out: the cached value is live, and the proposer's own store still holds the cached promise
- * (`promisedRound`). That store then has no tombstone, and a row is removed only once every replica has the tombstone.
+ * Whether the key cannot have been deleted and garbage-collected since its entry was cached. A row is removed only once
+ * every replica has the tombstone. The proposer's own store has no tombstone if the cached value is live and the
+ * store's promise (`promisedRound`) is still the cached ballot.
  *
- * Otherwise, the caller may use the entry only if its round is above the rounds of all removed registers (floor.ts), because a
- * replica that has removed the row would reject the ballot. The proposer would then have to report an unknown outcome: it could
- * not distinguish a rejected change from a change that was applied, deleted and removed in the meantime.
+ * If this returns `false`, the caller may use the entry only if its round is above the rounds of all removed registers.
+ * Otherwise a replica that has removed the row would reject the ballot, and the outcome would be unknown: a rejected
+ * change looks the same as one that was applied, deleted and removed in the meantime.
  */
 export function cannotBeRemoved({ ballot, proposal }: BallotCacheEntry, promisedRound: number): boolean {
   return promisedRound === ballot.round && proposal !== undefined && !isAbsent(proposal.value);

@@ -3,6 +3,9 @@
 //
 // Retries are recognized in two ways: by the client's idempotency key (`RegisterValue.requests`), or else by the id
 // that the client gives each write (`RegisterValue.clientWrites`).
+//
+// A value is *live* if it is neither deleted nor expired. A delete leaves a tombstone, and garbage collection later
+// *removes* the tombstone's row.
 
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
@@ -122,7 +125,7 @@ export function applyChanges(
       writes ??= new ClientWrites(current?.clientWrites, Math.max(context.wallMs, context.agreedMs ?? 0));
     const outcome =
       writes && clientWrite
-        ? applyOnce(value, request, requestContext, writes, clientWrite)
+        ? applyUnlessDuplicate(value, request, requestContext, writes, clientWrite)
         : applyChange(value, request, requestContext);
     verdicts.push(outcome.verdict);
     value = outcome.value;
@@ -132,7 +135,7 @@ export function applyChanges(
 }
 
 /** Applies a write unless the register has already recorded a duplicate of it, and adds the result to `writes`. */
-function applyOnce(
+function applyUnlessDuplicate(
   current: RegisterValue | null,
   request: ChangeRequest,
   context: ChangeContext,
@@ -142,20 +145,24 @@ function applyOnce(
   // The stored result of a duplicate, or a string that says why the write must not be applied.
   const earlierResult = writes.resultOf(write);
   if (typeof earlierResult === 'string')
-    return { verdict: foundVerdict(earlierResult, current, false), value: current };
+    return { verdict: verdictWithoutWrite(earlierResult, current, false), value: current };
   if (earlierResult) return { verdict: { ...earlierResult, seen: current?.session ?? EMPTY_VECTOR }, value: current };
   const outcome = applyChange(current, request, context);
   // Rule 2 of docs/internals/retries.md: the rejection of a retry is stored too, or a delayed duplicate
   // could still be applied afterwards.
   if (outcome.verdict.kind !== 'changed' && !write.isRetry) return outcome;
   // `unlessBlank` returns `null` for a key that was never written, even if a transaction has left a placeholder in it.
-  const stored = unlessBlank(outcome.value) ? outcome : onTombstone(outcome, request, context);
+  const stored = unlessBlank(outcome.value) ? outcome : withNewTombstone(outcome, request, context);
   writes.add(write, stored.verdict);
   return stored;
 }
 
 /** Creates a tombstone for a key that was never written, so that a rejection can be stored in it. */
-function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, context: ChangeContext): ChangeOutcome {
+function withNewTombstone(
+  { verdict, value }: ChangeOutcome,
+  request: ChangeRequest,
+  context: ChangeContext,
+): ChangeOutcome {
   const deleted = buildNextVersion(value, request, NO_VALUE, context, [], false);
   return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
@@ -173,14 +180,16 @@ export function applyChange(
   // `before` is the request that the register applied earlier under the same idempotency key, if any.
   const before = appliedUnderKey(current, ids);
   if (before && !ids.some((id) => mayBeSame(before.id, id)))
-    return { verdict: foundVerdict('key-reused', current, !isAbsent(current)), value: current };
+    return { verdict: verdictWithoutWrite('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || context.isExpired ? null : current;
-  // Some of the register's idempotency keys are stored in separate records, which only a transaction can check.
+  // A register whose list of idempotency keys was full stores further keys in separate records. Only a transaction can
+  // check those, so the verdict `too-many-requests` makes the caller run this request as a transaction.
   if (idempotencyId !== null && hasOverflowed(current, context.agreedMs))
     return withoutChange('too-many-requests', current, live, context);
   const rejectionKind = rejection(current, live, request);
   if (rejectionKind) return withoutChange(rejectionKind, current, live, context);
+  // A string is the reason why an edit (a partial update, such as an increment) is rejected.
   const next = nextValue(live, request, context);
   if (typeof next === 'string') return withoutChange(next, current, live, context);
   const keptEntries = keptRequests(current, context.proposer, context.ownId, context.agreedMs);
@@ -228,12 +237,13 @@ export function conditionRejection(
 ): 'exists' | 'condition-failed' | undefined {
   const current = unlessBlank(stored);
   if (condition.kind === 'absent' && live) return 'exists';
-  const seen = condition.kind === 'seen' ? condition.version : condition.kind === 'absent' ? condition.seen : undefined;
+  const expectedVersion =
+    condition.kind === 'seen' ? condition.version : condition.kind === 'absent' ? condition.seen : undefined;
   if (condition.kind === 'present' && !live) return 'condition-failed';
   if (condition.kind === 'versions' && !(live && condition.versions.includes(live.version))) return 'condition-failed';
-  const mayBeRemoved = (condition.kind === 'seen' || condition.kind === 'absent') && condition.orRemoved;
-  const isSeen = current ? seen === current.version : seen === 0 || mayBeRemoved;
-  if (seen !== undefined && !isSeen) return 'condition-failed';
+  const allowsRemoved = (condition.kind === 'seen' || condition.kind === 'absent') && condition.orRemoved;
+  const versionMatches = current ? expectedVersion === current.version : expectedVersion === 0 || allowsRemoved;
+  if (expectedVersion !== undefined && !versionMatches) return 'condition-failed';
   return undefined;
 }
 
@@ -246,7 +256,7 @@ export function rejectionBy(
   if (clientWrite && new ClientWrites(read?.clientWrites, 0).resultOf(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
   const kind = conditionRejection(read, live, condition);
-  return kind && foundVerdict(kind, read, live !== null);
+  return kind && verdictWithoutWrite(kind, read, live !== null);
 }
 
 type NextValue = Pick<RegisterValue, 'body' | 'contentType' | 'expiresAtMs'> & Pick<Verdict, 'counter'>;
@@ -274,7 +284,7 @@ function nextValue(
 }
 
 /** The number in a body, in decimal digits. A missing body, or one that is not a number, counts as 0. */
-function numberIn(body: Uint8Array | null | undefined): string {
+function numberTextOrZero(body: Uint8Array | null | undefined): string {
   return amountText((body && amountIn(body)) ?? 0n);
 }
 
@@ -286,12 +296,12 @@ function withoutChange(
   context: ChangeContext,
 ): ChangeOutcome {
   const value = current && context.isExpired ? expireValue(current, context.proposer, context.wallMs) : current;
-  const verdict = foundVerdict(kind, value, live !== null);
-  return { verdict: kind === 'out-of-bounds' ? { ...verdict, counter: numberIn(live?.body) } : verdict, value };
+  const verdict = verdictWithoutWrite(kind, value, live !== null);
+  return { verdict: kind === 'out-of-bounds' ? { ...verdict, counter: numberTextOrZero(live?.body) } : verdict, value };
 }
 
 /** The verdict of a request that writes nothing. It describes `value`, which the request found in the register. */
-function foundVerdict(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {
+function verdictWithoutWrite(kind: VerdictKind, value: RegisterValue | null, existed: boolean): Verdict {
   const { version, timeMs, expiresAtMs, writer } = unlessBlank(value) ?? {
     version: 0,
     timeMs: 0,

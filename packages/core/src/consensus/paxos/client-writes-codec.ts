@@ -21,6 +21,7 @@ export interface StoredWrite {
   readonly result: Omit<Verdict, 'seen'>;
 }
 
+/** Old writes are dropped for age or lack of room. Their latest times are kept, so that a late retry is rejected. */
 export interface StoredWrites {
   /** Oldest first. */
   writes: StoredWrite[];
@@ -37,7 +38,7 @@ const RETRIED = 4;
 const REJECTED = 8;
 const EXPIRES = 16;
 const OTHER_WRITER = 32;
-const COUNTED = 64;
+const HAS_COUNTER = 64;
 
 /**
  * The maximum total length of the stored results of increments (`counter`). Beyond it, the oldest are omitted, and a
@@ -51,14 +52,14 @@ const CHUNK_LENGTH = 255;
  * Times are stored relative to the newest time, which is rounded up to a multiple of this. Otherwise each write would
  * change the bytes of all results, and the delta replicated to other regions would contain them all.
  */
-const NEWEST_STEP_MS = 10_000;
+const TIME_BASE_STEP_MS = 10_000;
 
 const sharedWriter = new ByteWriter();
 
 export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs }: StoredWrites): Uint8Array {
   const bytes = sharedWriter;
   const exactMs = writes.reduce((newest, { sentAtMs }) => Math.max(newest, sentAtMs), droppedUpToMs);
-  const newestMs = Math.ceil(exactMs / NEWEST_STEP_MS) * NEWEST_STEP_MS;
+  const newestMs = Math.ceil(exactMs / TIME_BASE_STEP_MS) * TIME_BASE_STEP_MS;
   for (const number of [newestMs, droppedUpToMs, droppedRetriesUpToMs, writes.length]) bytes.varint(number);
   let countersLength = writes.reduce((sum, { result }) => sum + (result.counter?.length ?? 0), 0);
   let lastWriter: StoreId | null = null;
@@ -71,7 +72,7 @@ export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs
       (kind === 'repeated' ? 0 : REJECTED) |
       (expiresAtMs === null ? 0 : EXPIRES) |
       (writer === lastWriter ? 0 : OTHER_WRITER) |
-      (counter !== '' && countersLength <= COUNTERS_LENGTH_MAX ? COUNTED : 0);
+      (counter !== '' && countersLength <= COUNTERS_LENGTH_MAX ? HAS_COUNTER : 0);
     bytes.uint8(flags);
     bytes.varint(lane);
     bytes.varint(sequence);
@@ -83,7 +84,7 @@ export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs
     bytes.varint(timeMs);
     if (expiresAtMs !== null) bytes.varint(expiresAtMs);
     if (flags & OTHER_WRITER) bytes.shortText(writer ?? '');
-    if (flags & COUNTED)
+    if (flags & HAS_COUNTER)
       for (let at = 0; at <= counter.length; at += CHUNK_LENGTH) bytes.shortText(counter.slice(at, at + CHUNK_LENGTH));
     countersLength -= counter.length;
     lastWriter = writer;
@@ -113,7 +114,7 @@ export function decodeClientWrites(encoded: Uint8Array): StoredWrites {
         expiresAtMs: flags & EXPIRES ? bytes.varint() : null,
         existed: (flags & EXISTED) !== 0,
         writer: flags & OTHER_WRITER ? (bytes.shortText() as StoreId) : (writes[at - 1]?.result.writer ?? null),
-        counter: flags & COUNTED ? readCounter(bytes) : undefined,
+        counter: flags & HAS_COUNTER ? readCounter(bytes) : undefined,
       },
     };
   }
@@ -126,7 +127,7 @@ function readCounter(bytes: ByteReader): string {
 }
 
 /**
- * The highest `sentAtMs`, including dropped writes, rounded up by at most `NEWEST_STEP_MS`.
+ * The highest `sentAtMs`, including dropped writes, rounded up by at most `TIME_BASE_STEP_MS`.
  * @throws MalformedBytes
  */
 export function newestSentAtMs(encoded: Uint8Array): number {

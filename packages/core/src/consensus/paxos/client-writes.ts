@@ -52,9 +52,9 @@ export class ClientWrites {
     if (!write.hasTicket) return undefined;
     // Rule 4: the write is so old that the result of a duplicate may have expired.
     if (write.sentAtMs < this.#nowMs - WRITE_AGE_MS_MAX) return 'forgotten';
-    // Rule 5: the result of a duplicate may have been dropped for lack of room. `droppedUpToMs` is the latest send time
-    // of any dropped result, and `droppedRetriesUpToMs` that of any dropped result of a retry. The only duplicates of a
-    // first attempt are retries, so for a first attempt only the second time matters.
+    // Rule 5: the result of a duplicate may have been dropped for lack of room. A retry may duplicate any dropped
+    // write, so it is compared with the latest send time of those (`droppedUpToMs`). A first attempt can only have been
+    // overtaken by its own retry, so only the dropped retries matter (`droppedRetriesUpToMs`).
     return write.sentAtMs <= (write.isRetry ? droppedUpToMs : droppedRetriesUpToMs) ? 'forgotten' : undefined;
   }
 

@@ -1,3 +1,6 @@
+// The rules that keep a deleted strong key from coming back after its row is garbage-collected. In a register's Paxos
+// state, `accepted` is the last accepted proposal, and `committed` is the last one known to be chosen.
+
 import { hasMarkers } from '../transactions/markers.ts';
 import { type Ballot, compareBallots, type ProposerId } from './ballot.ts';
 import { EMPTY_REGISTER, isAbsent, type RegisterState } from './register.ts';
@@ -51,9 +54,10 @@ export function stateAbove(floor: Floor, localState: RegisterState | undefined):
 }
 
 /**
- * Keeps a delayed proposal from reviving a deleted register. A row that holds only an old promise would still accept such a proposal, so
- * this raises the row's promise to `floor`, an upper bound on the ballots of removed registers. A replica must store the result before it
- * agrees to the removal. Returns `undefined` if there is no row, if the row has accepted a value, or if its promise is high enough.
+ * Raises the promise of a row without a value to the floor. Suppose that the row has only promised round 3, and the
+ * other replicas remove a tombstone of round 10. A delayed proposal of round 5 would still be accepted here, and revive
+ * the key. So a replica must store the result before it agrees to the removal.
+ * Returns `undefined` if there is no row, if the row has accepted a value, or if its promise is high enough.
  */
 export function promisingFloor(state: RegisterState | undefined, floor: Floor): RegisterState | undefined {
   if (!state || state.accepted || compareBallots(state.promised, floorBallot(floor)) >= 0) return undefined;

@@ -42,9 +42,10 @@ export function isSameScope(one: LeaseScope, other: LeaseScope): boolean {
 }
 
 /**
- * The readers that must accept a proposal before it counts as chosen, or `undefined` if there are none (rule 2). If the
- * proposal's base (the value that it replaces) is known to be chosen, no reader still serves an earlier value, so only readers
- * that may serve the base are awaited. Otherwise `baseHome` is `undefined`, and all readers are awaited.
+ * The readers that must accept a proposal before it counts as chosen, or `undefined` if there are none (rule 2).
+ * `baseHome` is the home of the value that the proposal replaces. If us-1 wrote that value, only the readers whose
+ * scope covers us-1 can serve it, so only they are awaited. This is safe only if that value is known to be chosen,
+ * because then no reader still serves an older one. Otherwise `baseHome` is `undefined`, and all readers are awaited.
  */
 export function awaitedReaders(readers: readonly Reader[], baseHome: Home | undefined): readonly StoreId[] | undefined {
   const awaited = readers.filter(({ scope }) => baseHome === undefined || covers(scope, baseHome));

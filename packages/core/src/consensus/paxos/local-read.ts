@@ -1,7 +1,9 @@
-// A replica that holds *read leases* from a majority may serve linearizable reads from its own row, because the
-// granting replicas make proposers wait for it. But its row may lack a write from before the leases began. So each key
-// must first be *confirmed*: a quorum read or a write establishes the key's current ballot. Only the leases of replicas
-// that held nothing newer at that moment count. These replicas are the *witnesses*.
+// Decides when a replica may serve a linearizable read from its own row. It needs *read leases* from a majority of the
+// replicas, which then make proposers wait until the lease holder has each new value.
+//
+// The holder's row may still lack a write from before the leases began. So each key must first be *confirmed*: a quorum
+// read or a write establishes the key's current ballot, say 7. A replica that had already accepted ballot 8 may not
+// have made that proposer wait, so its lease does not count. The replicas that held nothing newer are the *witnesses*.
 // The rule number refers to "Reading at home" in docs/internals/registers.md.
 
 import { type Ballot, compareBallots } from './ballot.ts';

@@ -1,3 +1,5 @@
+// Merges a register (the Paxos state of a strong key) that arrives through replication, repair or a bootstrap.
+
 import type { RecordKey } from '../../base/ids.ts';
 import { decodeRegister, encodeRegister } from '../codec/register-codec.ts';
 import { recover, replay } from './acceptor.ts';
@@ -36,8 +38,8 @@ export function mergeRegister(
     return stateWithMissed && encodeRegister(stateWithMissed);
   }
   const merge = isBootstrap ? recover : replay;
-  // One of the rows has a later proposal, so they are merged. But if the other row's chosen value may have been deleted
-  // and removed here, that value is not recorded as chosen.
+  // A row can have a pending proposal above the floor, and an older chosen value (`committed`) that was since deleted
+  // and removed here. The row is then merged without that chosen value.
   const mayReviveDeleted = !skipsFloorCheck && mayBeRemoved(floor, local, incomingState);
   const merged = merge(startState, mayReviveDeleted ? { ...incomingState, committed: undefined } : incomingState);
   const stateWithMissed =

@@ -12,7 +12,10 @@ import { type Floor, floorIn } from './floor.ts';
 import type { AcceptReply, Members, OfferBase, Promised } from './messages.ts';
 import { isOpen, repliesOf, type Tally } from './tally.ts';
 
-/** An offer treats a time as past only if it is this far behind the near replicas' clocks, so that other correct clocks agree. */
+/**
+ * An offer names a time that the proposer treats as past (`pastMs`), for example to drop old idempotency keys. It is
+ * normally this far behind the near replicas' clocks, so that the other replicas' clocks have reached it too.
+ */
 const CLOCK_MARGIN_MS = 5_000;
 
 /** The near replicas of a key. An attempt can make an offer only if it is given these. */
@@ -42,8 +45,8 @@ export function areQuiescent(promises: readonly Promised[]): boolean {
 /** Builds the offer for a value computed from these promises. `nowMs` is the time according to the promising replicas' clocks. */
 export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const baseProposal = promises[0]?.accepted;
-  // The time that the proposer treats as past. It includes any expiry time that the near replicas' clocks have reached.
-  // A replica whose clock is earlier rejects the offer.
+  // If the value has expired by `nowMs`, `pastMs` is raised to its expiry time. The same goes for a transaction's
+  // provisional value (`intent.next`). A replica whose clock is before `pastMs` rejects the offer.
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
   for (const expiryMs of [baseProposal?.value?.expiresAtMs, baseProposal?.value?.markers?.intent?.next?.expiresAtMs])
     if (typeof expiryMs === 'number' && expiryMs <= nowMs) pastMs = Math.max(pastMs, expiryMs);

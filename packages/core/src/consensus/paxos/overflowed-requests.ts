@@ -1,7 +1,8 @@
-// A register has room for `REQUESTS_MAX` idempotency keys. Further changes run as transactions, which store each
-// idempotency key in a separate record. The register then lists an overflow *mark* among its requests, for as long as one
-// of these records may be needed. While the mark is present, a change with an unknown idempotency key is applied only by
-// a transaction, because only a transaction can detect whether it is a retry.
+// A register lists the requests that it has applied, to recognize retries. This file handles the overflow of that list,
+// which has room for `REQUESTS_MAX` idempotency keys. Further changes run as transactions, which store each idempotency
+// key in a separate record. The list then gets a special entry, the overflow *mark*, for as long as one of these
+// records may be needed. While the mark is present, a change with an unlisted idempotency key must run as a
+// transaction too, because only a transaction checks the separate records.
 
 import { isOutdated, REQUESTS_MAX } from './applied-requests.ts';
 import type { AppliedRequest, RegisterValue } from './register.ts';
@@ -11,7 +12,7 @@ const MARK_ID = '*';
 
 export const isMark = ({ id }: AppliedRequest): boolean => id === MARK_ID;
 
-function markIn(value: RegisterValue | null): AppliedRequest | undefined {
+function findMark(value: RegisterValue | null): AppliedRequest | undefined {
   return value?.requests.find(isMark);
 }
 
@@ -20,7 +21,7 @@ function markIn(value: RegisterValue | null): AppliedRequest | undefined {
  * replicas' clocks. If it is `null`, the mark counts regardless of its age.
  */
 export function hasOverflowed(value: RegisterValue | null, agreedMs: number | null): boolean {
-  const mark = markIn(value);
+  const mark = findMark(value);
   return mark !== undefined && !isOutdated(mark, agreedMs);
 }
 
@@ -33,17 +34,17 @@ export function isFull(requests: readonly AppliedRequest[]): boolean {
  * is skipped for the mark: in a register at version 10, the mark gets 11 and the change gets 12.
  */
 export function versionBaseBesideMark(current: RegisterValue, versionBase: number): number {
-  return Math.max(versionBase, markIn(current) ? 0 : current.version + 1);
+  return Math.max(versionBase, findMark(current) ? 0 : current.version + 1);
 }
 
 /** Adds the mark to a newly built value, or renews the mark. Also drops expired idempotency keys. */
 export function withMark(value: RegisterValue, wallMs: number): RegisterValue {
-  const [previousMark, { writer }] = [markIn(value), value];
+  const [previousMark, { writer }] = [findMark(value), value];
   const timeMs = Math.max(0, Math.floor(wallMs), previousMark?.timeMs ?? 0);
   const version = previousMark?.version ?? value.version - 1;
   const mark = { id: MARK_ID, hasIdempotencyKey: true, version, timeMs, expiresAtMs: null, existed: false, writer };
-  const kept = value.requests.filter(
+  const retainedRequests = value.requests.filter(
     (one) => one !== previousMark && !(one.hasIdempotencyKey && isOutdated(one, wallMs)),
   );
-  return { ...value, requests: [...kept, mark].sort((one, other) => one.version - other.version) };
+  return { ...value, requests: [...retainedRequests, mark].sort((one, other) => one.version - other.version) };
 }

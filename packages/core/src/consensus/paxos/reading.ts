@@ -1,6 +1,6 @@
 // The linearizable read of a register. It takes one round if a majority agrees. Otherwise a second round, called settling, writes
-// the highest proposal back to a majority. A replica's successful reply to a query reports the state that it holds, and
-// is called `held` (see `isHolding` and `heldOf`).
+// the highest proposal back to a majority. A replica's successful reply to a query has the kind `held`, and reports the
+// state that it holds. Each function returns a `Transition`, which tells the caller to send, wait, retry or end.
 
 import type { StoreName } from '../../base/ids.ts';
 import { hasMarkers } from '../transactions/markers.ts';
@@ -96,6 +96,7 @@ function endRead(operation: Operation, queries: Tally<QueryReply>, proposal: Pro
   if (value !== null && hasExpired(replicaStates, value)) {
     const seenRound = Math.max(operation.seenRound, ...replicaStates.map(({ promised }) => promised.round));
     const proposingOperation = { ...operation, seenRound, mustPrepare: true };
+    // If a replica has promised this attempt's round or a higher one, the proposal needs a new attempt.
     return seenRound < proposingOperation.attempt.round
       ? startPrepare(proposingOperation)
       : retrying(proposingOperation, []);

@@ -55,9 +55,9 @@ export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>):
 }
 
 /**
- * Whether a reply proves that the replica has accepted nothing above `ballot`. Replies are produced at different times,
- * so a replica without a value may have accepted a tombstone, and removed it after another replica had replied with the
- * old value. Only the replica's floor can rule that out.
+ * Whether a reply proves that the replica has accepted nothing above `ballot`. Having no value is not enough. Suppose
+ * that A replies with the value of round 5. B then accepts a tombstone in round 6, removes the row, and replies with no
+ * value. So B's floor, which such a reply carries in `committed`, must be below the ballot's round.
  */
 function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: Holding): boolean {
   return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : floorIn(committed).round < ballot.round;

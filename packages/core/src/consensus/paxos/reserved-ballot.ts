@@ -17,11 +17,11 @@ export function reservationFrom({ ballot, proposal, members, floor }: BallotCach
 }
 
 /**
- * A store that serves strong reads locally, under a lease, cannot do so while its row has a pending proposal. To keep
- * that time short, this makes `store` get the proposal only after another replica has accepted it.
- * It does so by setting `offer`, which tells the proposer to send to the replicas in `near` last. The cached ballot is
- * already promised, so only the order of the accepts changes. With `floorVersion` and `pastMs` at 0, the offer assumes
- * nothing about removed keys or about the replicas' clocks.
+ * Makes `store` get the proposal only after another replica has accepted it. A store that serves strong reads locally,
+ * under a lease, cannot do so while its row has a pending proposal, and this keeps that time short.
+ * A proposer sends to the replicas in `offer.near` last, so this sets `offer`. The cached ballot is already promised,
+ * so only the order of the accepts changes. `base` lists conditions for the other replicas to check, and the zeros
+ * disable its conditions on removed keys (`floorVersion`) and on clocks (`pastMs`).
  */
 export function acceptedLastBy(store: StoreName, reservation: ReservedBallot): ReservedBallot {
   const { members, proposal } = reservation;
@@ -36,9 +36,12 @@ export function chosenIn({ proposal, isSettled }: ReservedBallot): Ballot | null
 }
 
 /**
- * Lets the promises for a reserved ballot double as a linearizable read. Returns the register's value if the promises prove that
- * it is chosen, by the same rules as replies to a query, and the value has not expired. Otherwise returns `undefined`, and the
- * key must be read as usual. A ballot from the cache comes without promises, so its value may be stale and is never returned.
+ * Lets the promises for a reserved ballot double as a linearizable read. Returns the register's value (`null` if there
+ * is none), or `undefined` if the key must be read as usual, which is in these cases:
+ * - The ballot is from the cache, and so comes without promises. Its value may be stale.
+ * - The promises do not prove that the value is chosen (`isSettled`), by the same rules as replies to a query.
+ * - Only the replicas in the proposer's region have promised (`offer`).
+ * - The value has expired.
  */
 export function valueReadBy({
   proposal,

@@ -1,5 +1,6 @@
-// A restore writes each value as a new write. The value is accompanied by its *past*: the metadata that keeps
-// the register's requests from being applied twice and its version from decreasing.
+// A restore writes each strong key as a new write, together with its *past*: the key's version in the backup, and the
+// list of requests that had been applied to it. This file merges that metadata into the register, so that a retried
+// request is not applied twice, and the version does not decrease.
 
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
@@ -56,6 +57,7 @@ export function withRestored(
   const missingWithoutMark = missing.filter((one) => !isMark(one));
   const earliestMs = Math.floor(wallMs) - REQUEST_KEEP_MS;
   const timesInPast = new Map(past.requests.map(({ id, timeMs }) => [id, timeMs]));
+  // An idempotency key expires two hours after its `timeMs`: `REQUEST_KEEP_MS` plus an equal margin for clock skew.
   const renew = (request: AppliedRequest): AppliedRequest => {
     const timeMs = timesInPast.get(request.id);
     return timeMs === undefined ? request : { ...request, timeMs: Math.max(request.timeMs, timeMs, earliestMs) };

@@ -1,3 +1,5 @@
+// Collects the replicas' replies to a Paxos message for the proposer, and decides whether they form a quorum.
+
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
 import type { Members } from './messages.ts';

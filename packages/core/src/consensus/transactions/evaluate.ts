@@ -1,5 +1,6 @@
 // Computes the outcomes and the writes of transactions from the values of their keys. The result is tentative. A client may be given an
-// outcome only once the attempt is committed or, if nothing is written, once the values are known to form a consistent snapshot.
+// outcome only once the writes are committed or, if there are none, once the values are known to form a consistent
+// snapshot.
 //
 // A transaction with an idempotency key also writes an *idempotency record*: an extra key that stores the transaction's
 // results for its retries.
@@ -35,7 +36,7 @@ export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 
 /**
  * The values by key. None has an intent (a provisional write of another transaction). A key without a row has a
- * placeholder tombstone, called a blank, and an expired key has a tombstone.
+ * placeholder tombstone, which clients see as never written, and an expired key has a tombstone.
  */
 export type Values = ReadonlyMap<string, RegisterValue>;
 
@@ -74,7 +75,7 @@ export function evaluate(
     if (idempotencyRecord)
       pendingWrites.set(
         idempotencyRecord.key,
-        idempotencyRecordAfter(
+        buildIdempotencyRecord(
           valueOfKey(idempotencyRecord.key),
           idempotencyRecord,
           resultsToStore(transaction, outcome.results, pendingWrites),
@@ -105,16 +106,17 @@ function applySteps(
     // `overflowingIds` is set for a single-key change that runs as a transaction because the register's list of
     // idempotency keys is full. The register may have applied and listed the request before that.
     if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };
+    // A string action is a `get` or a `check`. Any other action is a write.
     if (typeof action === 'string') {
       const reason = conditionRejection(current, existed ? current : null, condition);
-      if (reason) return { kind: 'failed', at, reason, result: resultOf(current, existed) };
+      if (reason) return { kind: 'failed', at, reason, result: buildStepResult(current, existed) };
       if (action === 'get') resultBytes += plainBytesOf(current);
-      results.push(resultOf(current, existed, undefined, action === 'get'));
+      results.push(buildStepResult(current, existed, undefined, action === 'get'));
     } else {
       const versionBase = overflowingIds ? versionBaseBesideMark(current, context.versionBase) : context.versionBase;
       const request = { mutation: action, condition, session, idempotencyId: null, versionBase };
       const { verdict, value } = applyChange(current, request, changeContext);
-      const result = resultOf(value, existed, verdict.counter);
+      const result = buildStepResult(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
         const next = value as RegisterValue;
         // The mark records in the register that some of its idempotency keys are stored in separate records.
@@ -129,7 +131,12 @@ function applySteps(
   return { kind: 'applied', results };
 }
 
-function resultOf(stored: RegisterValue | null, existed: boolean, counter?: string, withBody = false): StepResult {
+function buildStepResult(
+  stored: RegisterValue | null,
+  existed: boolean,
+  counter?: string,
+  withBody = false,
+): StepResult {
   const value = unlessBlank(stored);
   if (!value) return { value, existed, counter };
   const forClient = { ...withMarkers(value, undefined), requests: [], clientWrites: undefined };
@@ -181,13 +188,13 @@ function withUnchangedValues(
     const step = steps[at];
     const current = step?.action === 'get' && result.existed && !result.value?.body ? valueOfKey(step.key) : undefined;
     return current && current.version === result.value?.version && current.timeMs === result.value.timeMs
-      ? resultOf(current, true, undefined, true)
+      ? buildStepResult(current, true, undefined, true)
       : result;
   });
   return { kind: outcome.kind, results };
 }
 
-function idempotencyRecordAfter(
+function buildIdempotencyRecord(
   currentRecord: RegisterValue,
   { id }: IdempotencyRecordPlace,
   results: readonly StepResult[],

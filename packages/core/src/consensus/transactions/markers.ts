@@ -73,8 +73,8 @@ export function withMarkers(value: RegisterValue, markers: Markers | undefined):
  * Makes a placeholder tombstone for a key without a value. A transaction needs it to store an intent, or to have a
  * value accepted under a higher ballot so that a delayed intent is rejected. To clients, the key looks as if it had
  * never been written.
- * The key may have been deleted and removed, and its versions must not be reused. Replicas report an upper bound on
- * removed versions only while they have no value for the key, so `version` preserves that bound.
+ * The key may have existed before its row was garbage-collected, and versions must not be reused. So `version` must be
+ * at least the highest removed version, which replicas no longer report once they hold this placeholder.
  */
 export function blank(version: number): RegisterValue {
   const emptyFields = {
