@@ -18,7 +18,10 @@ const row = tuple({ key: recordKey }, { bytes });
 export const ROW_FIELD = row.field;
 /** Stored rows. The limit allows for more rows than any page has. */
 export const rows = list(row, 100_000);
-/** An upper bound on the ballot rounds and the versions of the deleted registers that a store has removed (consensus/paxos/floor.ts). */
+/**
+ * The *floor* of a store: an upper bound on the Paxos ballot rounds and the versions of the deleted registers that it
+ * has garbage-collected (consensus/paxos/floor.ts).
+ */
 export const floor = tuple({ round: whole }, { version: whole });
 export const requestId = text(128);
 /** Identifies a transaction of a database that several nodes share as their store. */

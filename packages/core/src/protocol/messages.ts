@@ -37,7 +37,8 @@ import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from './protocol.ts';
  * The kinds of message between nodes. Each message is an array whose first field is its kind. Records are sent as the bytes of
  * `record-codec.ts`. The calls that a REQUEST can carry are in `calls.ts`, and the optional fields that can end any message are in
  * `extra-fields.ts`. Each constant in lower case is a *shape*, which validates a value: `whole` is a non-negative
- * integer, `flag` a boolean, and `text(n)` a string of limited length.
+ * integer, `flag` a boolean, and `text(n)` a string of limited length. A *lane* is one of the TCP connections between
+ * two nodes, each for traffic of a different priority.
  */
 
 export const HELLO = 0;
@@ -91,7 +92,7 @@ const follow = tuple(
 /** Asks a store to stop streaming its changes to this node, because another node on the same shared store now receives them. */
 const unfollow = tuple({ kind: only(UNFOLLOW) }, { origin: storeId }, { follower: storeId }, { stream: whole });
 /** A batch of a change stream. */
-const changes = tuple(
+const replicationBatch = tuple(
   { kind: only(REPLICATION_BATCH) },
   { origin: storeId },
   { follower: storeId },
@@ -102,7 +103,7 @@ const changes = tuple(
   { rows },
   { stream: whole },
 );
-export const REPLICATION_BATCH_FIELD = changes.field;
+export const REPLICATION_BATCH_FIELD = replicationBatch.field;
 /** The receiver of a change stream acknowledges that changes are on its disk. */
 const applied = tuple(
   { kind: only(APPLIED) },
@@ -210,8 +211,8 @@ const published = tuple(
 export const PUBLISHED_FIELD = published.field;
 
 /**
- * A fragment of a large message in the bulk *lane*, the connection between two nodes that carries low-priority data. A
- * *flow* is one class of traffic within that lane.
+ * A fragment of a large message in the bulk lane, which carries low-priority data. A *flow* is one class of traffic
+ * within that lane.
  */
 const fragment = tuple(
   { kind: only(FRAGMENT) },
@@ -256,7 +257,7 @@ const origin = tuple(
 const messages = [
   hello,
   follow,
-  changes,
+  replicationBatch,
   applied,
   ping,
   pong,
@@ -291,7 +292,7 @@ export type Message = ValueOf<(typeof messages)[number]>;
 export type MessageKind = Message[typeof KIND];
 export type Hello = ValueOf<typeof hello>;
 export type Follow = ValueOf<typeof follow>;
-export type ReplicationBatch = ValueOf<typeof changes>;
+export type ReplicationBatch = ValueOf<typeof replicationBatch>;
 
 export function rowsOf(sent: ReplicationBatch): RowEntries {
   return sent[REPLICATION_BATCH_FIELD.rows];

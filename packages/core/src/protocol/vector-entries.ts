@@ -1,4 +1,5 @@
-// Converts version vectors, causal contexts and counter totals to and from their wire form.
+// Converts version vectors, causal contexts and counter totals to and from the tuples that peer messages carry.
+// A counter's *totals* say how much each store had added to it when a client read it.
 
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { BY_DOT, type Context, type SeenIncarnation } from '../record/causality/context.ts';
@@ -48,7 +49,7 @@ export function totalsEntries(totals: Totals): SentTotals {
   return [...totals].map(([store, { sequence, total }]) => [store, sequence, amountText(total)]);
 }
 
-/** Decodes the subtotals of a counter from their wire form. Entries whose total is not a number are ignored. */
+/** Decodes the totals of a counter from their wire form. Entries whose total is not a number are ignored. */
 export function totalsOf(entries: SentTotals): Totals {
   const validEntries = entries.flatMap(([store, sequence, text]) => {
     const total = amountOf(text);
@@ -58,11 +59,11 @@ export function totalsOf(entries: SentTotals): Totals {
 }
 
 /**
- * A client that was shown several conflicting values of an object may replace just one. Its context's `shownAs` says
- * which: it is that value's digest, or the constant `BY_DOT` if a dot identifies the value. With `BY_DOT`, a digest in
- * `version` may select one variant of the value's conflicting fields.
- * One number on the wire carries both. Below this offset, it is `shownAs`. Otherwise it is the offset plus `version`,
- * and `shownAs` is `BY_DOT`.
+ * A client that has read several conflicting values of a key may replace just one. Two fields of its context say which:
+ * - `shownAs`: that value's digest, or the constant `BY_DOT` if a dot identifies the value.
+ * - `version`: set only with `BY_DOT`. If concurrent writes set a field to 1 and to 2, readers get the object in two
+ *   versions, one with each. This is the digest of one of them.
+ * On the wire they share one number: `VERSION_OFFSET + version` if there is a version, and otherwise `shownAs`.
  */
 const VERSION_OFFSET = 2 ** 43;
 

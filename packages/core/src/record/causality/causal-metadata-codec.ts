@@ -11,8 +11,9 @@ import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts'
 import { EMPTY_VECTOR } from './version-vector.ts';
 
 /**
- * `disputed` and `wins` are two lists of digests that identify fields with past conflicts. They are stored as one list,
- * `wins` last. This offset is added to each of the `wins`, which puts it above all digests.
+ * The metadata has two lists of digests: `disputed`, for fields that count as modified although they look untouched,
+ * and `wins`, for field conflicts that earlier puts won. They are stored as one list, `wins` last. This offset is added
+ * to each digest in `wins`, which puts it above all plain digests.
  */
 const WINS_OFFSET = 2 ** 43;
 
@@ -60,7 +61,7 @@ function readLongCausalMetadata(reader: ByteReader, incarnation: Incarnation): C
   const seen = readVector(reader);
   const disputed: number[] = [];
   const wins: number[] = [];
-  for (let left = reader.count(); left > 0; left--) {
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
     const digest = reader.varint();
     if (digest >= WINS_OFFSET) wins.push(digest - WINS_OFFSET);
     else if (wins.length === 0) disputed.push(digest);

@@ -1,3 +1,6 @@
+// Defines the causal context that a client receives with a read and sends back with its next write of the key.
+// `record/view/contexts.ts` builds contexts from records.
+
 import { type Dot, sameDot } from './dot.ts';
 import type { Totals } from './totals.ts';
 import { covers, EMPTY_VECTOR, meet, type VersionVector, withDot } from './version-vector.ts';
@@ -34,8 +37,8 @@ export interface Context {
    * The writes that the client has seen only indirectly, if `vector` lacks some of them. For example, the client read a
    * value whose writer had seen write W, at a replica that has not received W. The client's write records that it has
    * seen W (`CausalMetadata.seen`), but neither waits for W nor replaces it.
-   * With `BY_DOT`, this is also set if the writers of the other values had seen more than the writer of the client's
-   * value. The client's value may then lack changes that those writers have replaced.
+   * With `BY_DOT`, there is a second case: the client replaces sibling X, and the writer of sibling Y had seen more
+   * than the writer of X. X may then lack changes that Y's writer has replaced.
    */
   readonly inherited?: VersionVector | undefined;
   /**
@@ -57,10 +60,10 @@ export interface SeenIncarnation {
 export const BY_DOT = 1;
 
 /**
- * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces.
- * For example, the client replaces a set, and the counter is a field of a conflicting hash. Or only the put of
- * another sibling has seen and replaced the increments. A store that has not received these increments must not record
- * them as replaced, because no value would then keep them.
+ * Added to a path's digest in `fieldTotals`, to flag a counter that is not part of the value that the client replaces:
+ * - The client replaces a set, and the counter is a field of a conflicting hash.
+ * - The client replaces sibling X, and only the put of sibling Y has seen and replaced the increments.
+ * A store that has not received the flagged increments must not record them as replaced, or no value would keep them.
  */
 export const OF_OTHER_VALUE = 2 ** 42;
 

@@ -1,3 +1,7 @@
+// A counter is the sum of one share per store. Its *totals* are those shares as a client saw them: for example, 3 from
+// store A and 4 from store B. A write that overwrites the counter replaces exactly these amounts, so that later
+// increments survive. This file has the types and the binary codec.
+
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Amount } from '../values/amount.ts';

@@ -1,7 +1,8 @@
 // Binary codec for a record (a replica's state for one eventual key), with helpers that inspect an
 // encoded record without fully decoding it.
 //
-// Besides siblings and a ledger, a record may have *changes*: the CRDT entries that partial updates add.
+// The layout is: a format byte, the version vector, the siblings, the ledger, and optionally the *changes*, which are
+// the CRDT entries that partial updates add. Changes are stored in *pages*, each decoded only when it is needed.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { NO_SEQUENCE, type Sequence, type StoreId } from '../../base/ids.ts';
@@ -94,7 +95,7 @@ function writeChanges({ pages }: CrdtTable): void {
 
 function readChanges(reader: ByteReader, vector: VersionVector): CrdtTable {
   const pages: CrdtPage[] = [];
-  for (let left = reader.count(); left > 0; left--) pages.push(new CrdtPage(reader.blob()));
+  for (let remaining = reader.count(); remaining > 0; remaining--) pages.push(new CrdtPage(reader.blob()));
   const changes = new CrdtTable(pages);
   if (changes.isEmpty || !coversAll(vector, changes.ofKey))
     throw new MalformedBytes("the record's vector does not include its changes");
@@ -113,7 +114,7 @@ function readFormat(reader: ByteReader): boolean {
   return format === FORMAT_WITH_CHANGES;
 }
 
-function typeIn(flags: number): number {
+function typeIndexInFlags(flags: number): number {
   return (flags & ~FLAG_CAUSAL_METADATA) >> TYPE_SHIFT;
 }
 
@@ -202,7 +203,7 @@ function storeAt(vector: VersionVector, storeIndex: number): StoreId | undefined
 
 function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
   const flags = reader.uint8();
-  const type = KNOWN_TYPES[typeIn(flags)];
+  const type = KNOWN_TYPES[typeIndexInFlags(flags)];
   const store = storeAt(vector, reader.varint());
   const sequence = reader.varint() as Sequence;
   if (type === undefined || store === undefined) throw new MalformedBytes('a sibling has an unknown type or store');
@@ -218,7 +219,7 @@ function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
   if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
   const body = flags & FLAG_TOMBSTONE ? null : reader.blob();
   const sibling = { dot: { store, sequence }, timeMs, body, contentType, expiresAtMs, session, causal };
-  if (typeIn(flags) >= FIRST_INTERNAL_TYPE) checkKind(sibling);
+  if (typeIndexInFlags(flags) >= FIRST_INTERNAL_TYPE) checkKind(sibling);
   return sibling;
 }
 
@@ -229,7 +230,7 @@ function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
 export function decodeSequence(bytes: Uint8Array, store: StoreId): Sequence {
   const reader = new ByteReader(bytes);
   readFormat(reader);
-  for (let left = reader.count(); left > 0; left--) {
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
     const isOfStore = reader.shortText() === store;
     const sequence = reader.varint() as Sequence;
     if (isOfStore) return sequence;
@@ -253,22 +254,21 @@ export function decodeVector(bytes: Uint8Array): VersionVector {
  */
 export function recordDeadFromMs(bytes: Uint8Array): number | undefined {
   const reader = new ByteReader(bytes);
-  if (bytes[0] === FORMAT_WITH_CHANGES) return decodedDeadFromMs(decodeRecord(bytes));
+  if (bytes[0] === FORMAT_WITH_CHANGES) return computeDeadAtMs(decodeRecord(bytes));
   if (reader.uint8() !== RECORD_FORMAT) return undefined;
   skipVector(reader);
   let deadFromMs = 0;
-  for (let left = reader.count(); left > 0; left--) {
-    // Some internal siblings affect other siblings: the parts of a counter, and `LIFETIME`, which gives values a new expiry time. A record
-    // with one of these must be decoded in full.
-    // Siblings are stored newest first, so the loop meets a `LIFETIME` before it could return early for a value that the `LIFETIME`
-    // changes.
-    const type = typeIn(bytes[reader.at] as number);
-    if (type >= FIRST_INTERNAL_TYPE && type <= LAST_COMBINING_TYPE) return decodedDeadFromMs(decodeRecord(bytes));
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
+    // Counter siblings and `LIFETIME` siblings affect other siblings, so a record with one must be decoded in full.
+    // A `LIFETIME` can give a TTL to a value that never expired. The early return below for such a value is still safe:
+    // siblings are stored newest first, so the loop meets the `LIFETIME` before the value.
+    const type = typeIndexInFlags(bytes[reader.at] as number);
+    if (type >= FIRST_INTERNAL_TYPE && type <= LAST_COMBINING_TYPE) return computeDeadAtMs(decodeRecord(bytes));
     const untilMs = skipSibling(reader);
     if (untilMs === undefined) return undefined;
     deadFromMs = Math.max(deadFromMs, untilMs);
   }
-  for (let left = reader.count(); left > 0; left--) {
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
     skipSibling(reader);
     reader.varint(); // hidden at
     deadFromMs = Math.max(deadFromMs, reader.varint());
@@ -285,8 +285,8 @@ export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
   const reader = new ByteReader(bytes);
   reader.uint8();
   skipVector(reader);
-  for (let left = reader.count(); left > 0; left--) {
-    if (typeIn(bytes[reader.at] as number) >= FIRST_INTERNAL_TYPE) return true;
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
+    if (typeIndexInFlags(bytes[reader.at] as number) >= FIRST_INTERNAL_TYPE) return true;
     skipSibling(reader);
   }
   // Few records have a ledger, so return `true` for any ledger instead of reading it.
@@ -294,8 +294,8 @@ export function mayHaveInternalTypes(bytes: Uint8Array): boolean {
 }
 
 /** Like `recordDeadFromMs`, for a decoded record. It also accounts for changes and internal siblings. */
-function decodedDeadFromMs(record: VersionedRecord): number | undefined {
-  // `lastEndOf` is when the last value expires, or infinity for never. `expiryOfEnd` turns infinity into `null`.
+function computeDeadAtMs(record: VersionedRecord): number | undefined {
+  // `lastEndOf` returns infinity if a value never expires, and `expiryOfEnd` turns infinity into `null`.
   return expiryOfEnd(Math.max(lastEndOf(record), ...record.ledger.map(({ keepUntilMs }) => keepUntilMs))) ?? undefined;
 }
 
@@ -309,7 +309,7 @@ export function addSeen(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
   const reader = new ByteReader(bytes);
   const hasChanges = readFormat(reader);
   addVector(seen, reader);
-  for (let left = reader.count(); left > 0; left--) skipSibling(reader, seen);
+  for (let remaining = reader.count(); remaining > 0; remaining--) skipSibling(reader, seen);
   if (!hasChanges) return;
   for (const change of decodeRecord(bytes).changes?.ofKey ?? [])
     for (const [store, sequence] of 'session' in change ? change.session : [])
@@ -318,7 +318,7 @@ export function addSeen(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
 
 /** Joins the next vector into `seen`. @throws MalformedBytes */
 export function addVector(seen: Map<StoreId, Sequence>, reader: ByteReader): void {
-  for (let left = reader.count(); left > 0; left--) {
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
     const store = reader.shortText() as StoreId;
     const sequence = reader.varint() as Sequence;
     if (sequence > (seen.get(store) ?? 0)) seen.set(store, sequence);
@@ -335,7 +335,7 @@ function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number 
   reader.varint(); // sequence
   const timeMs = reader.varint();
   if (flags & FLAG_CAUSAL_METADATA) skipCausalMetadata(reader, timeMs);
-  if (typeIn(flags) === 0) reader.skipTextUnchecked();
+  if (typeIndexInFlags(flags) === 0) reader.skipTextUnchecked();
   const expiresAtMs = flags & FLAG_EXPIRES ? reader.varint() : undefined;
   if (flags & FLAG_SESSION) {
     if (seen) addVector(seen, reader);
@@ -348,5 +348,5 @@ function skipSibling(reader: ByteReader, seen?: Map<StoreId, Sequence>): number 
 
 /** Whether at `wallMs` the record has neither a readable value nor a ledger entry that can be restored. */
 export function isDeadAt(record: VersionedRecord, wallMs: number): boolean {
-  return (decodedDeadFromMs(record) ?? Number.POSITIVE_INFINITY) <= wallMs;
+  return (computeDeadAtMs(record) ?? Number.POSITIVE_INFINITY) <= wallMs;
 }

@@ -85,7 +85,7 @@ function increment(
   edit: Increment,
   expiresAtMs: number | null,
 ): Edited | EditRejection {
-  // `needsWhole` accepts only an integer. Amounts are exact decimal numbers, held as bigints.
+  // Amounts are exact decimal numbers, held as bigints.
   const oldAmount = current ? (edit.needsWhole ? wholeAmountIn : amountIn)(current.body) : 0n;
   if (oldAmount === undefined) return 'no-number';
   const by = stepOf(edit, oldAmount);
@@ -108,7 +108,7 @@ function editFields(
   expiresAtMs: number | null,
   { compress, decompress }: Compression,
 ): Edited | EditRejection {
-  // An edit that specifies a type comes from the Redis port, which has its own size limits.
+  // An edit that specifies a type comes from the Redis front end, which has its own size limits.
   if (current && !edit.type && plainBytesOf(current) > MERGE_BYTES_MAX) return 'too-large';
   const type = current ? (collectionOf(typeOfValue(current)) ?? 'json') : (edit.type ?? 'json');
   try {
@@ -157,6 +157,8 @@ function editCollection(
   const object = new ShownObject(type, base, undefined, CrdtTable.EMPTY);
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
+  // A step of kind `count` increments a field to `sum`. Other steps set or remove a field. The field's name is its path
+  // without the object's prefix.
   const changes = plan.steps.map((step) => {
     const value = step.kind === 'count' ? fieldOfAmount(type, step.sum) : (step.value ?? undefined);
     return [step.path.slice(object.root.path.length), value] as const;

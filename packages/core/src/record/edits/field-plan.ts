@@ -1,4 +1,6 @@
-// Plans a merge or a field increment: computes the per-field steps that the edit applies to an object.
+// Validates an edit (a partial update) of an object's fields, and flattens it into one step per field. The edit is a
+// merge patch or a field increment. For example, merging `{"a":{"x":1}}` into `{}` takes two steps: set `a` to `{}`,
+// and set `a.x` to 1. The caller applies the steps.
 
 import { textOfUtf8 } from '../../base/texts.ts';
 import { hasMoreThan } from '../objects/collection-size.ts';
@@ -38,7 +40,7 @@ const LETTER_T = 0x74;
 
 /**
  * Computes what a merge or a field increment does to an object, or why it is rejected. An edit that
- * specifies a type comes from the Redis port, which has its own limits.
+ * specifies a type comes from the Redis front end, which has its own limits.
  * @throws JsonError if the edit's JSON is not an object
  */
 export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRejection {
@@ -75,7 +77,7 @@ class Planner {
   readonly #isIncrement: boolean;
   #pathsLength = 0;
   /** The net number of fields that the edit adds. Used only for collections (hashes and sets), which are flat. */
-  #growth = 0;
+  #netFieldsAdded = 0;
 
   constructor(object: ShownObject, isIncrement: boolean) {
     this.#object = object;
@@ -104,8 +106,8 @@ class Planner {
 
   rejectionOfSize(): EditRejection | undefined {
     if (this.#pathsLength > PLAN_PATHS_LENGTH_MAX) return 'too-large';
-    if (this.#object.type === 'json' || this.#growth <= 0) return undefined;
-    return hasMoreThan(this.#object, COLLECTION_ENTRIES_MAX - this.#growth) ? 'too-many-entries' : undefined;
+    if (this.#object.type === 'json' || this.#netFieldsAdded <= 0) return undefined;
+    return hasMoreThan(this.#object, COLLECTION_ENTRIES_MAX - this.#netFieldsAdded) ? 'too-many-entries' : undefined;
   }
 
   #addObject(path: Path, patch: FieldPatch, before: FieldValue): EditRejection | undefined {
@@ -122,15 +124,15 @@ class Planner {
     const { type } = this.#object;
     if (value && !(before instanceof Uint8Array && (this.#isIncrement || value.length <= before.length)))
       this.mayGrow = true;
-    this.#growth += Number(value !== null) - Number(before !== undefined);
-    if (this.#isIncrement) return type === 'set' ? 'no-entry' : this.#addCount(path, value, before);
+    this.#netFieldsAdded += Number(value !== null) - Number(before !== undefined);
+    if (this.#isIncrement) return type === 'set' ? 'no-entry' : this.#addIncrement(path, value, before);
     // A hash accepts only strings, and a set only `true`. The first byte of the JSON shows which it is.
     if (value && type !== 'json' && value[0] !== (type === 'hash' ? QUOTE : LETTER_T)) return 'no-entry';
     this.#push({ kind: 'set', path, value, before });
     return undefined;
   }
 
-  #addCount(path: Path, step: Uint8Array | null, before: FieldValue): EditRejection | undefined {
+  #addIncrement(path: Path, step: Uint8Array | null, before: FieldValue): EditRejection | undefined {
     const by = step ? amountOf(textOfUtf8(step)) : undefined;
     // A missing field counts as 0. A nested object is not a number.
     const start = before instanceof Uint8Array ? amountInField(this.#object.type, before) : before ? undefined : 0n;

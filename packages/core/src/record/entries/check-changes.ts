@@ -16,7 +16,7 @@ import { isEarlyPath } from './early-marks.ts';
 export function checkChanges(table: CrdtTable, vector: VersionVector): void {
   const changes = changesIn(table.pages);
   // Every edit of an object's fields leaves a key-level change, a *stamp*, that names the object's type.
-  const stamps = table.ofKey.filter((change) => 'type' in change);
+  const objectStamps = table.ofKey.filter((change) => 'type' in change);
   const isValid = (change: CrdtEntry, at: number): boolean => {
     const previousChange = changes[at - 1];
     if (!covers(vector, change.dot) || (previousChange && compareChanges(previousChange, change) >= 0)) return false;
@@ -30,8 +30,8 @@ export function checkChanges(table: CrdtTable, vector: VersionVector): void {
     if (change.path === KEY_PATH) return change.kind !== 'field';
     if (!isFieldPath(change.path) || namesIn(change.path).length > JSON_DEPTH_MAX) return false;
     if (change.kind === 'mark') return true;
-    const isStamped = stamps.some(({ type }) => change.path.startsWith(rootOf(type)));
-    return isStamped && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
+    const hasObjectStamp = objectStamps.some(({ type }) => change.path.startsWith(rootOf(type)));
+    return hasObjectStamp && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
   };
   if (!changes.every(isValid)) throw new MalformedBytes('a change is out of order or invalid');
   // The encoding must be canonical: encoding the changes again must give the same pages.

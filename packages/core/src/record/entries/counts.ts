@@ -1,7 +1,7 @@
 // Counter arithmetic. A *count* is one store's share of a counter, and a *mark* records how much of a count
 // a write has replaced. For example, store A has added 5, and a client that saw only 3 overwrites the counter. Its put
-// records a mark of 3, so 2 survive. A mark names the count's store (`of`), and the sequence of the last increment that
-// it covers (`upTo`). Each function takes the changes (CRDT entries) of one path: the key itself, or one field.
+// records a mark of 3, so 2 survive. A mark names the count's store, and the sequence of the last increment that it
+// covers (`upTo`). Each function takes the changes (CRDT entries) of one path: the key itself, or one field.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Amount } from '../values/amount.ts';

@@ -15,12 +15,13 @@ import { byPath, type CrdtEntry, NEVER } from './crdt-entry.ts';
 
 /** The summary at the start of a page, which lets most queries about a large object avoid decoding the page's changes. */
 export interface PageSummary {
+  /** The number of changes in the page. */
   readonly changes: number;
   /** The number of fields that have a value according to these changes, ignoring the record's stored values. */
   readonly names: number;
   /** The highest `place` (a field's position in insertion order) of a change. */
   readonly lastPlace: number;
-  /** The number of *spare* removals: removals of a field that none of the stored values seen by the writer has. */
+  /** The number of *spare* removals. These remove a field that is in none of the stored values that the writer saw. */
   readonly spareRemovals: number;
   /** The number of field-level counts and marks. */
   readonly tallies: number;

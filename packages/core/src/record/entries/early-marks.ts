@@ -40,27 +40,27 @@ export function digestOfPath(path: Path): number {
 
 /** Resolves a table's early marks to ordinary marks, at the paths of the counts that have arrived since. */
 export function resolvedMarks(table: CrdtTable): readonly Mark[] {
-  // Early marks can only be in the first page after the key-level changes (`ofKey`). A page's `tallies` is its number
-  // of counts and marks.
+  // The table's changes (CRDT entries) are sorted by path and split into pages. Early marks sort before all fields, so
+  // if there are any, they begin the first page after the page of key-level changes.
   if (!table.pages[table.ofKey.length > 0 ? 1 : 0]?.firstPath.startsWith(EARLY_ROOT)) return NONE;
   const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   return [...byPath(changesIn(pages))].flatMap((group) =>
-    group.flatMap((change) => (change.kind === 'count' && markFor(change, group, table)) || []),
+    group.flatMap((change) => (change.kind === 'count' && findEarlyMarkFor(change, group, table)) || []),
   );
 }
 
 /**
- * Derives the marks that puts and deletes do not store under last-writer-wins, where a write replaces only the counts
- * that its store has. For example, a client reads at A, where a count was already replaced, and puts at B, which never
- * had that count. The context has no total for the count, so B writes no early mark. If an older record then brings the
- * count to B, it must not show. So a count is treated as fully replaced if a sibling's writer had seen it
- * (`causal.seen`).
+ * Under last-writer-wins, derives a mark for each count that a sibling's writer had seen (`causal.seen`), so that the
+ * count is treated as fully replaced. A put or delete in that mode replaces only the counts that its store has:
+ * 1. A client reads at A, where a count was already replaced, so its context has no total for the count.
+ * 2. It puts at B, which never had the count. B writes neither an ordinary nor an early mark.
+ * 3. An older record brings the count to B. Without a derived mark, the count would become visible.
  */
 export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): readonly Mark[] {
-  const writeThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
+  const findSiblingThatSaw = ({ dot }: CrdtEntry): Sibling | undefined =>
     siblings.find(({ causal }) => causal && covers(causal.seen, dot));
   // Every edit leaves a key-level change, so no field page is decoded unless such a change has arrived late.
-  if (!table.ofKey.some((change) => change.kind !== 'mark' && writeThatSaw(change))) return NONE;
+  if (!table.ofKey.some((change) => change.kind !== 'mark' && findSiblingThatSaw(change))) return NONE;
   const counterChanges = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
   return [table.ofKey, ...byPath(counterChanges)].flatMap(liveCounts).flatMap((count): readonly Mark[] => {
     const {
@@ -68,7 +68,7 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
       total,
       dot: { store: of, sequence: upTo },
     } = count;
-    const write = writeThatSaw(count);
+    const write = findSiblingThatSaw(count);
     return write ? [{ kind: 'mark', path, dot: write.dot, timeMs: write.timeMs, of, upTo, total }] : NONE;
   });
 }
@@ -77,13 +77,13 @@ export function impliedMarks(siblings: readonly Sibling[], table: CrdtTable): re
  * The early mark that applies to a count, moved to the count's path. `undefined` if none covers more of the count than
  * the ordinary marks in `group`, the changes at that path.
  */
-function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {
+function findEarlyMarkFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): Mark | undefined {
   const { path, dot, start } = count;
   const [withTotal, withoutTotal] = [digestOfPath(path), ALL_FIELDS].map((digest) =>
     lastMarkOf(dot.store, table.at(earlyPathOf(digest))),
   );
   const mark =
-    withoutTotal && withoutTotal.upTo > (withTotal?.upTo ?? 0) ? withTotalOf(count, withoutTotal) : withTotal;
+    withoutTotal && withoutTotal.upTo > (withTotal?.upTo ?? 0) ? fillInMarkTotal(count, withoutTotal) : withTotal;
   const isNewer = mark && mark.upTo >= start && mark.upTo > (lastMarkOf(dot.store, group)?.upTo ?? 0);
   return isNewer ? { ...mark, path } : undefined;
 }
@@ -92,7 +92,7 @@ function markFor(count: Count, group: readonly CrdtEntry[], table: CrdtTable): M
  * Fills in the total of an `ALL_FIELDS` mark from the count's history. If the history does not reach back far enough,
  * uses the current total and flags the mark as inexact.
  */
-function withTotalOf({ dot, total, earlier }: Count, mark: Mark): Mark {
+function fillInMarkTotal({ dot, total, earlier }: Count, mark: Mark): Mark {
   if (dot.sequence <= mark.upTo) return { ...mark, upTo: dot.sequence, total };
   const totalAtMark = earlier.findLast(({ sequence }) => sequence <= mark.upTo);
   return totalAtMark ? { ...mark, total: totalAtMark.total } : { ...mark, total, isInexact: true };

@@ -1,3 +1,6 @@
+// Parses and merges Redis hashes and sets in the format of release 0.3.0, which stores and backups may still contain.
+// A *version* is one stored copy of the whole map. An *entry* is one value or one increment of a field.
+
 import { type Coroutine, Pace } from '../../base/coroutine.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { parseLists } from '../../base/json/lists.ts';
@@ -28,15 +31,15 @@ export class FieldMap {
    * @throws SyntaxError, TypeError for a corrupt version; RangeError for too many entries
    */
   static *merged(versions: Iterable<FieldVersion>): Coroutine<FieldMap> {
-    const found = new FoundEntries();
-    for (const version of versions) yield* found.add(version);
+    const collector = new EntryCollector();
+    for (const version of versions) yield* collector.add(version);
     const map = new FieldMap();
     const pace = new Pace();
-    map.#fields = found.fields;
+    map.#fields = collector.fields;
     // An entry counts as removed only if another concurrent version of the map lacks it, so the check is skipped if there is one version.
-    const hasOneVersion = found.seen.length === 1;
-    for (const [name, entries] of found.fields) {
-      const kept = hasOneVersion ? entries : entries.filter((entry) => !found.isRemoved(entry));
+    const hasOneVersion = collector.seen.length === 1;
+    for (const [name, entries] of collector.fields) {
+      const kept = hasOneVersion ? entries : entries.filter((entry) => !collector.isRemoved(entry));
       if (kept.length === 0) map.#fields.delete(name);
       else if (entries.length > 1) map.#fields.set(name, compacted(kept));
       if (pace.isDue(name.length + ENTRY_LENGTH * entries.length)) yield;
@@ -106,7 +109,7 @@ const INTEGER = /^(?:0|-?[1-9]\d{0,29})$/;
 const ENTRY_LENGTH = 32;
 
 /** Collects the distinct entries of all versions during a merge. */
-class FoundEntries {
+class EntryCollector {
   readonly fields = new Map<string, TrackedEntry[]>();
   /** For each version, the writes that its writer had seen. */
   readonly seen: VersionVector[] = [];
@@ -114,7 +117,7 @@ class FoundEntries {
 
   *add({ text, write: versionWrite }: FieldVersion): Coroutine<void> {
     const { values, counts, seen } = (yield* parseLists(text, FIELD_ENTRIES_MAX)) as StoredFieldMap;
-    if (seen.length > SEEN_STORES_MAX) throw tooMany();
+    if (seen.length > SEEN_STORES_MAX) throw tooManyEntriesError();
     this.seen.push(new Map(seen));
     const pace = new Pace();
     for (const entries of [values, counts]) {
@@ -140,15 +143,15 @@ class FoundEntries {
   /** Records that the current version contains this entry. Returns how many entries the field has. */
   #recordEntry(name: string, entry: TrackedEntry): number {
     const entries = this.fields.get(name);
-    const known = entries?.find((other) => isSame(other, entry));
+    const existingEntry = entries?.find((other) => isSame(other, entry));
     if (!entries) this.fields.set(name, [entry]);
-    else if (!known && entries.push(entry) > ENTRIES_OF_FIELD_MAX) throw tooMany();
-    if (!known && ++this.#count > FIELD_ENTRIES_MAX) throw tooMany();
-    const found = known ?? entry;
+    else if (!existingEntry && entries.push(entry) > ENTRIES_OF_FIELD_MAX) throw tooManyEntriesError();
+    if (!existingEntry && ++this.#count > FIELD_ENTRIES_MAX) throw tooManyEntriesError();
+    const trackedEntry = existingEntry ?? entry;
     const version = this.seen.length;
-    if (found.lastIn < version && entry.write && covers(this.seen[version - 1] as VersionVector, entry.write))
-      found.keptBy += 1;
-    found.lastIn = version;
+    if (trackedEntry.lastIn < version && entry.write && covers(this.seen[version - 1] as VersionVector, entry.write))
+      trackedEntry.keptBy += 1;
+    trackedEntry.lastIn = version;
     return entries?.length ?? 1;
   }
 
@@ -172,7 +175,7 @@ function isCorrupt(write: LegacyFieldWrite | undefined): boolean {
   );
 }
 
-function tooMany(): RangeError {
+function tooManyEntriesError(): RangeError {
   return new RangeError('the fields have too many entries');
 }
 

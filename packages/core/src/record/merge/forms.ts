@@ -1,5 +1,5 @@
-// Replicas can hold different bytes for the same write (the same dot). These variants are called *forms*. This file
-// orders them, so that a merge keeps the same form on every replica.
+// Replicas can hold different bytes for the same write (the same dot): for example, one has the value compressed and
+// another does not. This file orders these *variants*, or forms, so that a merge keeps the same one on every replica.
 
 import { ByteWriter, compareBytes } from '../../base/bytes.ts';
 import { writeCausalMetadata } from '../causality/causal-metadata-codec.ts';
@@ -10,14 +10,14 @@ import { plainBytesOf } from '../values/compressed-value.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Orders the forms of one write, preferred form first. Returns 0 only for equal forms. Forms differ for these reasons:
- * - A later write has *folded* partial updates into the value: stored it with them applied, under its old dot. The form
- *   folded later is preferred.
- * - An import has lost the causal metadata of a value. The form with causal metadata is preferred.
- * - A partial update that removes fields also erases their content from the stored value. The shorter form is
+ * Orders the variants of one write, preferred first. Returns 0 only if they are equal. They differ for these reasons:
+ * - A later write has *folded* partial updates into the value: stored it with them applied, under its old dot. The
+ *   variant folded later is preferred.
+ * - An import has dropped the causal metadata of a value. The variant with causal metadata is preferred.
+ * - A partial update that removes fields also erases their content from the stored value. The shorter variant is
  *   preferred.
- * - An import supplies an uncompressed value that other replicas hold compressed. The compressed form is preferred.
- * - Two stores move a value to the ledger, each with the partial updates and the TTL that it knows. Either form is
+ * - An import supplies an uncompressed value that other replicas hold compressed. The compressed variant is preferred.
+ * - Two stores move a value to the ledger, each with the partial updates and the TTL that it knows. Either variant is
  *   acceptable.
  */
 export function compareForms(one: Sibling, other: Sibling): number {

@@ -1,6 +1,6 @@
 // Merges two replicas' records of an eventual key: their siblings, ledgers and *changes* (the CRDT entries of partial
-// updates). Replicas can hold different bytes for one sibling, called *forms*, and the merge picks the same form on
-// each.
+// updates). Replicas can hold different bytes for one sibling, called *variants*, and the merge picks the same variant
+// on each.
 
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VectorLookup } from '../causality/version-vector.ts';
@@ -73,21 +73,21 @@ function mergeEntries(
   const keptLocal: Sibling[] = [];
   let isLocalKept = true;
   for (const sibling of localRecord.siblings) {
-    const kept = covers(incoming.vector, sibling.dot) ? survivingForm(sibling, incoming.siblings, compare) : sibling;
+    const kept = covers(incoming.vector, sibling.dot) ? survivingVariant(sibling, incoming.siblings, compare) : sibling;
     if (kept) keptLocal.push(kept);
     if (kept !== sibling) isLocalKept = false;
   }
-  // This store may have garbage-collected a deleted or expired record, while another store that still had it wrote the
-  // key again. That write keeps the record's *marks* (the overwritten amounts of counters), and a partial update also
-  // keeps its tombstones. This store's claims cover both, so it would normally discard them, and the replicas would
-  // hold different bytes under the same vector. Readers see neither, so the store accepts them again with the new
-  // write.
-  const takesTombstones = !local && hasChanges && !descends(claims, incoming.vector);
+  // An exception to the rule about claims. This store garbage-collects a deleted counter. Store B still has the record,
+  // and increments the counter. B's record keeps the old tombstone and the old *marks* (the overwritten amounts of the
+  // counter). This store's claims cover both, but discarding them would leave the two replicas with different bytes
+  // under the same vector. Readers see neither, so this store accepts them again along with the new write.
+  const readmitsCollected = !local && hasChanges && !descends(claims, incoming.vector);
   const addedSiblings = incoming.siblings.filter(
-    ({ dot, body }) => !covers(localRecord.vector, dot) && (!covers(claims, dot) || (takesTombstones && body === null)),
+    ({ dot, body }) =>
+      !covers(localRecord.vector, dot) && (!covers(claims, dot) || (readmitsCollected && body === null)),
   );
   const siblings = addedSiblings.length === 0 ? keptLocal : [...keptLocal, ...addedSiblings].sort(compareSiblings);
-  const mergedChanges = hasChanges ? mergedChangesOf(localRecord, incoming, claims, takesTombstones) : NO_CHANGES;
+  const mergedChanges = hasChanges ? mergedChangesOf(localRecord, incoming, claims, readmitsCollected) : NO_CHANGES;
   const { changes, hasRivals } = mergedChanges;
   const ledger = mergeLedgers(localRecord.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
   const vector = join(localRecord.vector, incoming.vector);
@@ -108,25 +108,25 @@ function mergedChangesOf(
   local: VersionedRecord,
   incoming: VersionedRecord,
   claims: VectorLookup,
-  takesMarks: boolean,
+  readmitsMarks: boolean,
 ): MergedChanges {
   return mergeChanges(
     {
       changes: local.changes,
       hasSeen: ({ dot, kind }) =>
-        covers(local.vector, dot) || (covers(claims, dot) && !(takesMarks && kind === 'mark')),
+        covers(local.vector, dot) || (covers(claims, dot) && !(readmitsMarks && kind === 'mark')),
     },
     { changes: incoming.changes, hasSeen: ({ dot }) => covers(incoming.vector, dot) },
   );
 }
 
-/** Orders the forms (stored variants) of one sibling, preferred form first. */
-type CompareForms = (one: Sibling, other: Sibling) => number;
+/** Orders the variants of one sibling, preferred first. */
+type VariantComparator = (one: Sibling, other: Sibling) => number;
 
 /**
- * Orders the forms of a value in a record without changes. Unless a write has stored the value with changes applied
- * (`foldedMs`), forms can differ only in their compression: after an import, one replica may hold the value
- * uncompressed. The compressed form wins, so that all replicas end up with the same bytes.
+ * Orders the variants of a value in a record without changes. Unless a write has stored the value with changes applied
+ * (`foldedMs`), variants can differ only in their compression: after an import, one replica may hold the value
+ * uncompressed. The compressed variant wins, so that all replicas end up with the same bytes.
  */
 function compareCompression(one: Sibling, other: Sibling): number {
   if (one.causal?.foldedMs || one.causal?.foldedMs !== other.causal?.foldedMs) return compareForms(one, other);
@@ -135,14 +135,18 @@ function compareCompression(one: Sibling, other: Sibling): number {
 
 /**
  * Decides the fate of a local sibling whose dot the other record has seen. Returns `undefined` if the
- * other record has replaced it, and otherwise the preferred of its two forms.
+ * other record has replaced it, and otherwise the preferred of its two variants.
  */
-function survivingForm(localSibling: Sibling, others: readonly Sibling[], compare: CompareForms): Sibling | undefined {
+function survivingVariant(
+  localSibling: Sibling,
+  others: readonly Sibling[],
+  compare: VariantComparator,
+): Sibling | undefined {
   const other = others.find(({ dot }) => sameDot(dot, localSibling.dot));
   return other && (compare(other, localSibling) < 0 ? other : localSibling);
 }
 
-function isSame(record: VersionedRecord, other: VersionedRecord, compare: CompareForms): boolean {
+function isSame(record: VersionedRecord, other: VersionedRecord, compare: VariantComparator): boolean {
   const isSameSibling = (one: Sibling, at: number): boolean => {
     const theirs = other.siblings[at] as Sibling;
     return one === theirs || (sameDot(one.dot, theirs.dot) && compare(one, theirs) === 0);

@@ -103,10 +103,10 @@ function keptSiblings(oldRecord: VersionedRecord, seen: Context, wallMs: number)
  */
 export function addsTooManySiblings(oldRecord: VersionedRecord | undefined, { siblings }: VersionedRecord): boolean {
   if (siblings.length <= SIBLINGS_MAX) return false;
-  return valuesIn(siblings) > Math.max(SIBLINGS_MAX, valuesIn(oldRecord?.siblings ?? []));
+  return countValues(siblings) > Math.max(SIBLINGS_MAX, countValues(oldRecord?.siblings ?? []));
 }
 
-function valuesIn(siblings: readonly Sibling[]): number {
+function countValues(siblings: readonly Sibling[]): number {
   return siblings.filter((sibling) => isValue(sibling) && sibling.body !== null).length;
 }
 
@@ -154,22 +154,23 @@ export function hiddenBy(
 
 /**
  * Detects an overlapping write, for clients that prefer a rejection to a conflict.
- * Whether `store` has written the key since the client read it, and the key has a value or a tombstone that the
- * client has not seen. That value may come from another store that built on the write. Writes of other stores
- * alone do not count: they may be concurrent anyway, and waiting for them to pause could starve the client.
- * Partial updates alone do not count either, because a put preserves them.
+ * Returns `true` if both of these hold:
+ * - `store` has written the key since the client read it. Writes of other stores alone do not count: they may be
+ *   concurrent anyway, and waiting for them to pause could starve the client.
+ * - The key has a value or a tombstone that the client has not seen, from `store` or from a store that built on its
+ *   write. Partial updates alone do not count, because a put preserves them.
  */
 export function hasNewerWriteAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
   const { vector, own, shownAs } = context;
   const seen = coveringVector(context);
   if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
   const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
-  // `shownAs` is set if the client replaces only one of several conflicting values. If it is `BY_DOT`, that value is
-  // the sibling with the dot `own`. If no partial updates have been applied to that sibling since it was written
-  // (`foldedMs` is 0), replacing it adds no conflict. Other siblings are then no reason to reject the write: the
-  // client's own writes may have created them.
-  const isIntact = (one: Sibling): boolean => own !== undefined && sameDot(one.dot, own) && !one.causal?.foldedMs;
-  if (shownAs === BY_DOT && record.siblings.some(isIntact)) return false;
+  // Say that the client read siblings X and Y, and replaces only X: `shownAs` is `BY_DOT`, and `own` is X's dot. If X
+  // is still here, and was not rewritten with partial updates applied (`foldedMs` is 0), replacing X adds no conflict.
+  // Unseen siblings are then no reason to reject the write: the client's own writes may have created them.
+  const isUnchangedTarget = (one: Sibling): boolean =>
+    own !== undefined && sameDot(one.dot, own) && !one.causal?.foldedMs;
+  if (shownAs === BY_DOT && record.siblings.some(isUnchangedTarget)) return false;
   if (vector.size > 0) return unseen.length > 0;
   // A context without a vector names a single value, and does not show which other values its client has read. So
   // unseen values count only if that value has been replaced.

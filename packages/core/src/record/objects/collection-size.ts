@@ -1,6 +1,6 @@
 // Counts the entries of a hash or set, which consists of a stored value (the *base*) and field changes (CRDT entries).
-// The changes are stored in pages, each with a summary: a page that sets `a` and removes `b` has 2 `changes`, and 1 in
-// `names`, the number of fields that get a value. Where these numbers suffice, no page is decoded.
+// The changes are stored in pages, each with a summary: a page that sets `a` and removes `b` has 2 changes, and 1 field
+// with a value (`names`). Where these numbers suffice, no page is decoded.
 // They can be too high if `mayHaveSeenChanges` is set: the put that wrote the base may then have overwritten changes
 // that are still in the pages.
 

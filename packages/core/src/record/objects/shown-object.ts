@@ -7,8 +7,8 @@
 // `new`, so it left the field alone, and `paid` shows. Had the put written `cancelled`, the two would conflict.
 // Readers then get several *versions* of the object: one with all winning values, and others with the losing values.
 //
-// Throughout, `here` holds the changes at a field's own path, and `below` or `deeper` those of its nested fields. A
-// change's `earlier` lists the field's previous changes, and `over` the dots of the puts that it overwrites.
+// Throughout, `here` holds the changes at a field's own path, and `below` those of its nested fields. A change's
+// `earlier` lists the field's previous changes, and `over` the dots of the puts that it overwrites.
 // The put's `causal.seen` covers the writes that its client had read.
 
 import type { StoreId } from '../../base/ids.ts';
@@ -65,10 +65,11 @@ export type Removal = Pick<CrdtEntry, 'path' | 'dot' | 'timeMs'>;
 /** Resolves the conflict at a field. `rivals` have different values, and the winner comes first. */
 export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
 
-const WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
+const PICK_WINNER: Choose = (_path, rivals) => rivals[0] as Rival;
 export const PUT_PARTY = '';
 /** Chooses the put's value wherever the put is one of the rivals. */
-export const AS_PUT: Choose = (path, rivals) => rivals.find(({ party }) => party === PUT_PARTY) ?? WINNER(path, rivals);
+export const AS_PUT: Choose = (path, rivals) =>
+  rivals.find(({ party }) => party === PUT_PARTY) ?? PICK_WINNER(path, rivals);
 const NO_DOT = { store: '', sequence: 0 } as Dot;
 const NONE: readonly CrdtEntry[] = [];
 
@@ -101,12 +102,12 @@ export class ShownObject {
     const baseMembers = object.base.find(names);
     return names.map((name) => {
       const path = object.path + name;
-      return this.#field(
+      return this.#resolveField(
         path,
         baseMembers.get(name),
         this.changes.at(path),
         this.type === 'json' ? new ChangesBelow(this.changes, path) : NONE,
-        WINNER,
+        PICK_WINNER,
       );
     });
   }
@@ -127,26 +128,26 @@ export class ShownObject {
     return object !== undefined;
   }
 
-  jsonOf(value: FieldValue, choose = WINNER, lost?: Removal[]): Uint8Array | undefined {
+  jsonOf(value: FieldValue, choose = PICK_WINNER, lost?: Removal[]): Uint8Array | undefined {
     return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value, lost);
   }
 
   /** Serializes the object. `lost` collects the removals that lost a conflict: their fields are still in the result. */
-  json(choose = WINNER, object = this.root, lost?: Removal[]): Uint8Array {
+  json(choose = PICK_WINNER, object = this.root, lost?: Removal[]): Uint8Array {
     return object.base.with(this.changedMembers(object, choose, lost));
   }
 
   /** The members in which an object differs from its base, in the order in which they were added. */
-  changedMembers(object: ObjectNode, choose = WINNER, lost?: Removal[]): MemberChanges {
+  changedMembers(object: ObjectNode, choose = PICK_WINNER, lost?: Removal[]): MemberChanges {
     const { path, base, below } = object;
-    const members = [...byMember(path, below)].sort((one, other) => one.place - other.place);
+    const members = [...groupByMember(path, below)].sort((one, other) => one.place - other.place);
     const changed = new Map<QuotedName, Uint8Array | undefined>();
     if (members.length === 0) return changed;
     const baseMembers = base.find(members.map(({ name }) => name));
     for (const member of members) {
       const { name, here, deeper } = member;
       const baseValue = baseMembers.get(name);
-      const value = this.jsonOf(this.#field(path + name, baseValue, here, deeper ?? NONE, choose), choose, lost);
+      const value = this.jsonOf(this.#resolveField(path + name, baseValue, here, deeper ?? NONE, choose), choose, lost);
       if (lost && value) this.#addLostRemovals(lost, object, member, baseValue);
       if (value !== baseValue) changed.set(name, value);
     }
@@ -159,12 +160,13 @@ export class ShownObject {
    */
   #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, baseValue: Uint8Array | undefined): void {
     const { name, here, deeper = NONE } = member;
+    // Set only if there is a put, and it lacks this field.
     const put = baseValue || parent.base === MembersBase.EMPTY ? undefined : this.#put;
     // A put that omits a field which its client had read counts as a removal of that field.
     const isRemovedByPut = put?.causal && this.#wasThereBeforePut(here, deeper);
     if (!isRemovedByPut && !here.some(isRemoval)) return;
     const path = parent.path + name;
-    if (this.#withoutCounts(path, baseValue, here, deeper, WINNER) === undefined) return;
+    if (this.#resolveWithoutCounts(path, baseValue, here, deeper, PICK_WINNER) === undefined) return;
     const removals = here.filter((one) => isRemoval(one) && !this.#isSeenByPut(one));
     for (const { dot, timeMs } of isRemovedByPut ? [...removals, put] : removals) lost.push({ path, dot, timeMs });
   }
@@ -175,7 +177,7 @@ export class ShownObject {
     for (const one of here) {
       if (one.kind !== 'field') continue;
       isWritten = true;
-      const read = this.#isConcurrentWithPut(one) ? this.#readByPut(one) : NO_DIGEST;
+      const read = this.#isConcurrentWithPut(one) ? this.#digestReadByPut(one) : NO_DIGEST;
       if (read !== NO_DIGEST && read !== UNKNOWN_DIGEST) return true;
     }
     // An edit creates the parent object of its field if that is missing. So a concurrent change below this field, with
@@ -184,14 +186,14 @@ export class ShownObject {
   }
 
   #isConcurrentWithPut(change: FieldEntry): boolean {
-    return !this.#hasSeenPut(change) && !this.#isSeenByPut(change);
+    return !this.#overwritesPut(change) && !this.#isSeenByPut(change);
   }
 
   /**
    * Resolves one field. `baseValue` is the base's value for the field, `here` are the changes at its path,
    * and `below` are the changes at deeper paths.
    */
-  #field(
+  #resolveField(
     path: Path,
     baseValue: Uint8Array | undefined,
     here: readonly CrdtEntry[],
@@ -205,10 +207,10 @@ export class ShownObject {
       below === NONE &&
       here.length === 1 &&
       onlyChange?.kind === 'field' &&
-      (baseValue ? this.#hasSeenPut(onlyChange) : !this.#isSeenByPut(onlyChange))
+      (baseValue ? this.#overwritesPut(onlyChange) : !this.#isSeenByPut(onlyChange))
     )
       return onlyChange.value ?? undefined;
-    const value = this.#withoutCounts(path, baseValue, here, below, choose);
+    const value = this.#resolveWithoutCounts(path, baseValue, here, below, choose);
     const counts = liveCounts(here);
     const [latest] = counts;
     if (!latest) return value;
@@ -217,14 +219,17 @@ export class ShownObject {
     if (start !== undefined) {
       const total = fieldOfAmount(this.type, start + sum);
       // If a write replaced an unknown part of a count, the sum may be wrong. That count is then shown as a conflict.
-      const inexactCounts = choose === WINNER ? [] : counts.filter((count) => isMarkedInexactly(count, here));
+      const inexactCounts = choose === PICK_WINNER ? [] : counts.filter((count) => hasInexactMark(count, here));
       if (inexactCounts.length === 0) return total;
       const countRivals = inexactCounts.map((count) => rivalOf(count, fieldOfAmount(this.type, count.total)));
-      return this.#chosen(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...countRivals], choose);
+      return this.#chooseValue(path, [{ ...rivalOf(latest, total), party: PUT_PARTY }, ...countRivals], choose);
     }
     // The chosen value is not a number, so the counts compete with it. The exception is a losing version of a field
     // whose winner is a number: the counts were added to that winner, so this version shows its losing value.
-    if (choose !== WINNER && this.#amountOf(this.#withoutCounts(path, baseValue, here, below, WINNER)) !== undefined)
+    if (
+      choose !== PICK_WINNER &&
+      this.#amountOf(this.#resolveWithoutCounts(path, baseValue, here, below, PICK_WINNER)) !== undefined
+    )
       return value;
     const countsRival = rivalOf(latest, fieldOfAmount(this.type, sum));
     return choose(path, [{ ...countsRival, party: PUT_PARTY, value }, countsRival]).value;
@@ -237,7 +242,7 @@ export class ShownObject {
   }
 
   /** Resolves a field as if it had no counts. */
-  #withoutCounts(
+  #resolveWithoutCounts(
     path: Path,
     baseValue: Uint8Array | undefined,
     here: readonly CrdtEntry[],
@@ -245,17 +250,17 @@ export class ShownObject {
     choose: Choose,
   ): FieldValue {
     const fields = here.filter((change) => change.kind === 'field');
-    const rivals = this.#rivals(path, baseValue, fields, below);
-    if (!this.mayHaveSeenChanges) return this.#chosen(path, rivals, choose);
-    return this.#chosen(path, [...rivals, ...this.#replacedRivals(path, fields, below, rivals)], choose);
+    const rivals = this.#listRivals(path, baseValue, fields, below);
+    if (!this.mayHaveSeenChanges) return this.#chooseValue(path, rivals, choose);
+    return this.#chooseValue(path, [...rivals, ...this.#listSupersededRivals(path, fields, below, rivals)], choose);
   }
 
   /**
-   * The rivals for the changes that the put has seen, but that are still in the record. A put may reach a store before
-   * changes that its client had read elsewhere, and then cannot remove them. When they arrive, they never win. But they
-   * are kept as losers, because the client may have read a version in which they had lost, and not seen their values.
+   * The rivals for changes that the put supersedes, but that are still in the record. A client reads the change `paid`
+   * at store A, and puts at B, which lacks `paid` and so cannot remove it. When `paid` arrives, it never wins. But it
+   * is kept as a loser: if it had already lost a conflict at A, the client may never have seen its value.
    */
-  #replacedRivals(
+  #listSupersededRivals(
     path: Path,
     fields: readonly FieldEntry[],
     below: Iterable<CrdtEntry>,
@@ -270,7 +275,7 @@ export class ShownObject {
   }
 
   /** Lists the writes that compete for a field, winner first. */
-  #rivals(
+  #listRivals(
     path: Path,
     baseValue: Uint8Array | undefined,
     changesOfField: readonly FieldEntry[],
@@ -289,7 +294,7 @@ export class ShownObject {
 
     // The put competes only if no change has overwritten its value, and if its client modified the field.
     const putDigest =
-      baseValue && !fields.some((field) => this.#hasSeenPut(field))
+      baseValue && !fields.some((field) => this.#overwritesPut(field))
         ? this.#digestOfPut(baseValue, baseObject)
         : undefined;
     const isPutChanged = putDigest !== undefined && !fields.some((field) => this.#agreesWithPut(field, putDigest));
@@ -297,7 +302,7 @@ export class ShownObject {
     const isShared =
       isPutChanged &&
       baseObject &&
-      fields.some((one) => one.value && isObject(one.value) && this.#readByPut(one) === NO_DIGEST);
+      fields.some((one) => one.value && isObject(one.value) && this.#digestReadByPut(one) === NO_DIGEST);
     const rivals = fields.flatMap((field) =>
       field.value && !isObject(field.value) ? rivalOf(field, field.value) : [],
     );
@@ -316,13 +321,13 @@ export class ShownObject {
       const isStale = fields.some(({ earlier }) =>
         earlier.some((one) => (causal ? !covers(causal.seen, one.dot) : one.was === putDigest)),
       );
-      const mayHaveWon = (changeDot: Dot) => (win: number) =>
+      const matchesWinAgainst = (changeDot: Dot) => (win: number) =>
         win === UNKNOWN_DIGEST || win === digestOfWin(path, putDigest, changeDot);
       // Say that an earlier put's `cancelled` won against the change `paid`, and this put merely wrote `cancelled`
       // back. When `shipped`, the successor of `paid`, arrives, this put has in effect missed several changes too, and
       // loses. `causal.wins` has the digests of such earlier wins. With `UNKNOWN_DIGEST`, any field may be one.
       const isInheritedWin = fields.some(({ earlier }) =>
-        earlier.some((one) => causal?.wins.some(mayHaveWon(one.dot))),
+        earlier.some((one) => causal?.wins.some(matchesWinAgainst(one.dot))),
       );
       const isLater = (timeMs - latest.timeMs || compareDots(dot, latest.dot)) > 0;
       const putWins = !isStale && !isInheritedWin && isLater;
@@ -337,12 +342,12 @@ export class ShownObject {
    */
   #agreesWithPut(change: FieldEntry, digest: number): boolean {
     const isUnchanged =
-      this.#readByPut(change) === digest && !this.#put?.causal?.disputed.includes(digestOfText(change.path));
+      this.#digestReadByPut(change) === digest && !this.#put?.causal?.disputed.includes(digestOfText(change.path));
     return isUnchanged || digestOfJson(change.value ?? undefined) === digest;
   }
 
   /** The digest of the content that the put's client had read in this change's field. */
-  #readByPut(change: FieldEntry): number | undefined {
+  #digestReadByPut(change: FieldEntry): number | undefined {
     const seen = this.#put?.causal?.seen;
     return seen ? firstUnseen(change, seen)?.was : estimatedReadDigest(change);
   }
@@ -352,23 +357,23 @@ export class ShownObject {
     // placeholder. Only some replicas may have done so. Applying those changes first gives all replicas the same
     // digest.
     const overwrites =
-      baseObject && [...baseObject.below].filter((one) => one.kind === 'field' && this.#hasSeenPut(one));
-    return digestOfJson(overwrites ? this.json(WINNER, { ...baseObject, below: overwrites }) : baseValue);
+      baseObject && [...baseObject.below].filter((one) => one.kind === 'field' && this.#overwritesPut(one));
+    return digestOfJson(overwrites ? this.json(PICK_WINNER, { ...baseObject, below: overwrites }) : baseValue);
   }
 
   #isSeenByPut({ kind, dot }: CrdtEntry): boolean {
     return this.mayHaveSeenChanges && kind === 'field' && covers(this.#put?.causal?.seen ?? EMPTY_VECTOR, dot);
   }
 
-  #hasSeenPut({ over }: FieldEntry): boolean {
+  #overwritesPut({ over }: FieldEntry): boolean {
     return over.some((dot) => this.#put && sameDot(dot, this.#put.dot));
   }
 
   /** The value that `choose` selects. Rivals with equal content count as one, because they do not conflict. */
-  #chosen(path: Path, rivals: readonly Rival[], choose: Choose): FieldValue {
-    if (rivals.length === 1 || choose === WINNER) return rivals[0]?.value;
+  #chooseValue(path: Path, rivals: readonly Rival[], choose: Choose): FieldValue {
+    if (rivals.length === 1 || choose === PICK_WINNER) return rivals[0]?.value;
     const digests = rivals.map(({ value, party }) =>
-      digestOfJson(this.jsonOf(value, party === PUT_PARTY ? AS_PUT : WINNER)),
+      digestOfJson(this.jsonOf(value, party === PUT_PARTY ? AS_PUT : PICK_WINNER)),
     );
     const distinct = rivals.filter((_rival, at) => digests.indexOf(digests[at] as number) === at);
     return (distinct.length === 1 ? distinct[0] : choose(path, distinct))?.value;
@@ -404,7 +409,7 @@ function isRemoval(change: CrdtEntry): boolean {
 }
 
 /** Whether a write has replaced part of this count without knowing exactly how much of it the client had read. */
-function isMarkedInexactly({ dot, start }: Count, here: readonly CrdtEntry[]): boolean {
+function hasInexactMark({ dot, start }: Count, here: readonly CrdtEntry[]): boolean {
   const mark = lastMarkOf(dot.store, here);
   return mark?.isInexact === true && mark.upTo >= start;
 }
@@ -442,7 +447,7 @@ interface MemberGroup {
 }
 
 /** Groups the changes below an object by the member that they belong to. */
-function* byMember(parent: Path, changes: Iterable<CrdtEntry>): Generator<MemberGroup> {
+function* groupByMember(parent: Path, changes: Iterable<CrdtEntry>): Generator<MemberGroup> {
   let group: MemberGroup | undefined;
   let path = parent;
   for (const change of changes) {

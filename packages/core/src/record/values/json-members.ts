@@ -92,14 +92,14 @@ export function nameOfQuoted(quoted: QuotedName): Name {
 export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
   const wantedNames = new MemberTable<QuotedName>();
   for (const name of names) wantedNames.set(nameOfQuoted(name), name);
-  const found = new Map<QuotedName, Uint8Array>();
+  const membersByName = new Map<QuotedName, Uint8Array>();
   const scanner = new JsonScanner(object);
   readObject(scanner, () => {
     const name = wantedNames.get(readName(scanner));
     if (name === undefined) skipValue(scanner);
-    else found.set(name, readValue(scanner));
+    else membersByName.set(name, readValue(scanner));
   });
-  return found;
+  return membersByName;
 }
 
 const writer = new ByteWriter();

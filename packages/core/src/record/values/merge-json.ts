@@ -139,7 +139,7 @@ class MergeBuilder {
     return result;
   }
 
-  #add(bytes: Uint8Array, from: number, to: number): void {
+  #appendRange(bytes: Uint8Array, from: number, to: number): void {
     const last = this.#pieces.at(-1);
     if (last?.bytes === bytes && last.to === from) last.to = to;
     else this.#pieces.push({ bytes, from, to });
@@ -157,7 +157,7 @@ class MergeBuilder {
     const spaceEnd = scanner.at;
     let end = start;
     let count = 0;
-    this.#add(bytes, start - 1, start);
+    this.#appendRange(bytes, start - 1, start);
     for (let from = start; !isEmpty; from = scanner.at) {
       const change = patch.get(readName(scanner));
       if (change) change.foundIn = objectNumber;
@@ -167,14 +167,14 @@ class MergeBuilder {
     }
     for (const member of patch.members) {
       if (member.foundIn === objectNumber || member.isRemoval) continue;
-      if (count++ > 0) this.#add(COMMA_BYTES, 0, 1);
+      if (count++ > 0) this.#appendRange(COMMA_BYTES, 0, 1);
       // Repeat the white space before the object's first member, so that a new member is indented like the others.
-      this.#add(bytes, start, spaceEnd);
-      this.#add(this.#patch, member.nameFrom, member.from);
-      this.#addNew(member);
+      this.#appendRange(bytes, start, spaceEnd);
+      this.#appendRange(this.#patch, member.nameFrom, member.from);
+      this.#appendPatchValue(member);
     }
     scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
-    this.#add(bytes, end, scanner.at);
+    this.#appendRange(bytes, end, scanner.at);
   }
 
   /**
@@ -189,21 +189,21 @@ class MergeBuilder {
       skipValue(scanner);
       return false;
     }
-    this.#add(bytes, isFirst ? from : from - 1, valueFrom);
+    this.#appendRange(bytes, isFirst ? from : from - 1, valueFrom);
     if (change?.members && kind === BRACE_OPEN) {
       this.merge(scanner, change.members);
       return true;
     }
     skipValue(scanner);
-    if (change) this.#addNew(change);
-    else this.#add(bytes, valueFrom, scanner.at);
+    if (change) this.#appendPatchValue(change);
+    else this.#appendRange(bytes, valueFrom, scanner.at);
     return true;
   }
 
-  #addNew({ from, to, members }: Member): void {
+  #appendPatchValue({ from, to, members }: Member): void {
     // Merging into an empty object leaves out the members that the patch removes, as RFC 7396 requires.
     if (members) this.merge(new JsonScanner(EMPTY_OBJECT), members);
-    else this.#add(this.#patch, from, to);
+    else this.#appendRange(this.#patch, from, to);
   }
 
   #ensureSize(bytes: number): void {

@@ -19,15 +19,15 @@ export const BLANK = Uint8Array.of(0x30);
 
 /** The stored JSON of each of `paths` that exists in the stored value. */
 export function storedAt({ root }: StoredObject, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
-  const found = new Map<Path, Uint8Array>();
+  const jsonByPath = new Map<Path, Uint8Array>();
   const search = (base: ObjectBase, parent: Path, wantedPaths: readonly Path[]): void => {
     for (const { path, held: json, deeper } of membersOnPaths(base, parent, wantedPaths)) {
-      if (deeper.includes(path)) found.set(path, json);
+      if (deeper.includes(path)) jsonByPath.set(path, json);
       else if (isObject(json)) search(new JsonBase(json), path, deeper);
     }
   };
   if (paths.length > 0) search(root.base, root.path, paths);
-  return found;
+  return jsonByPath;
 }
 
 /**

@@ -1,9 +1,10 @@
 // Builds the causal contexts that clients receive along with the values that they read. The client's next write
 // replaces what its context covers.
 //
+// A record has stored values, and *changes*: the CRDT entries of partial updates, such as increments and field edits.
 // For counters, a version vector is not enough. Store A has added 3 when the client reads, and then adds 2 more. A
 // keeps only the sum, 5, which is its *count*. So the context carries the *total* that the client saw, 3. The client's
-// put stores that as a *mark*, which readers subtract, so 2 survive. *Tallies* means counts and marks together.
+// put stores that as a *mark*, which readers subtract, so 2 survive. Counts and marks together are *tallies*.
 //
 // Besides its vector and totals, a context can have:
 // - `own`: the dot of one more write that the client saw, beyond the vector;
@@ -47,12 +48,12 @@ export const CONTEXT_TALLIES_MAX = 48;
  */
 export function contextOfAll(record: VersionedRecord | undefined, mayRead = true): Context {
   if (!record) return NOTHING_SEEN;
-  if (!isPlainRecord(record) || inheritedIn(record)) return new ContextOfChanges(record, mayRead);
-  const incarnation = incarnationIn(record);
+  if (!isPlainRecord(record) || inheritedIn(record)) return new LazyContext(record, mayRead);
+  const incarnation = seenIncarnationOf(record);
   return incarnation ? { vector: record.vector, incarnation } : record;
 }
 
-class ContextOfChanges implements Context {
+class LazyContext implements Context {
   readonly vector: Context['vector'];
   readonly #record: VersionedRecord;
   readonly #mayRead: boolean;
@@ -68,7 +69,7 @@ class ContextOfChanges implements Context {
   }
 
   get fieldTotals(): Context['fieldTotals'] {
-    return this.#record.changes && fieldTotalsIn(this.#record.changes, this.#mayRead);
+    return this.#record.changes && collectFieldTotals(this.#record.changes, this.#mayRead);
   }
 
   get inherited(): Context['inherited'] {
@@ -76,12 +77,12 @@ class ContextOfChanges implements Context {
   }
 
   get incarnation(): Context['incarnation'] {
-    return incarnationIn(this.#record);
+    return seenIncarnationOf(this.#record);
   }
 }
 
 /** `endMs` is when the key expires: 0 if it is deleted, and infinity if it never expires. */
-function incarnationIn(record: VersionedRecord): SeenIncarnation | undefined {
+function seenIncarnationOf(record: VersionedRecord): SeenIncarnation | undefined {
   const firstSibling = record.siblings[0];
   // A fast path for the common single-sibling record, because this runs for every read.
   if (firstSibling && record.siblings.length === 1 && isPlainRecord(record))
@@ -106,13 +107,16 @@ export function inheritedIn(record: VersionedRecord, vector = record.vector): Co
 
 /** The context of a client that was shown one of several values. A write with it replaces that value and keeps the others. */
 export function contextOfValue(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
-  const [context, incarnation] = [contextIdentifying(record, value, decompress), incarnationIn(record)];
+  const [context, incarnation] = [contextIdentifying(record, value, decompress), seenIncarnationOf(record)];
   return incarnation ? { ...context, incarnation } : context;
 }
 
 /**
- * A context that identifies `value`: by its dot where possible, and otherwise by a digest of its bytes (`shownAs`).
- * The record has *stamps* if fields were edited: each represents the last edit of one object type.
+ * A context that identifies `value` among the record's values. There are three cases:
+ * - No fields were edited: the context names the value's dot, with the counter totals if the value is a number.
+ * - Fields were edited, and the value is an object that a dot can identify: the context covers the whole read.
+ * - Fields were edited, and it is any other value: the context has a digest of the value's bytes.
+ * Field edits are recognized by their *stamps*: CRDT entries that each record the last edit of one object type.
  */
 function contextIdentifying(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
   const { dot: own, causal } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
@@ -124,6 +128,7 @@ function contextIdentifying(record: VersionedRecord, value: WholeValue, decompre
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp || isFolded) {
+    // An object that consists only of field edits has no stored dot. It is unambiguous if all edits are of one type.
     const isIdentifiedByDot = own !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
     // A value in a format of release 0.3.0 can be identified only by its digest.
     if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
@@ -134,7 +139,7 @@ function contextIdentifying(record: VersionedRecord, value: WholeValue, decompre
       !(causal && covers(causal.seen, count)) &&
       record.siblings.some((other) => other.causal && covers(other.causal.seen, count));
     const fieldTotals =
-      record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, { root, isOfSibling }) : undefined;
+      record.changes && isObject(body) ? collectFieldTotals(record.changes, true, { root, isOfSibling }) : undefined;
     if (isIdentifiedByDot && isObject(body))
       return {
         vector: record.vector,
@@ -143,8 +148,8 @@ function contextIdentifying(record: VersionedRecord, value: WholeValue, decompre
         fieldTotals,
         shownAs: BY_DOT,
         version: value.version?.digest,
-        // Normally this omits what the value's own writer had seen. For a folded value it omits nothing, because its
-        // `causal.seen` also covers changes that a sibling's put had replaced earlier, which the value lacks.
+        // Lists what other siblings' writers had seen beyond this value's writer. For a folded value, lists what every
+        // writer had seen: the value's `causal.seen` also covers changes that it lacks, which a sibling's put replaced.
         inherited: inheritedIn(record, causal && !isFolded ? meet(record.vector, causal.seen) : EMPTY_VECTOR),
       };
     return {
@@ -155,7 +160,7 @@ function contextIdentifying(record: VersionedRecord, value: WholeValue, decompre
     };
   }
   // Counts are shown as part of a number, so only the context of a number covers them.
-  const totals = amountIn(value.body) === undefined ? undefined : totalsOf(parts.changes);
+  const totals = amountIn(value.body) === undefined ? undefined : latestTotalPerStore(parts.changes);
   return { ...contextOfOne(value, totals), inherited: inheritedIn(record, EMPTY_VECTOR) };
 }
 
@@ -164,14 +169,13 @@ export function digestOfValue(value: WholeValue, decompress: Decompress): number
 }
 
 /**
- * The context to return to a client after its put or delete `dot`. `record` is the result of the
- * write, and `sentContext` is the context that the client sent.
- * Values and changes that the client had not seen are left out, or its next write would replace data that it never saw. Writes
- * that the client saw at another replica, and that this record lacks, are only `inherited` (see `updateRecord`).
+ * The context to return to a client after its put or delete, whose id is `dot`. `record` is the result of the write.
+ * Values and changes that the client had not seen are left out, or its next write would replace data that it never saw.
+ * Writes that the client saw at another replica, and that this record lacks, appear only in `inherited`.
  */
 export function contextAfter(record: VersionedRecord, sentContext: Context | undefined, dot: Dot): Context {
-  const hasOthers = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
-  if (!sentContext || !hasOthers) {
+  const hasOtherContent = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
+  if (!sentContext || !hasOtherContent) {
     const all = contextOfAll(record, false);
     // Returning the totals that the client has sent reveals nothing new, and a store that lacks this write needs them.
     if (!sentContext?.fieldTotals?.size || !all.fieldTotals?.size) return all;
@@ -179,7 +183,7 @@ export function contextAfter(record: VersionedRecord, sentContext: Context | und
     return {
       vector,
       totals,
-      fieldTotals: withAmountsOf(sentContext.fieldTotals, all.fieldTotals),
+      fieldTotals: restoreSentAmounts(sentContext.fieldTotals, all.fieldTotals),
       inherited,
       incarnation,
     };
@@ -191,14 +195,14 @@ export function contextAfter(record: VersionedRecord, sentContext: Context | und
     fieldTotals: sentContext.fieldTotals,
     shownAs: sentContext.shownAs === BY_DOT ? BY_DOT : undefined,
     inherited: inheritedIn({ ...record, siblings: record.siblings.filter((one) => sameDot(one.dot, dot)) }),
-    incarnation: incarnationIn(record),
+    incarnation: seenIncarnationOf(record),
   };
 }
 
 type FieldTotals = ReadonlyMap<number, Totals>;
 
 /** Fills in the amounts that `withoutAmounts` omits, wherever the client has sent a total for the same sequence. */
-function withAmountsOf(sentTotals: FieldTotals, withoutAmounts: FieldTotals): FieldTotals {
+function restoreSentAmounts(sentTotals: FieldTotals, withoutAmounts: FieldTotals): FieldTotals {
   const withSentAmount = (digest: number, store: StoreId, total: Total): readonly [StoreId, Total] => {
     const sent = sentTotals.get(digest)?.get(store);
     return [store, sent?.sequence === total.sequence ? sent : total];
@@ -216,12 +220,12 @@ function withAmountsOf(sentTotals: FieldTotals, withoutAmounts: FieldTotals): Fi
  * whole record has seen these amounts, so its next write replaces them.
  */
 export function totalsIn(record: VersionedRecord): Totals {
-  // `former` has the changes from earlier lifetimes of the key.
+  // Counts from earlier lifetimes of the key are included.
   const { changes, former } = new KeyParts(record);
-  return totalsOf([...changes, ...former.filter(({ path }) => path === KEY_PATH)]);
+  return latestTotalPerStore([...changes, ...former.filter(({ path }) => path === KEY_PATH)]);
 }
 
-function totalsOf(changes: readonly CrdtEntry[]): Totals {
+function latestTotalPerStore(changes: readonly CrdtEntry[]): Totals {
   const totals = new Map<StoreId, Total>();
   for (const change of changes) {
     if (change.kind !== 'count' && change.kind !== 'mark') continue;
@@ -243,27 +247,27 @@ interface OneObject {
  * only the sequence that they cover. That is enough for a store that has the marks.
  * Returns `undefined` if no field is a counter, and an empty map if there are too many totals for a context.
  */
-function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, shownObject?: OneObject): Context['fieldTotals'] {
+function collectFieldTotals(changes: CrdtTable, withAmounts: boolean, shownObject?: OneObject): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   if (pages.length === 0) return undefined;
   const byDigest = new Map<number, Totals>();
   if (totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX) return byDigest;
   const tallies = changesIn(pages).filter(({ kind }) => kind !== 'field');
   for (const [digest, group] of Map.groupBy(tallies, ({ path }) => digestOfPath(path))) {
-    const totals = totalsOf(
+    const totals = latestTotalPerStore(
       withAmounts ? group : group.flatMap((one) => (one.kind === 'mark' ? { ...one, total: 0n } : [])),
     );
     if (!withAmounts && group.some(({ kind }) => kind === 'count')) continue;
     const isOfOtherType =
       shownObject && group.some(({ path }) => !path.startsWith(shownObject.root) && !isEarlyPath(path));
-    const isOfOther = ([store, { sequence }]: readonly [StoreId, Total]) =>
+    const belongsToOtherValue = ([store, { sequence }]: readonly [StoreId, Total]) =>
       isOfOtherType || (shownObject?.isOfSibling({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
     // Totals that belong to another of the key's values get a flagged digest, so that the client's write does not
     // mark them as replaced at a store that lacks their counts.
-    for (const [name, totalsOfValue] of Map.groupBy(totals, (total) =>
-      isOfOther(total) ? digest + OF_OTHER_VALUE : digest,
+    for (const [contextDigest, totalsOfValue] of Map.groupBy(totals, (total) =>
+      belongsToOtherValue(total) ? digest + OF_OTHER_VALUE : digest,
     ))
-      byDigest.set(name, new Map(totalsOfValue));
+      byDigest.set(contextDigest, new Map(totalsOfValue));
   }
   return byDigest;
 }

@@ -4,6 +4,7 @@
 // - Losing *versions* of an object. If A sets `size` to 1 and B concurrently sets it to 2 and wins, the whole object
 //   with `size` 1 is A's losing version.
 // - Values produced by *late changes*: field changes (CRDT entries) that arrived after the write that replaced them.
+// A `WholeValue` is a value serialized with its changes applied. A value's `sources` are the stored siblings behind it.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
@@ -16,6 +17,7 @@ import { isOutermostOf } from './losing-party.ts';
 import type { ShownKey, ShownValue, StoredValue } from './shown-key.ts';
 import { ownVersionOf, type WholeValue, wholeValuesOf, winnerOf } from './whole-values.ts';
 
+/** A list of fields, each as the names that lead to it, such as `['address', 'city']`. */
 type Fields = readonly (readonly string[])[];
 
 /** The live values that readers do not see under last-writer-wins, except those already in the record's ledger. */
@@ -24,14 +26,14 @@ export function hiddenValues(key: ShownKey): readonly WholeValue[] {
 }
 
 /**
- * The subset of `hiddenValues` produced by late changes (`late-changes.ts`). The store that replaced
- * these changes could not move them to the ledger.
+ * The subset of `hiddenValues` produced by late changes. The store that replaced these changes did not have them yet,
+ * so it could not move them to the ledger.
  */
 export function lateValues(key: ShownKey): readonly WholeValue[] {
   const { late } = key.parts;
   if (late.length === 0) return [];
   const allValues = wholeValuesOf(key.withLate());
-  const values = [...changedWinner(key, allValues), ...allValues].filter(({ dot }) =>
+  const values = [...winnerWithLateChanges(key, allValues), ...allValues].filter(({ dot }) =>
     late.some((change) => sameDot(change.dot, dot)),
   );
   // The ledger keeps one value per dot. Of values that share a dot, keep the last: the loser, which no client has read.
@@ -42,7 +44,10 @@ export function lateValues(key: ShownKey): readonly WholeValue[] {
  * The winning value as it would be with the late changes applied, under the dot of one such change. Empty if they make
  * no difference. The ledger needs this value because the changes may have lost a conflict before any client read them.
  */
-function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly WholeValue[]): readonly WholeValue[] {
+function winnerWithLateChanges(
+  { values: [winner], parts }: ShownKey,
+  withLate: readonly WholeValue[],
+): readonly WholeValue[] {
   const winnerWithLate = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
   const change = parts.late.find((one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)));
   if (!winnerWithLate || !change || sameBytes(winnerWithLate.body, winnerOf(winner).body)) return [];
@@ -59,9 +64,11 @@ export function losersOf(key: ShownKey, allValues = wholeValuesOf(key)): readonl
 
 /**
  * Whether a losing version needs a new dot to enter the ledger, which keeps one value per dot. It does if other content
- * can have the same dot: a put's losing version borrows the dot of the change that it lost to, and a losing nested
- * object has members from several writes. `isOutermostOf` holds only for the main losing version of the dot's store.
- * Releases up to 0.5.0 may also have stored a put under the dot of a merge.
+ * can have the same dot:
+ * - The version is a put's, which borrows the dot of the change that it lost to.
+ * - It is not its store's main losing version, but an extra one for a conflict inside a nested object.
+ * - It contains a losing nested object, whose members can come from several writes.
+ * - The ledger has another write under this dot. Releases up to 0.5.0 may have stored a put under the dot of a merge.
  */
 export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;
@@ -80,10 +87,10 @@ function isInLedger(key: ShownKey, loser: WholeValue, allValues: readonly WholeV
  * ledger entry that an earlier write made for the same loser.
  */
 export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
-  const [winnerDigests, loserDigests] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
+  const [winnerDigests, loserDigests] = [digestsOfFields(key, winner, fields), digestsOfFields(key, loser, fields)];
   const survivingDigests = [
     winnerDigests,
-    ...ledgerEntriesWithSameTime(key, loser).map(({ sibling }) => digestsAt(key, sibling as StoredValue, fields)),
+    ...ledgerEntriesWithSameTime(key, loser).map(({ sibling }) => digestsOfFields(key, sibling as StoredValue, fields)),
   ];
   // `NO_DIGEST` means that the loser lacks the field, so it has no content there to preserve.
   return !survivingDigests.some((digests) =>
@@ -100,20 +107,20 @@ function ledgerEntriesWithSameTime(
   return unexpiredEntries.filter(({ sibling }) => sibling.timeMs === timeMs && isLive(sibling, nowMs));
 }
 
-function digestsAt(key: ShownKey, value: StoredValue, fields: Fields): readonly number[] {
+function digestsOfFields(key: ShownKey, value: StoredValue, fields: Fields): readonly number[] {
   const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
   if (typeof object !== 'object') return [];
   const paths = fields.map((names) => pathOf(object.type, names));
-  const found = storedAt(object, paths);
-  return paths.map((path) => digestOfJson(found.get(path)));
+  const jsonByPath = storedAt(object, paths);
+  return paths.map((path) => digestOfJson(jsonByPath.get(path)));
 }
 
 /** The subset of `hiddenValues` stored as siblings of the winner, each with the changes applied and with the timestamp of its put. */
 export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
   if (key.parts.siblings.length < 2) return [];
-  const shown = key.values.flatMap(({ sources }) => sources);
+  const visibleSiblings = key.values.flatMap(({ sources }) => sources);
   const isHidden = ({ sources: [source] }: ShownValue): boolean =>
-    source !== undefined && !shown.some(({ dot }) => sameDot(dot, source.dot));
+    source !== undefined && !visibleSiblings.some(({ dot }) => sameDot(dot, source.dot));
   const hidden = key.withLosers().values.filter(isHidden);
   return hidden.map((one) => ({ ...ownVersionOf(one), timeMs: (one.sources[0] as StoredValue).timeMs }));
 }

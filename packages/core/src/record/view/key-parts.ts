@@ -93,10 +93,10 @@ export class KeyParts {
   readonly #sinceMs: number;
   readonly #beforeMs: number;
   /** The TTLs that clients have set explicitly. */
-  readonly #ttls: readonly TtlEntry[];
+  readonly #explicitTtls: readonly TtlEntry[];
   /**
-   * The time of the last edit that created the key. Set only if release 0.4.0, which had no incarnations, wrote that
-   * edit, and all TTLs are *implied*: written by default, because the edit that created the key specified none.
+   * For records of release 0.4.0, which had no incarnations: the time of the last edit that created the key. Such an
+   * edit writes a default TTL if it specifies none, and the time is taken from that TTL. Unset if any TTL is explicit.
    */
   readonly #createdAtMs: number | undefined;
   /** The expiry time of the longest applicable TTL, if there is one. */
@@ -115,7 +115,7 @@ export class KeyParts {
     const incarnations = incarnationsOf(siblings, changes);
     this.incarnation = span
       ? { firstMs: span.fromMs, lastMs: span.beforeMs }
-      : presentIncarnation(record, incarnations);
+      : findCurrentIncarnation(record, incarnations);
     // Without changes, one incarnation cannot affect another, and each value expires at its own time.
     this.#sinceMs = span || record.changes ? this.incarnation.firstMs : 0;
     this.#beforeMs = span?.beforeMs ?? NEVER;
@@ -147,8 +147,9 @@ export class KeyParts {
     this.counts = liveCounts(changes);
     this.stamps = changes.filter((change) => 'type' in change);
     const ttls = changes.filter((change) => change.kind === 'ttl');
+    // `named` has the TTLs that clients set explicitly. Default TTLs apply only if there is no explicit one.
     const named = ttls.filter(({ isImplied }) => !isImplied);
-    this.#ttls = named;
+    this.#explicitTtls = named;
     this.#createdAtMs = named.length > 0 || ttls[0]?.incarnation ? undefined : ttls[0]?.timeMs;
     this.#ttlEndMs = ttls.length > 0 ? lastEnd(named.length > 0 ? named : ttls) : undefined;
   }
@@ -166,16 +167,20 @@ export class KeyParts {
   }
 
   endOfValue({ dot, expiresAtMs }: Sibling): number {
-    return this.#withTtl(dot, endOfExpiry(expiresAtMs));
+    return this.#applyKeyTtl(dot, endOfExpiry(expiresAtMs));
   }
 
   /** A count of release 0.3.0 expires on its own, like a value. All other counts expire together. */
   endOfCount(count: Count, isLww: boolean): number {
-    if (isLegacyChange(count)) return this.#withTtl(firstDotOf(count), count.endMs);
+    if (isLegacyChange(count)) return this.#applyKeyTtl(firstDotOf(count), count.endMs);
     return this.endOfChanges(this.counts, isLww);
   }
 
-  /** When the counts or the creations in `changes` expire. */
+  /**
+   * When the counts or the creations in `changes` expire. The first of these that exists applies: the expiry of the
+   * longest-lived value, the key's TTL, the time at which a deleted key would have expired, or the latest expiry that
+   * the changes' own writers saw.
+   */
   endOfChanges(changes: readonly (Count | Stamp)[], isLww: boolean): number {
     const values = this.values(isLww);
     if (values.length > 0) return Math.max(...values.map((value) => this.endOfValue(value)));
@@ -221,9 +226,9 @@ export class KeyParts {
    * When the value or count with `valueDot` expires. If a TTL's writer had seen it (the TTL lists it in `over`), it
    * expires with the key's TTL. Otherwise it expires with that TTL or at `ownEndMs`, whichever is later.
    */
-  #withTtl(valueDot: Dot, ownEndMs: number): number {
-    if (this.#ttlEndMs === undefined || this.#ttls.length === 0) return ownEndMs;
-    const isSeen = this.#ttls.some(({ over }) => over.some((dot) => sameDot(dot, valueDot)));
+  #applyKeyTtl(valueDot: Dot, ownEndMs: number): number {
+    if (this.#ttlEndMs === undefined || this.#explicitTtls.length === 0) return ownEndMs;
+    const isSeen = this.#explicitTtls.some(({ over }) => over.some((dot) => sameDot(dot, valueDot)));
     return isSeen ? this.#ttlEndMs : Math.max(ownEndMs, this.#ttlEndMs);
   }
 }
@@ -242,8 +247,9 @@ function incarnationsOf(siblings: readonly Sibling[], changes: readonly CrdtEntr
  * The key's current incarnation. If a key expired at noon and was created again at one, the first incarnation is over.
  * If something in it was still visible at one, the two count as a single incarnation.
  */
-function presentIncarnation(record: VersionedRecord, incarnations: readonly Incarnation[]): Incarnation {
+function findCurrentIncarnation(record: VersionedRecord, incarnations: readonly Incarnation[]): Incarnation {
   if (incarnations.length < 2) return incarnations[0] ?? EARLIEST_INCARNATION;
+  // Walk the start times in order. Move on to the next start if everything from the current one has expired by then.
   const firstMs = startTimesOf(incarnations).reduce((fromMs, beforeMs) =>
     new KeyParts(record, false, { fromMs, beforeMs }).ends.every((endMs) => endMs <= beforeMs) ? beforeMs : fromMs,
   );

@@ -17,8 +17,8 @@ import { KEY_PATH } from '../values/paths.ts';
 const NONE: readonly never[] = [];
 
 /**
- * Caches whether a page has late changes. A key that has survived a delete keeps the tombstone, so
- * each read would otherwise decode all its pages.
+ * A record stores its changes in pages. This caches whether a page has late changes. A key that has survived a delete
+ * keeps the tombstone, so each read would otherwise decode all its pages.
  */
 const pageSearchCache = new Memo<boolean>(4 * 1024 * 1024, () => 0);
 /**
@@ -37,8 +37,8 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
   if (seen.size === 0) return NONE;
   // A key-level entry with a `type` records the last edit of an object's fields. A *mark* records how much of a counter
   // was overwritten, and must stay.
-  const isOfFields = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
-  const isLate = (one: CrdtEntry): boolean => isOfFields(one) && covers(seen, one.dot);
+  const isFieldEdit = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
+  const isLate = (one: CrdtEntry): boolean => isFieldEdit(one) && covers(seen, one.dot);
   const label = [...seen].join();
   if (emptySearches.get(table) === label) return NONE;
   const pages = table.pages.filter((page) =>
@@ -66,17 +66,17 @@ function seenByDeletesAndLosers(siblings: readonly Sibling[], ofKey: readonly Cr
   const [winner] = siblings;
   let seen = EMPTY_VECTOR;
   for (const { body, causal, timeMs } of siblings) {
-    // Skip a sibling that has seen the winner, and lost only because the winner's clock was fast. The winner still
-    // needs its changes: the fields that they overwrote may be stored as mere placeholders.
+    // Skip a sibling that has seen the winner, and lost only because the winner's clock was fast. The changes that this
+    // sibling saw must stay visible: the winner's stored value may hold only placeholders in the fields that they set.
     if (!causal || (winner?.body && covers(causal.seen, winner.dot))) continue;
     // The winner already hides the changes that it has seen.
     if (body && descends(recordedAsSeen(winner), causal.seen)) continue;
     // Skip a sibling if all key-level changes belong to a later lifetime (incarnation) of the key. This avoids
     // searching the pages of a key that was simply deleted and created again.
-    const laterFromMs = Math.max(timeMs, causal.incarnation.lastMs + 1);
-    const isOfDeletedKey = (one: CrdtEntry): boolean =>
-      one.kind !== 'mark' && (incarnationOf(one).firstMs < laterFromMs || covers(causal.seen, one.dot));
-    if (ofKey.some(isOfDeletedKey)) seen = join(seen, causal.seen);
+    const nextLifetimeFromMs = Math.max(timeMs, causal.incarnation.lastMs + 1);
+    const mayBeInSiblingLifetime = (one: CrdtEntry): boolean =>
+      one.kind !== 'mark' && (incarnationOf(one).firstMs < nextLifetimeFromMs || covers(causal.seen, one.dot));
+    if (ofKey.some(mayBeInSiblingLifetime)) seen = join(seen, causal.seen);
   }
   return seen;
 }

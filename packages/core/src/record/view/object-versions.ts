@@ -2,8 +2,8 @@
 // Stores A and B concurrently set `size` to 1 and 2, and B wins. The two values are *rivals*. The winning version has
 // `size` 2, and A's version has `size` 1. A *party* is a writer: a store that edited fields, or the put that stored the
 // object. "Lost" and "loss" always refer to such a conflict.
-// If A's `a = 5` and A's `a.x = 1` both lose, one version cannot show both. `a = 5` is then in A's main, or
-// *outermost*, version, and `a.x = 1` gets a further version.
+// If A's `a = 5` and A's `a.x = 1` both lose, one version cannot show both. `a = 5` is then in A's *main* version, and
+// `a.x = 1` gets a further version.
 
 import type { StoreId } from '../../base/ids.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
@@ -48,7 +48,8 @@ const versionsCache = new Memo<ObjectVersions>(
 
 /** Serializes the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
 export function serializedVersions({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
-  const compute = (): ObjectVersions => (withLosers ? versionsOf(object, sources[0]?.dot) : winnerAlone(object));
+  const compute = (): ObjectVersions =>
+    withLosers ? serializeAllVersions(object, sources[0]?.dot) : serializeWinnerOnly(object);
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
   const bytes = pages.reduce(
     (sum, { length }) => sum + length,
@@ -65,13 +66,13 @@ export function serializedVersions({ sources }: ShownValue, object: ShownObject,
   });
 }
 
-function winnerAlone(object: ShownObject): ObjectVersions {
+function serializeWinnerOnly(object: ShownObject): ObjectVersions {
   const lostRemovals: Removal[] = [];
   const winner = object.json(undefined, object.root, lostRemovals);
   return { winner, conflicts: [], lostRemovals, digest: NO_DIGEST, losers: [] };
 }
 
-function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
+function serializeAllVersions(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
   const losses = new Losses();
   const lostRemovals: Removal[] = [];
@@ -91,24 +92,26 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
     });
     return first as Rival;
   };
-  const { body: winner, digest } = versionOf(object, chooseWinner, lostRemovals);
+  const { body: winner, digest } = serializeVersion(object, chooseWinner, lostRemovals);
   const losers = losses.all
     .toSorted((one, other) => other.latest.timeMs - one.latest.timeMs || outermostFirst(one.loser, other.loser))
     .map((loss) => {
       const { loser, hasLostObject } = loss;
       const { dot, timeMs, writer } = loss.latest;
-      // A put and a merge can each lose a field to the other. Their versions must still have different dots.
+      // The put's version normally borrows the dot of the merge that it lost to. If that merge also lost a field to the
+      // put, the merge's version has that dot too. The put's version then uses the put's own dot.
       const isDotTaken =
         isOutermostOf(PUT_PARTY, loser) && dot.sequence === losses.outermostOf(dot.store)?.latest.dot.sequence;
-      const version = versionOf(object, losses.choiceOf(loss));
+      const version = serializeVersion(object, losses.choiceOf(loss));
       return { ...version, dot: isDotTaken && put ? put : dot, timeMs, writer, loser, hasLostObject };
     });
   return { winner, conflicts: [...paths].sort().map(namesIn), lostRemovals, digest, losers };
 }
 
-/** The lost fields that one version shows. */
+/** Describes one losing version: whose it is, and what it has lost. */
 interface Loss {
   readonly loser: LosingParty;
+  /** The latest of the rivals that the version shows. It gives the version its dot and its time. */
   latest: Rival;
   hasLostObject: boolean;
   /** The paths of the losing objects inside which this party has lost a field. */
@@ -121,13 +124,13 @@ class Losses {
   /** Per party, the paths of its losses from the root down to its latest loss. */
   readonly #lossPaths = new Map<string, readonly Path[]>();
   readonly #lossPathsInLostObjects = new Map<string, readonly Path[]>();
-  /** By party and path, the version of each rival that is not in its party's outermost version. */
+  /** By party and path, the version of each rival that is not in its party's main version. */
   readonly #nestedLosses = new Map<string, Loss>();
 
   /** Must be called for a field before the fields inside it. `within` is the path of an enclosing object that has lost. */
   add(path: Path, rival: Rival, within?: Path): void {
     const isInLostObject = Boolean(within);
-    const loss = this.#lossOf(rival, isInLostObject, this.#descend(rival.party, path, isInLostObject));
+    const loss = this.#findOrAddLoss(rival, isInLostObject, this.#recordLossPath(rival.party, path, isInLostObject));
     if (!isOutermostOf(rival.party, loss.loser) && within !== path)
       this.#nestedLosses.set(`${rival.party} ${path}`, loss);
     if (isEditedObject(rival)) loss.hasLostObject = true;
@@ -150,7 +153,7 @@ class Losses {
   }
 
   /** Remembers the path of a loss, and returns its `LosingParty.depth`. */
-  #descend(party: string, path: Path, isInLostObject: boolean): number {
+  #recordLossPath(party: string, path: Path, isInLostObject: boolean): number {
     if (party === PUT_PARTY && !isInLostObject) return 0;
     const paths = isInLostObject ? this.#lossPathsInLostObjects : this.#lossPaths;
     const enclosingLossPaths = paths.get(party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
@@ -158,7 +161,7 @@ class Losses {
     return enclosingLossPaths.length;
   }
 
-  #lossOf(rival: Rival, isInLostObject: boolean, depth: number): Loss {
+  #findOrAddLoss(rival: Rival, isInLostObject: boolean, depth: number): Loss {
     const { party } = rival;
     const existingLoss = this.#find(party, isInLostObject, depth);
     if (existingLoss) return existingLoss;
@@ -181,7 +184,7 @@ function isEditedObject(rival: Rival | undefined): boolean {
   return rival?.value !== undefined && !(rival.value instanceof Uint8Array);
 }
 
-function versionOf(
+function serializeVersion(
   object: ShownObject,
   choose: Choose,
   lostRemovals?: Removal[],

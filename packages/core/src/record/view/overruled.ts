@@ -32,13 +32,16 @@ export function overruledIn(record: VersionedRecord, winner: WholeValue, viewOpt
  */
 function lostDeletes(record: VersionedRecord, viewOptions: ViewOptions): readonly Sibling[] {
   const tombstones = record.siblings.filter(isTombstone);
-  const outlivedBy = (changes: readonly CrdtEntry[] = NONE) =>
+  const tombstonesOverruledBy = (changes: readonly CrdtEntry[] = NONE) =>
     tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));
   // A fast path for a counter or a hash that was deleted and created again.
-  if (tombstones.length === record.siblings.length && outlivedBy(record.changes?.ofKey).length === 0) return NONE;
+  if (tombstones.length === record.siblings.length && tombstonesOverruledBy(record.changes?.ofKey).length === 0)
+    return NONE;
   // `sources` are stored values. `counts` are increments, and `creations` are field edits that may create the key.
   const { values, counts, parts } = new ShownKey(record, viewOptions);
-  return values.some(({ sources }) => sources.length > 0) ? tombstones : outlivedBy([...counts, ...parts.creations]);
+  return values.some(({ sources }) => sources.length > 0)
+    ? tombstones
+    : tombstonesOverruledBy([...counts, ...parts.creations]);
 }
 
 /**

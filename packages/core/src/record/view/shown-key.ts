@@ -2,7 +2,7 @@
 // If a put stored 10, and stores A and B have since added 2 and 3, readers see 15. Each store's sum is its *count*.
 // Other changes set fields or TTLs. A field edit also leaves a *stamp*, which records its time and writer. An edit that
 // may create the key, such as `HSET`, leaves a *creation*: a stamp that makes the object exist without a stored value.
-// An *end* (`endMs`, `endOfValue`) is an expiry time.
+// An `endMs` is an expiry time, or infinity for never.
 
 import type { StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
@@ -120,8 +120,9 @@ export class ShownKey {
   }
 
   /**
-   * Orders values latest first. Values that one edit has changed together keep their order, so that the edit does not
-   * change the winner. Release 0.3.0 ordered the numbers to which its counts apply by their dots.
+   * Orders values latest first. An edit applies to all siblings, which then share its timestamp. Such ties are broken
+   * by the times of their puts, so that the edit does not change the winner. The exception is numbers whose counts all
+   * come from release 0.3.0, which ordered them by their dots.
    */
   #compare(left: ShownValue, right: ShownValue): number {
     const [one, other] = [left, right].map(({ object, sources }) =>
