@@ -38,9 +38,10 @@ export interface StreamBatch {
 }
 
 /**
- * Whether the sending store, `origin`, must send a record to a follower (rule 1 of a change stream). It must if the record has a write of
- * the origin above the follower's claim, `applied`. Comparing with the follower's cursor instead would skip writes, because a row moves in
- * the origin's index whenever its key changes.
+ * Whether `origin` must send a record to a follower (rule 1 of a change stream). It must if the record has a write of
+ * the origin above the follower's claim, `applied`. Comparing with the cursor instead would skip writes. Say that the
+ * origin wrote a key at sequence 5, and merging another store's write moved the row to 20. The follower's cursor can
+ * pass 5 without the row having been sent.
  *
  * A bootstrapping follower gets every record, because the writes of stores whose disks are gone reach it in no other
  * way.

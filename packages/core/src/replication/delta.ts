@@ -27,12 +27,13 @@ export function deltaOf(base: Uint8Array, target: Uint8Array, hash: Hash): Uint8
     let from = at + shift;
     let length = commonLength(base, from, target, at);
     if (length < MATCH_BYTES_MIN) {
-      offsets ??= indexOf(base);
-      from = offsets.get(keyAt(target, at)) ?? base.length;
+      offsets ??= buildIndex(base);
+      from = offsets.get(windowHashAt(target, at)) ?? base.length;
       length = commonLength(base, from, target, at);
     }
     if (length < MATCH_BYTES_MIN) {
-      // A long match is found within one stride. After that the search skips increasingly far ahead, so unrelated values cost little.
+      // Try every offset for one stride (the distance between indexed offsets of the base), which finds any long match
+      // here. Then skip increasingly far ahead, so that unrelated values cost little.
       at += ++misses % strideOf(base) === 0 ? at - writer.done : 1;
       continue;
     }
@@ -129,15 +130,15 @@ function strideOf(base: Uint8Array): number {
  * Indexes the base by content hash, at regularly spaced offsets. A match that starts between two
  * offsets is found at the next offset, and extended backwards.
  */
-function indexOf(base: Uint8Array): Map<number, number> {
+function buildIndex(base: Uint8Array): Map<number, number> {
   const offsets = new Map<number, number>();
   const stride = strideOf(base);
-  for (let at = 0; at + MATCH_BYTES_MIN <= base.length; at += stride) offsets.set(keyAt(base, at), at);
+  for (let at = 0; at + MATCH_BYTES_MIN <= base.length; at += stride) offsets.set(windowHashAt(base, at), at);
   return offsets;
 }
 
 /** A hash of the next bytes, small enough for V8 to store without allocating. */
-function keyAt(bytes: Uint8Array, at: number): number {
+function windowHashAt(bytes: Uint8Array, at: number): number {
   let key = 0;
   for (let end = at + MATCH_BYTES_MIN; at < end; at++) key = (Math.imul(key, 31) + (bytes[at] as number)) | 0;
   return key >> 2;

@@ -33,8 +33,8 @@ export const NO_PROMISE: ExpiryPromise = { pastMs: 0, ahead: { pastMs: 0, seen: 
  * because peers rely on a promise only for records covered by the claims sent with it.
  */
 export function afterClockWentBack(oldPromise: ExpiryPromise, pastMs: number, claims: VersionVector): ExpiryPromise {
-  const olderAheadMs = oldPromise.ahead.pastMs > pastMs ? oldPromise.ahead.pastMs : 0;
-  return { pastMs, ahead: { pastMs: Math.max(oldPromise.pastMs, olderAheadMs), seen: claims } };
+  const earlierFuturePromiseMs = oldPromise.ahead.pastMs > pastMs ? oldPromise.ahead.pastMs : 0;
+  return { pastMs, ahead: { pastMs: Math.max(oldPromise.pastMs, earlierFuturePromiseMs), seen: claims } };
 }
 
 /**

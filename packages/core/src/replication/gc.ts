@@ -43,8 +43,8 @@ export function addReport({ counted, next }: Reports, latest: ClaimReport, merge
   const isMerged = ({ id, claims }: ClaimReport) => id === latest.id && descends(merged, claims);
   if (isMerged(latest)) return { counted: latest, next: undefined };
   if (next && isMerged(next)) return { counted: next, next: latest };
-  const ifFromSameStore = (report: ClaimReport | undefined) => (report?.id === latest.id ? report : undefined);
-  return { counted: ifFromSameStore(counted), next: ifFromSameStore(next) ?? latest };
+  const keepIfSameStoreId = (report: ClaimReport | undefined) => (report?.id === latest.id ? report : undefined);
+  return { counted: keepIfSameStoreId(counted), next: keepIfSameStoreId(next) ?? latest };
 }
 
 /**

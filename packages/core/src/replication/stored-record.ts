@@ -65,11 +65,14 @@ export function countedUntilMs(key: RecordKey, bytes: Uint8Array): number {
 
 /** The length that a stored row would have if none of its values were compressed. */
 export function plainLengthOf(bytes: Uint8Array): number {
-  return bytes.length + (measureIfReadable(bytes, bytesSavedIn) ?? 0);
+  return bytes.length + (measureIfReadable(bytes, bytesSavedByCompression) ?? 0);
 }
 
-function bytesSavedIn(bytes: Uint8Array): number {
-  return valuesIn(bytes).reduce((sum, value) => sum + plainBytesOf(value) - (value.body?.length ?? 0), 0);
+function bytesSavedByCompression(bytes: Uint8Array): number {
+  return possiblyCompressedValues(bytes).reduce(
+    (sum, value) => sum + plainBytesOf(value) - (value.body?.length ?? 0),
+    0,
+  );
 }
 
 /**
@@ -84,7 +87,7 @@ export function transactedLengthOf(bytes: Uint8Array): number | undefined {
  * Returns the row's values, or an empty list without decoding the row if none of them can be compressed.
  * A compressed value has an internal content type.
  */
-function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
+function possiblyCompressedValues(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
   if (isRegisterBytes(bytes)) {
     if (!hasCompressedInRegister(bytes)) return [];
     const { accepted, committed } = decodeRegister(bytes);

@@ -1,3 +1,6 @@
+// The changes to a store's metadata that the store adapters share. Each function modifies the draft of the next commit.
+// `draft.notes` holds the metadata entries, and `draft.positions` how far other stores' writes have been merged.
+
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { type CommitDraft, extended } from './commit-batch.ts';
 
@@ -8,7 +11,7 @@ export type Amendment<Result = unknown> = (draft: CommitDraft) => Result;
 
 /**
  * Gives the store a new id, and records a replication position stating that the store has all writes
- * made under the old id. Does nothing if the store's id is no longer `formerId`.
+ * made under the old id (`isFilled` means bootstrapped). Does nothing if the store's id is no longer `formerId`.
  */
 export function withRenewedId(formerId: StoreId, id: StoreId): Amendment<void> {
   return (draft) => {

@@ -58,6 +58,7 @@ export function isShown(record: VersionedRecord | undefined, viewOptions: ViewOp
 
 /** All values of a key. An object whose fields are in conflict appears once more for each losing party. */
 export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
+  // `sources` are the stored values behind a value. An object that edits alone have created has none.
   const objects = values.filter(({ object, sources }) => object && sources.length > 0);
   return values.flatMap((value) => {
     // An edit applies to all sibling objects, which would then all report the edit's timestamp and writer. So if there
@@ -67,7 +68,7 @@ export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
   });
 }
 
-/** A value with the field changes applied. Where a change conflicts with the value's put, the put's content is used. */
+/** A value with its field changes applied, except that the put's content wins wherever a change conflicts with it. */
 export function ownVersionOf(value: ShownValue): WholeValue {
   return withBody(value, value.object?.json(AS_PUT) ?? value.body);
 }
@@ -77,6 +78,7 @@ export function winnerOf(value: ShownValue): WholeValue {
   return value.object ? withWinner(value, serializedVersions(value, value.object, false)) : withBody(value, value.body);
 }
 
+/** The winning version of a value, followed by its losing versions, if any. */
 export function versionsOf(value: ShownValue): readonly WholeValue[] {
   if (!value.object) return [winnerOf(value)];
   const versions = serializedVersions(value, value.object, true);

@@ -1,4 +1,5 @@
-// Applies an increment to the writing store's count, its share of a counter.
+// Applies an increment to a counter in an eventual key. A counter is the sum of one *count* per store, and each store
+// increments only its own count.
 
 import { invariant } from '../../base/invariant.ts';
 import { join } from '../causality/version-vector.ts';
@@ -19,10 +20,10 @@ const EARLIER_TOTALS_MAX = 8;
  * Adds to the writing store's count at a path, or starts a new count. The record must have that store's last count: otherwise the
  * new count starts at zero, and replaces the earlier increments on other replicas.
  *
- * A put must replace only the increments that its client had read, so a context normally carries the totals that the
- * client saw. If an object has too many counters for that, pass `keepsEarlier`: the count then remembers its own last
- * totals in `earlier`. It goes on doing so even without the flag, because clients may still hold contexts without
- * totals.
+ * Say that a client reads the count at 3, the count grows to 5, and the client then puts a new value. The put must
+ * replace only the 3, so the client's context normally carries that total. If an object has too many counters for a
+ * context, pass `keepsEarlier`: the count then remembers its own last totals in `earlier`. It goes on doing so even
+ * without the flag, because clients may still hold contexts without totals.
  *
  * `properties` has the field's position in its object (`place`), the key's expiry time, and the writer's session token.
  */

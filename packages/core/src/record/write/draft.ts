@@ -2,6 +2,8 @@
 // Besides siblings, a record has *changes* (CRDT entries). A *count* is one store's sum of increments. Only that store
 // can reset it, and it may still be incrementing. So a write at B that replaces A's count of 3 leaves a *mark* of 3,
 // which readers subtract. If A has meanwhile reached 5, the other 2 survive.
+// A change applies to one field, or is *key-level*: a TTL, the key's own counter, or a *stamp*, which records the time
+// of the last field edit. Release 0.3.0 stored counts, marks and TTLs (`LIFETIME`) as siblings: those are *legacy*.
 
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -60,17 +62,20 @@ export class Draft {
   /** The stored siblings that are kept: values, tombstones, and the TTLs of release 0.3.0. */
   siblings: readonly Sibling[];
   /** The key-level changes that are kept, and the new ones. */
-  #ofKey: readonly CrdtEntry[];
+  #keyLevelChanges: readonly CrdtEntry[];
   readonly #droppedFields = new Set<CrdtEntry>();
   readonly #addedFields: CrdtEntry[] = [];
   /** The marks that this write creates, by store and path. */
   readonly #marks = new Map<string, CrdtEntry>();
   readonly #newLedgerEntries: LedgerEntry[] = [];
 
-  /** `losers` go to the ledger. Losers that need a new dot take the first dots, and the write gets the next dot. */
+  /**
+   * `losers` are values that lost a conflict, and that this write moves to the ledger. Those that need a new dot there
+   * take the first dots, and the write gets the next dot.
+   */
   constructor(key: ShownKey, writing: WriteStamp, rules: WriteRules, losers: readonly WholeValue[] = []) {
     let dotsUsed = 0;
-    const hidden = losers.map((one) =>
+    const losersWithDots = losers.map((one) =>
       needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, dotsUsed++) } : one,
     );
     this.key = key;
@@ -81,14 +86,14 @@ export class Draft {
       this.timeMs > (lastTimeOf(key.record) ?? -1) || this.timeMs === TIME_MS_MAX,
       'rule 3 of merging: the time of a write is above all times in the record',
     );
-    this.#ofKey = key.parts.changes;
+    this.#keyLevelChanges = key.parts.changes;
     this.siblings = key.record.siblings;
-    // Resolved marks are derived on reading, for example from a mark that was written before its count arrived. Store
-    // them with this write's dot: a replica that has already seen their old dot would treat them as replaced.
+    // `resolvedMarks` are computed on reading and not yet stored, for example for a count that arrived after the put
+    // that replaced it. They need this write's dot: a replica that has seen their old dot would treat them as replaced.
     this.renewMarks(key.parts.resolvedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
-    this.#hide(hidden);
+    this.#hide(losersWithDots);
     invariant(
       key.values.length > 0 || this.#hasOnlyTombstonesAndMarks(),
       'rule 2 of merging: a write on an absent key keeps nothing that could show again',
@@ -96,7 +101,7 @@ export class Draft {
   }
 
   get ofKey(): readonly CrdtEntry[] {
-    return this.#ofKey;
+    return this.#keyLevelChanges;
   }
 
   /** The properties shared by every change of this write. */
@@ -106,18 +111,20 @@ export class Draft {
 
   /** The kept changes of a path, excluding the field changes that this write has added. */
   at(path: Path): readonly CrdtEntry[] {
-    return path === KEY_PATH ? this.#ofKey : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
+    return path === KEY_PATH
+      ? this.#keyLevelChanges
+      : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
   }
 
-  isDropped(ofField: CrdtEntry): boolean {
-    return this.#droppedFields.has(ofField);
+  isDropped(fieldChange: CrdtEntry): boolean {
+    return this.#droppedFields.has(fieldChange);
   }
 
   add(change: CrdtEntry): void {
     // A replica that had seen an older dot would treat the change as replaced.
     invariant(sameDot(change.dot, this.writing.dot), 'rule 1 of merging: a new change has the dot of its write');
     invariant(
-      change.kind !== 'ttl' || !this.#ofKey.some(({ kind }) => kind === 'ttl'),
+      change.kind !== 'ttl' || !this.#keyLevelChanges.some(({ kind }) => kind === 'ttl'),
       'rule 6 of merging: a TTL replaces those that its writer has seen',
     );
     invariant(
@@ -128,7 +135,7 @@ export class Draft {
       change.kind !== 'stamp' || this.key.values.length > 0,
       'rule 5 of merging: an edit of the fields of an absent key writes a creation',
     );
-    if (change.path === KEY_PATH) this.#ofKey = [change, ...this.#ofKey];
+    if (change.path === KEY_PATH) this.#keyLevelChanges = [change, ...this.#keyLevelChanges];
     else this.#addedFields.push(change);
   }
 
@@ -190,37 +197,37 @@ export class Draft {
     const { dot } = this.writing;
     // The next write derives its timestamp only from the latest sibling and the latest key-level change.
     invariant(
-      this.siblings[0]?.timeMs === this.timeMs || this.#ofKey[0]?.timeMs === this.timeMs,
+      this.siblings[0]?.timeMs === this.timeMs || this.#keyLevelChanges[0]?.timeMs === this.timeMs,
       'rule 3 of merging: a write leaves its time in a value or in a change of the key itself',
     );
     // A mark of release 0.3.0 is part of a sibling. If that sibling is dropped, the mark must be rewritten.
-    for (const change of this.#ofKey)
+    for (const change of this.#keyLevelChanges)
       if (change.kind === 'mark' && isLegacyChange(change) && !this.#keepsSibling(change.dot)) {
         this.#remove(change);
         this.mark(KEY_PATH, change.of, { sequence: change.upTo, total: change.total });
       }
     for (const mark of this.#marks.values()) this.add(mark);
-    for (const change of finishedBy(dot.store, this.#ofKey)) this.#remove(change);
+    // This store never increments a fully replaced count again, so such counts and their marks can go.
+    for (const change of finishedBy(dot.store, this.#keyLevelChanges)) this.#remove(change);
 
-    // Release 0.3.0 stored counts (*subtotals*) as siblings. Keep the siblings of those that this write has not
-    // dropped.
-    const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLegacyChange(change));
-    const subtotalSiblings =
-      subtotals.length === 0
+    // Keep the siblings that store the legacy counts which this write has not dropped.
+    const legacyCounts = this.#keyLevelChanges.filter((change) => change.kind === 'count' && isLegacyChange(change));
+    const legacyCountSiblings =
+      legacyCounts.length === 0
         ? []
-        : record.siblings.filter((one) => subtotals.some((count) => sameDot(count.dot, one.dot)));
-    const siblings = [...this.siblings, ...subtotalSiblings].sort(compareSiblings);
+        : record.siblings.filter((one) => legacyCounts.some((count) => sameDot(count.dot, one.dot)));
+    const siblings = [...this.siblings, ...legacyCountSiblings].sort(compareSiblings);
     const removed = new Set([...parts.table.ofKey, ...this.#droppedFields]);
     const changes = parts.table.with(removed, [
-      ...this.#ofKey.filter((change) => !isLegacyChange(change)),
+      ...this.#keyLevelChanges.filter((change) => !isLegacyChange(change)),
       ...this.#addedFields,
     ]);
     const vector = withDot(join(record.vector, seen), dot);
-    // A value that is kept may also be listed as hidden, and a record must not contain the same dot twice.
-    const hidden = this.#newLedgerEntries.filter(
+    // A loser may have been kept as a sibling too, and a record must not contain the same dot twice.
+    const newLedgerEntries = this.#newLedgerEntries.filter(
       (entry) => !siblings.some((one) => sameDot(one.dot, entry.sibling.dot)),
     );
-    const ledger = mergeLedgers(record.ledger, hidden, this.timeMs);
+    const ledger = mergeLedgers(record.ledger, newLedgerEntries, this.timeMs);
     return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
   }
 
@@ -228,7 +235,7 @@ export class Draft {
   #hasOnlyTombstonesAndMarks(): boolean {
     return (
       this.siblings.every((one) => one.body === null || !isPlain(one)) &&
-      this.#ofKey.every(({ kind }) => kind === 'mark')
+      this.#keyLevelChanges.every(({ kind }) => kind === 'mark')
     );
   }
 
@@ -237,7 +244,7 @@ export class Draft {
   }
 
   #remove(change: CrdtEntry): void {
-    if (change.path === KEY_PATH) this.#ofKey = this.#ofKey.filter((other) => other !== change);
+    if (change.path === KEY_PATH) this.#keyLevelChanges = this.#keyLevelChanges.filter((other) => other !== change);
     else this.#droppedFields.add(change);
   }
 

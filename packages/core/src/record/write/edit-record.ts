@@ -30,7 +30,7 @@ export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
  * limits the value's size times that depth.
  */
 export const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
-/** A change takes at least this many more bytes in its page than in the resulting JSON. */
+/** A stored change takes at least this many more bytes than its field does in the resulting JSON. */
 const CHANGE_OVERHEAD_BYTES_MIN = 12;
 
 /** A record after an edit, with the result for the client. */
@@ -58,16 +58,17 @@ export function editRecord(
 
 function increment(draft: Draft, edit: Increment): EditedRecord | EditRejection {
   const { key } = draft;
-  let number: ShownValue | undefined;
+  // Increment the first visible value that is a number. An absent key counts as 0.
+  let numericValue: ShownValue | undefined;
   let currentAmount: Amount | undefined = key.values.length === 0 ? 0n : undefined;
   for (const value of key.viewOptions.isLww ? key.values.slice(0, 1) : key.values) {
-    [number, currentAmount] = [value, key.amountOf(value, edit.needsWhole)];
+    [numericValue, currentAmount] = [value, key.amountOf(value, edit.needsWhole)];
     if (currentAmount !== undefined) break;
   }
   if (currentAmount === undefined) return 'no-number';
   const step = stepOf(edit, currentAmount);
   if (step === undefined) return 'out-of-range';
-  const expiresAtMs = applyTtl(draft, edit, number);
+  const expiresAtMs = applyTtl(draft, edit, numericValue);
   // `place` is a field's position in its object. The key's own counter has none.
   addCount(draft, KEY_PATH, step, { place: 0, endMs: endOfExpiry(expiresAtMs), session: draft.writing.session });
   return { record: draft.result(), dot: draft.writing.dot, expiresAtMs, counter: amountText(currentAmount + step) };
@@ -97,7 +98,7 @@ function editFields(
     endMs: endOfExpiry(expiresAtMs),
   });
   const record = draft.result();
-  return !edit.type && plan.mayGrow && hasOutgrown(key, record)
+  return !edit.type && plan.mayGrow && exceedsSizeLimits(key, record)
     ? 'too-large'
     : { record, dot: draft.writing.dot, expiresAtMs, counter: counterOf(plan) };
 }
@@ -127,8 +128,10 @@ function applyTtl(draft: Draft, edit: Edit, editedValue: ShownValue | undefined)
   const expiresAtMs = expiryAfter(edit, editedValue, writing.wallMs);
   if (editedValue && !isExplicit) return expiresAtMs;
   draft.drop(draft.ofKey.filter(({ kind }) => kind === 'ttl'));
+  // Release 0.3.0 stored a TTL as a sibling of this type.
   draft.siblings = draft.siblings.filter(({ contentType }) => contentType !== LIFETIME);
-  // The values and legacy counts that this edit has seen. They expire with the new TTL, even if their own is longer.
+  // The stored values that this edit has seen, including the increments that release 0.3.0 stored as siblings. They
+  // expire with the new TTL, even if their own is longer.
   const seenDots = [
     ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
     ...key.counts.filter(isLegacyChange).map(firstDotOf),
@@ -149,7 +152,7 @@ function applyTtl(draft: Draft, edit: Edit, editedValue: ShownValue | undefined)
  * Whether an object exceeds the size limit for merges, or its changes take too much space. Upper bounds
  * on the size are checked first, so that few objects have to be serialized.
  */
-function hasOutgrown(key: ShownKey, editedRecord: VersionedRecord): boolean {
+function exceedsSizeLimits(key: ShownKey, editedRecord: VersionedRecord): boolean {
   const { siblings, changes = CrdtTable.EMPTY } = editedRecord;
   const changeBytes = changes.bytes;
   if (changeBytes > CHANGES_BYTES_MAX) return true;

@@ -30,9 +30,10 @@ export function withoutReplaced(key: ShownKey, { compress }: Compression): Versi
 }
 
 /**
- * A *folded* value, which was stored again with its changes applied, must not be blanked. Suppose that replicas A and B
- * have each folded one value, A later than B, so that A's form wins their merge regardless of length. If A blanked a
- * field, and B's fold has removed the change that hides this field, readers would see the placeholder.
+ * A *folded* value, which a write has stored again with its changes applied, must not be blanked. Otherwise:
+ * 1. Replica B folds the change that hides the field `x` into the value, and drops that change.
+ * 2. Replica A folds the same value later, still has the change, and blanks `x`.
+ * 3. Their merge keeps A's later fold, regardless of length, but not the change. Readers see the placeholder in `x`.
  */
 function mayBeBlanked(stored: Sibling): boolean {
   return isPlain(stored) && !stored.causal?.foldedMs && !isLegacyCollection(stored);
@@ -48,14 +49,14 @@ function blankedBody(key: ShownKey, stored: Sibling): Uint8Array | undefined {
   const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
   if (typeof object !== 'object' || object.type === 'set') return undefined;
   // A change lists in `over` the dots of the stored values whose field it overwrites.
-  const overwritingChanges = fieldsOf(key, object.type).filter(({ over }) =>
+  const overwritingChanges = fieldChangesOf(key, object.type).filter(({ over }) =>
     over.some((dot) => sameDot(dot, value.dot)),
   );
   const paths = overwritingChanges.map(({ path }) => path);
   return blanked(object, storedAt(object, paths), BLANK.length);
 }
 
-function fieldsOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] {
+function fieldChangesOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] {
   return changesIn(parts.table.pagesOfFields(rootOf(type))).filter((change) => change.kind === 'field');
 }
 
@@ -63,16 +64,18 @@ function fieldsOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] 
 export function mayHaveHiddenData(key: ShownKey): boolean {
   const { record, parts, values, viewOptions } = key;
   const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));
-  const hidesSome = (one: Sibling) => !isShown(one) || isLegacyCollection(one) || blankedBody(key, one) !== undefined;
-  const hasStrayFields = (type: ObjectType) =>
-    !values.some(({ object }) => object?.type === type) && fieldsOf(key, type).some(({ value }) => value);
+  const hasHiddenContent = (one: Sibling) =>
+    !isShown(one) || isLegacyCollection(one) || blankedBody(key, one) !== undefined;
+  const hasFieldsWithoutObject = (type: ObjectType) =>
+    !values.some(({ object }) => object?.type === type) && fieldChangesOf(key, type).some(({ value }) => value);
   return (
     record.ledger.length > 0 ||
-    parts.siblings.some((one) => one.body && hidesSome(one)) ||
+    parts.siblings.some((one) => one.body && hasHiddenContent(one)) ||
     // Changes from an earlier lifetime of the key, and those that arrived after the write that replaced them.
     [...parts.former, ...parts.late].some((change) => change.kind === 'field') ||
-    OBJECT_TYPES.some(hasStrayFields) ||
-    fieldsOf(key, 'set').some(({ value }) => !value) ||
+    OBJECT_TYPES.some(hasFieldsWithoutObject) ||
+    // The removal of a set member contains the member itself, in its path.
+    fieldChangesOf(key, 'set').some(({ value }) => !value) ||
     (viewOptions.isLww && hiddenValues(key).length > 0)
   );
 }

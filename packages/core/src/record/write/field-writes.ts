@@ -6,7 +6,7 @@
 // placeholder in the stored object, to free its space.
 //
 // An increment is stored as a *count*, one store's sum of increments. A *mark* records how much of a count a later
-// write has overwritten. *Tallies* means counts and marks together.
+// write has overwritten. *Tallies* means counts and marks together. A record stores its changes in *pages*.
 
 import { compareDots, sameDot } from '../causality/dot.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
@@ -56,8 +56,9 @@ const LEDGER_RECORD_BYTES_MAX = 32 * 1024;
 type SetStep = Extract<FieldStep, { kind: 'set' }>;
 
 /**
- * Writes the steps as field changes. `object` is the object that the steps were planned on. The
- * changes also apply to the key's other values of that type.
+ * Writes the steps as field changes. A `count` step increments a field. A `set` step writes `value`, or removes the
+ * field if it has no `value`; its `before` is the field's previous content. `object` is the key's winning value, on
+ * which the steps were planned. The changes also apply to sibling values of the same type.
  */
 export function writeFields(draft: Draft, object: ShownObject, steps: readonly FieldStep[]): void {
   const { key } = draft;
@@ -67,14 +68,15 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
     return typeof other === 'object' && other.type === object.type ? { object: other, dot: value.dot } : [];
   });
   const objects = [object, ...others.map((other) => other.object)];
-  const sets = steps.filter((step): step is SetStep => step.kind === 'set');
-  const pathsToBlank = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
+  const setSteps = steps.filter((step): step is SetStep => step.kind === 'set');
+  const pathsToBlank = setSteps.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
+  // For each object, winner first: the content that its stored value has at those paths.
   const stored = objects.map((one) => storedAt(one, pathsToBlank));
   const storedDots = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
 
   const pages = key.parts.table.pagesOfFields();
   const hasManyCountsAndMarks = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
-  const earlierMax =
+  const historyLengthMax =
     object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
   // A `place` is a field's position in insertion order, counted from 1. A removal has none, and stores 0.
   let lastPosition = pages.reduce((max, { summary }) => Math.max(max, summary.lastPlace), 0);
@@ -92,19 +94,24 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       continue;
     }
     // A field that is already missing may still be in conflict, if a removal won that conflict.
-    const isPlainlyAbsent =
+    const isAbsentWithoutConflict =
       step.before === undefined && others.length === 0 && !changesAtPath.some(({ kind }) => kind === 'field');
-    // Skip the removal of such an absent field, unless the stored value still has the field and no change of an
-    // enclosing object hides it. The field is about to be blanked, and every blanked field must be hidden by a change.
-    if (!step.value && isPlainlyAbsent && (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced)))
+    // Removing a field that is absent and not in conflict needs no change. The exception is a field that the stored
+    // value still has: it is about to be blanked, so a change must hide it, unless one on an enclosing object does.
+    if (
+      !step.value &&
+      isAbsentWithoutConflict &&
+      (!stored[0]?.has(path) || enclosingPaths(object.type, path).some(isReplaced))
+    )
       continue;
     writtenPaths.add(path);
     draft.drop(changesAtPath);
-    // A step with `EMPTY_OBJECT` makes the winner's field an object. A sibling value may already have an object there.
-    // That object must keep its members, so the change does not list that sibling in `over`.
+    // To set `a.x`, an edit first sets `a` to `EMPTY_OBJECT` if the winner has no object there. A sibling value that
+    // already has `a: {y: 1}` must keep `y`, so the change does not list that sibling in `over`.
     const valuesWithObject =
       step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
-    // An object created in a missing field may merge with the object of a concurrent put. So earlier removals of its members must stay.
+    // If `a` was missing, the new object may merge with the `a` of a concurrent put. An earlier removal of `a.y` must
+    // therefore stay, to hide that put's `y`.
     const isNewObject = step.value === EMPTY_OBJECT && step.before === undefined;
     const mustStay = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
     const below =
@@ -123,7 +130,7 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       place: position,
       // The digest of the field's content before this change. `NO_DIGEST` stands for a missing field.
       was: valuesWithObject.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
-      earlier: earlierOf(changesAtPath, below, earlierMax),
+      earlier: buildFieldHistory(changesAtPath, below, historyLengthMax),
       over:
         valuesWithObject.length > 0
           ? storedDots.filter(
@@ -168,7 +175,7 @@ function isLarge(before: SetStep['before']): boolean {
  * At most `countMax` entries keep their digests: the first, which overwrote the stored value's content, and the latest
  * ones. Of all other changes, only the last dot per store is kept, which reveals whether a put has missed any.
  */
-function earlierOf(
+function buildFieldHistory(
   changesAtPath: readonly CrdtEntry[],
   below: readonly CrdtEntry[],
   countMax: number,
@@ -202,12 +209,12 @@ function positionAmong(changes: readonly CrdtEntry[]): number | undefined {
  */
 export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
   if (!key.viewOptions.isLww || key.parts.stamps.length === 0) return [];
-  const sets = steps.filter(({ kind }) => kind === 'set');
-  if (sets.length === 0 || plainBytesIn({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return [];
+  const setSteps = steps.filter(({ kind }) => kind === 'set');
+  if (setSteps.length === 0 || plainBytesIn({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return [];
   const values = wholeValuesOf(key);
   const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
-  if (paths.some((path) => sets.some((set) => path.startsWith(set.path)))) return losersOf(key, values);
-  const nestedFields = sets
+  if (paths.some((path) => setSteps.some((set) => path.startsWith(set.path)))) return losersOf(key, values);
+  const nestedFields = setSteps
     .filter((set) => paths.some((path) => set.path.startsWith(path)))
     .map(({ path }) => namesIn(path));
   return values

@@ -8,6 +8,8 @@
 // A field change lists in `over` the dots of the stored values whose field it overwrites.
 // If concurrent writes set `size` to 1 and 2, the object is read as two *versions*, one with each of these *rivals*.
 // A *root* is the path prefix shared by all changes that apply to one type of value: JSON object, hash, set or number.
+// A value's `sources` are the stored siblings behind it. A value that edits alone have created has none.
+// The *target* is the value that the client replaces. `RecordWriter` carries out the plans that this file returns.
 
 import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
@@ -32,15 +34,17 @@ import { seenTotalOf } from './seen-counts.ts';
 export interface Folded {
   readonly sibling: Sibling;
   readonly shown: WholeValue;
+  /** If false, no change applies to the value, and only its expiry time may differ from the stored one. */
   readonly hasChanges: boolean;
 }
 
+/** The plan for preserving the values other than the target. */
 export interface OtherValues {
   /** Specifies which changes the write replaces. Without a context, it replaces all. */
   readonly context: Context | undefined;
-  /** Whether the value that the client intends to replace is still visible. */
+  /** Whether the target is still visible. */
   readonly isFound: boolean;
-  /** Whether the store cannot determine which version of that value the client means, so that all versions are kept. */
+  /** Whether the store cannot determine which version of the target the client means, so that all versions are kept. */
   readonly isInDoubt?: boolean;
   readonly folded: readonly Folded[];
   /** The values that get new dots, winner first. */
@@ -55,7 +59,7 @@ export function canFold({ record, viewOptions }: ShownKey): boolean {
   return !viewOptions.isLww && record.siblings.every((one) => isPlain(one) && !legacyCollectionOf(typeOfValue(one)));
 }
 
-/** Computes the other values for a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
+/** Plans a write that replaces all changes. Its target is the value with the digest `shownAs`, if there is one. */
 export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
   const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
   const hasDigest = (one: WholeValue): boolean => digestOfValue(one, key.viewOptions.decompress) === shownAs;
@@ -63,21 +67,21 @@ export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFo
     shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(hasDigest);
   const replacedSibling = replacedValue && key.values.find((value) => versions.get(value)?.includes(replacedValue));
   const others = key.values.filter((value) => value !== replacedSibling);
-  const keptValues = mayFold ? keepingDots(key, others, new Set()) : [];
+  const valuesToFold = mayFold ? selectValuesToFold(key, others, new Set()) : [];
   return {
     context: undefined,
     isFound: replacedValue !== undefined,
-    ...savedValues(
-      keptValues,
+    ...buildValueLists(
+      valuesToFold,
       [...versions].flatMap(([value, all]) =>
-        keptValues.includes(value) ? [] : all.filter((one) => one !== replacedValue),
+        valuesToFold.includes(value) ? [] : all.filter((one) => one !== replacedValue),
       ),
     ),
   };
 }
 
 /**
- * Computes the other values for a write whose context identifies its value by a dot (`BY_DOT`). The write replaces
+ * Plans a write whose context identifies the target by its dot, `context.own` (`BY_DOT`). The write replaces
  * the changes that the client has seen, and the remaining changes still apply to all values.
  */
 export function othersByDot(currentKey: ShownKey, context: Context, isPut: boolean): OtherValues {
@@ -85,20 +89,22 @@ export function othersByDot(currentKey: ShownKey, context: Context, isPut: boole
   const matchingValues = key.values.filter(({ dot, object, sources }) =>
     context.own ? sameDot(dot, context.own) : object && sources.length === 0,
   );
-  const clientValue = matchingValues.length === 1 ? matchingValues[0] : undefined;
+  const targetValue = matchingValues.length === 1 ? matchingValues[0] : undefined;
   const versions =
-    clientValue && !mayShowMore(key, clientValue, context)
-      ? otherVersions(currentKey, key, clientValue, context)
+    targetValue && !mayShowUnreadChanges(key, targetValue, context)
+      ? otherVersions(currentKey, key, targetValue, context)
       : undefined;
-  const replacedValue = versions && clientValue;
+  const replacedValue = versions && targetValue;
 
-  // The write replaces every count that is left in `key`. The context's vector is no test for counts: the client may
-  // know a count only from a mark that reached its store before the count did.
+  // `key` has only the increments that the client has seen, so the write replaces all its counts. The context's vector
+  // may not cover them: the client may know a count only from a mark that reached its store before the count did.
   const replacedChanges = changesIn(key.record.changes?.pages ?? []).filter(
     ({ dot, kind }) => kind === 'count' || (kind === 'field' && covers(context.vector, dot)),
   );
   const isUntouched = (value: ShownValue): boolean =>
     !replacedChanges.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
+  // The changes under these values' roots need no further preserving: either the write replaces none of them, or it
+  // writes a new form of the target, which includes them.
   const valuesPreservingChanges = [
     ...key.values.filter(isUntouched),
     ...(replacedValue && (isPut || versions.length > 0) ? [replacedValue] : []),
@@ -110,14 +116,14 @@ export function othersByDot(currentKey: ShownKey, context: Context, isPut: boole
   const roots = valuesPreservingChanges
     .filter((value) => showsAllChanges(key, value))
     .map((value) => rootOfChanges(key, value));
-  const keptValues = keepingDots(key, others, new Set(roots));
+  const valuesToFold = selectValuesToFold(key, others, new Set(roots));
   return {
     context,
     isFound: replacedValue !== undefined,
-    isInDoubt: clientValue !== replacedValue,
-    ...savedValues(keptValues, [
+    isInDoubt: targetValue !== replacedValue,
+    ...buildValueLists(valuesToFold, [
       ...(versions ?? []),
-      ...others.filter((value) => !keptValues.includes(value)).flatMap(versionsOf),
+      ...others.filter((value) => !valuesToFold.includes(value)).flatMap(versionsOf),
     ]),
   };
 }
@@ -126,24 +132,24 @@ export function othersByDot(currentKey: ShownKey, context: Context, isPut: boole
  * Builds the lists of folded and rewritten values. A version of a hash or set that has lost all its entries is omitted:
  * an empty collection counts as absent, but would be visible if it were stored as a value.
  */
-function savedValues(
-  keptValues: readonly ShownValue[],
+function buildValueLists(
+  valuesToFold: readonly ShownValue[],
   rewritten: readonly WholeValue[],
 ): Pick<OtherValues, 'folded' | 'rewritten'> {
   const isEmpty = ({ contentType, body }: WholeValue): boolean =>
     collectionOf(contentType) !== undefined && sameBytes(body, EMPTY_OBJECT);
   return {
-    folded: keptValues.map(foldedOf).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
+    folded: valuesToFold.map(foldValue).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
     rewritten: rewritten.filter((one) => !(one.version && isEmpty(one))),
   };
 }
 
 /**
- * The values that keep their dots. A concurrent write can replace such a value without having seen the
- * changes folded into it. So the changes under each root must also be preserved in one value with a new
- * dot. `preservedRoots` holds the roots for which that is already ensured.
+ * Selects the values that can be folded, and so keep their dots. Say that `paid` is folded into Y. A concurrent write
+ * that has seen only the old Y still replaces Y, and `paid` with it. So under each root, one value must carry the
+ * changes under a new dot, and only the rest are folded. `preservedRoots` holds the roots that already have one.
  */
-function keepingDots(
+function selectValuesToFold(
   key: ShownKey,
   values: readonly ShownValue[],
   preservedRoots: Set<Path | undefined>,
@@ -173,7 +179,7 @@ function rootOfChanges(key: ShownKey, value: ShownValue): Path | undefined {
   return value.object?.root.path ?? (key.counts.length > 0 && key.amountOf(value) !== undefined ? KEY_PATH : undefined);
 }
 
-function foldedOf(value: ShownValue): Folded {
+function foldValue(value: ShownValue): Folded {
   const sibling = value.sources[0] as Sibling;
   return { sibling, shown: ownVersionOf(value), hasChanges: value.object !== undefined || value.body !== sibling.body };
 }
@@ -183,7 +189,11 @@ function foldedOf(value: ShownValue): Folded {
  * change `paid` into a new sibling Y, and the client then read X at A, without `paid`. This store lacks Y, so its X
  * still shows `paid`. Replacing the change along with X would make `paid` invisible until Y arrives.
  */
-function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vector, inherited }: Context): boolean {
+function mayShowUnreadChanges(
+  { record, parts }: ShownKey,
+  { object }: ShownValue,
+  { vector, inherited }: Context,
+): boolean {
   if (!object || !inherited || descends(record.vector, vector)) return false;
   const isMovedToSibling = (dot: Dot): boolean => covers(inherited, dot) && covers(vector, dot);
   const isPartlyMovedToSibling = ({ dot: { store }, start }: Count, group: readonly CrdtEntry[]): boolean => {
@@ -200,9 +210,10 @@ function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vect
 }
 
 /**
- * The versions of `value` that the client has read in addition to the version that it replaces. Their conflicts disappear with
- * the changes that the write replaces, so they become separate values. Returns `undefined` if the store cannot find the client's
- * version: the winner here may be a version that had lost at the store where the client read.
+ * The versions of `value` that must become separate values. Say that the client read one version with `size` 1 and one
+ * with `size` 2, and replaces the first. Its write removes both rivals, so the version with 2 must be rewritten.
+ * Returns `undefined` if the store cannot find the client's version: the winner here may be a version that had lost at
+ * the store where the client read. `key` is `currentKey` after `withoutUnseenRivals`.
  */
 function otherVersions(
   currentKey: ShownKey,
@@ -213,31 +224,41 @@ function otherVersions(
   if (version === undefined) return [];
   const { record, viewOptions } = key;
   const seenChanges = record.changes?.filter(({ dot, kind }) => kind !== 'field' || covers(vector, dot));
-  const read = versionsIn(new ShownKey(withChanges(record, seenChanges), viewOptions), value).flatMap(
+  const readVersions = versionsOfSameDot(new ShownKey(withChanges(record, seenChanges), viewOptions), value).flatMap(
     (one) => one.version ?? [],
   );
-  const clientVersion = read.find(({ digest }) => digest === version);
+  const clientVersion = readVersions.find(({ digest }) => digest === version);
   const all = versionsOf(value);
   if (clientVersion?.loser !== undefined)
     return all.filter((one) => !sameLoser(one.version?.loser, clientVersion.loser));
   if (clientVersion) {
-    const losers = all.slice(1).filter((one) => read.some(({ loser }) => sameLoser(loser, one.version?.loser)));
-    // An unseen change can reverse a conflict: a party that had lost now wins, and the client's version has become a loser.
-    const isReversed = losers.length < Math.min(read.length, all.length) - 1;
+    const losers = all.slice(1).filter((one) => readVersions.some(({ loser }) => sameLoser(loser, one.version?.loser)));
+    // The client replaces the winner that it read. But an unseen change may have made a losing version the winner.
+    const isReversed = losers.length < Math.min(readVersions.length, all.length) - 1;
     return isReversed ? [all[0] as WholeValue, ...losers] : losers;
   }
   return isConflictResolved(currentKey, key, value, vector) ? [] : undefined;
 }
 
 /**
- * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a
- * removal replaces only one of the rivals. The visible version may then be one that the client has not chosen.
+ * Whether later edits have resolved the conflict that the client read, for example by setting `size` to 3 after seeing
+ * both 1 and 2. It is not enough that only one version is left: a put, a delete or a removal may have replaced just
+ * one of the rivals, and the remaining version may then be one that the client did not mean to replace.
  */
-function isConflictResolved(currentKey: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
+function isConflictResolved(
+  currentKey: ShownKey,
+  key: ShownKey,
+  value: ShownValue,
+  readVector: VersionVector,
+): boolean {
   const { vector, siblings } = key.record;
-  if (!descends(vector, read) || siblings.some(({ dot }) => !covers(read, dot)) || value.sources[0]?.causal?.foldedMs)
+  if (
+    !descends(vector, readVector) ||
+    siblings.some(({ dot }) => !covers(readVector, dot)) ||
+    value.sources[0]?.causal?.foldedMs
+  )
     return false;
-  const isSeen = ({ dot }: CrdtEntry): boolean => covers(read, dot);
+  const isSeen = ({ dot }: CrdtEntry): boolean => covers(readVector, dot);
   const isSeenValue = (one: CrdtEntry): boolean =>
     one.kind === 'field' && isSeen(one) && !!one.value && !isObject(one.value);
   const seen = [...byPath(changesIn(key.parts.table.pagesOfFields()))].flatMap((group) => [
@@ -250,11 +271,13 @@ function isConflictResolved(currentKey: ShownKey, key: ShownKey, value: ShownVal
   // The stored value may be one of the rivals.
   const [stored] = value.sources;
   if (stored && !edits.every(({ over }) => over.some((dot) => sameDot(dot, stored.dot)))) return false;
-  return versionsIn(currentKey, value).length === 1 && !hasWithin(seen, edits) && !hasWithin(edits, seen);
+  return (
+    versionsOfSameDot(currentKey, value).length === 1 && !hasPathWithin(seen, edits) && !hasPathWithin(edits, seen)
+  );
 }
 
 /** Whether one of `inner` is at or below the path of one of `outer`. Both are sorted by path. */
-function hasWithin(inner: readonly CrdtEntry[], outer: readonly CrdtEntry[]): boolean {
+function hasPathWithin(inner: readonly CrdtEntry[], outer: readonly CrdtEntry[]): boolean {
   let at = 0;
   return outer.some(({ path }) => {
     while (at < inner.length && (inner[at] as CrdtEntry).path < path) at++;
@@ -262,14 +285,15 @@ function hasWithin(inner: readonly CrdtEntry[], outer: readonly CrdtEntry[]): bo
   });
 }
 
-function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
+function versionsOfSameDot(key: ShownKey, value: ShownValue): readonly WholeValue[] {
   return key.values.filter(({ dot }) => sameDot(dot, value.dot)).flatMap(versionsOf);
 }
 
 /**
- * The key without the increments that the client has not seen, and without unseen changes that conflict with changes that
- * it has seen. Other unseen changes are kept, because the content that they replaced is no longer known. A conflicting
- * change is also kept if it alone hides the field of a stored value, because that field may hold only a placeholder.
+ * Rewinds the key, as far as possible, to what the client read. This removes unseen increments, and the unseen rivals
+ * of changes that the client has seen. Two kinds of unseen field change must stay:
+ * - one on a field without seen changes, because the content that it replaced is no longer known;
+ * - a rival that alone overwrites a stored value's field, because that field may have been erased to a placeholder.
  */
 function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: Context): ShownKey {
   const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);
@@ -281,11 +305,11 @@ function withoutUnseenRivals({ record, parts, viewOptions }: ShownKey, context: 
     const isRival = (one: CrdtEntry): boolean => one.kind === 'field' && seen.length > 0 && one.over.every(isHidden);
     return group.filter((one) => !isSeen(one) && (one.kind === 'count' || isRival(one)));
   });
-  const seenParts = unseen.flatMap((count) => {
+  const seenPartsOfCounts = unseen.flatMap((count) => {
     const seen = count.kind === 'count' && seenTotalOf(count, context);
     return seen && seen.sequence >= count.start
       ? { ...count, dot: { ...count.dot, sequence: seen.sequence }, total: seen.total }
       : [];
   });
-  return new ShownKey(withChanges(record, parts.table.with(new Set(unseen), seenParts)), viewOptions);
+  return new ShownKey(withChanges(record, parts.table.with(new Set(unseen), seenPartsOfCounts)), viewOptions);
 }

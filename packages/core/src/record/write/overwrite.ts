@@ -3,6 +3,7 @@
 // Readers subtract the mark, so 2 survive. An *early mark* is written for a count that has not arrived here yet.
 // If the write replaces only one sibling, the others must still show the changes that it removes. So they are
 // *folded*: stored again with those changes applied.
+// Release 0.3.0 stored a TTL as a sibling, with the content type `LIFETIME`.
 
 import { invariant } from '../../base/invariant.ts';
 import { EARLIEST_INCARNATION, NO_PATHS } from '../causality/causal-metadata.ts';
@@ -37,22 +38,24 @@ export function overwrite(
   rules: WriteRules,
   folded?: readonly Folded[],
 ): WrittenRecord {
-  // If other values are kept, a vector beyond the record's vector would replace values that have yet to arrive.
+  // A write that replaces only one sibling must not replace siblings that have yet to arrive here. So its context is
+  // limited to the writes that this record has.
   const seen =
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.viewOptions.isLww);
-  // Under last-writer-wins, a put cannot replace writes that its store lacks, and only hides them when they
-  // arrive. So a delete of that put must remove them too, or they would become visible again.
+  // Under last-writer-wins, say that a put's client had read write W, which this store lacked. When W arrives, the put
+  // only hides it. A delete of that put must remove W too, or W would become visible. `causal.seen` covers such writes.
   const seenByDelete = key.viewOptions.isLww && !value.body ? value.causal?.seen : undefined;
   const replaced = seenByDelete ? { ...seen, vector: join(seen.vector, seenByDelete) } : seen;
   const draft = new Draft(key, writing, rules, key.viewOptions.isLww ? replacedLosers(key, context, replaced) : []);
   const { dot } = draft.writing;
 
   const fieldChanges = changesIn(key.parts.table.pagesOfFields());
-  const all = [...draft.ofKey, ...fieldChanges];
-  // The client may have read, at another store, a write that replaced this record's marks with its own. When that write
-  // arrives, the merge would drop both sets of marks, and the increments would count twice. So the marks get a new dot.
-  if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
-  if (seenByDelete) draft.drop(all.filter((one) => covers(seenByDelete, one.dot)));
+  const allChanges = [...draft.ofKey, ...fieldChanges];
+  // The client may have read a write W that this store lacks, and W may have replaced the marks here with its own.
+  // Merging W would then drop both sets: these marks as replaced by W, and W's as replaced by this write. The
+  // increments would count twice, so these marks get a new dot.
+  if (!descends(key.record.vector, seen.vector)) draft.renewMarks(allChanges);
+  if (seenByDelete) draft.drop(allChanges.filter((one) => covers(seenByDelete, one.dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
   for (const group of byPath(fieldChanges)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
   for (const [digest, store, total] of context ? countsBeyond(key.record.vector, context) : [])
@@ -70,6 +73,7 @@ export function overwrite(
   return { record: draft.result(seen.vector), dot };
 }
 
+/** The stored form of a folded value. `foldedMs` rises with each fold, so that merges keep the latest form. */
 function foldedSibling(
   { rules, timeMs }: Draft,
   { sibling, shown, hasChanges }: Folded,
@@ -97,8 +101,9 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of totalsAt(path, seen) ?? []) {
-    // In two cases, a total is marked here only if this store has the count. A field's missing count gets an early
-    // mark instead. And if the context identifies one object (`BY_DOT`), a key-level count is not part of that object.
+    // A total that the client has seen is marked even if its count has not arrived here, with two exceptions:
+    // - the count of a field, which gets an early mark instead;
+    // - the key's own counter, if the client replaces only one object (`BY_DOT`), of which that counter is no part.
     const needsCount = path !== KEY_PATH || seen.shownAs === BY_DOT;
     if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.mark(path, store, total);
   }
@@ -119,8 +124,8 @@ function replacedLosers(key: ShownKey, context: Context | undefined, seen: Conte
   if (!winner) return [];
   const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, coveringVector(context)));
   if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return [];
-  const all = wholeValuesOf(key);
-  return [...all.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, all)].filter(
+  const allValues = wholeValuesOf(key);
+  return [...allValues.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, allValues)].filter(
     ({ dot, version }) =>
       hasSeen(seen, dot) || (version && isOutermostOf(PUT_PARTY, version.loser) && hasSeen(seen, version.of)),
   );

@@ -56,8 +56,8 @@ export type OverwriteRejection = 'overtaken' | 'unknown-counts';
  */
 export class RecordWriter {
   #record: VersionedRecord | undefined;
-  #key: ShownKey | undefined;
-  #steps = 0;
+  #cachedView: ShownKey | undefined;
+  #dotsUsed = 0;
   readonly #parameters: WriteParameters;
   readonly #viewOptions: ViewOptions;
 
@@ -77,13 +77,13 @@ export class RecordWriter {
 
   /** How many dots the write has used. */
   get steps(): number {
-    return this.#steps;
+    return this.#dotsUsed;
   }
 
   /** Whether the key has a visible value. */
   get hasValue(): boolean {
     const record = this.#record;
-    return !record || isPlainRecord(record) ? isShown(record, this.#viewOptions) : this.#shown.values.length > 0;
+    return !record || isPlainRecord(record) ? isShown(record, this.#viewOptions) : this.#view.values.length > 0;
   }
 
   /**
@@ -102,7 +102,8 @@ export class RecordWriter {
       // An empty `fieldTotals` means that the client read more counter fields than a context can carry totals for.
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
-    const table = context && record.changes && this.#shown.parts.table;
+    const table = context && record.changes && this.#view.parts.table;
+    // Whether the store cannot determine which increments the client has seen.
     const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
     if (isUnknown && (rejectsOverlap || !value.body)) return 'unknown-counts';
     if (!context || (!isUnknown && context.shownAs === undefined)) {
@@ -111,15 +112,16 @@ export class RecordWriter {
     }
 
     // The write replaces at most one value. The others stay, if possible with the changes folded (applied) into them.
-    const mayFold = canFold(this.#shown);
+    const mayFold = canFold(this.#view);
     const others =
       context.shownAs === BY_DOT && mayFold && !isUnknown
-        ? othersByDot(this.#shown, context, value.body !== null)
-        : othersByDigest(this.#shown, context.shownAs, mayFold);
+        ? othersByDot(this.#view, context, value.body !== null)
+        : othersByDigest(this.#view, context.shownAs, mayFold);
     if (others.isInDoubt && (rejectsOverlap || !value.body)) return 'overtaken';
     if (rejectsOverlap && !others.isFound && !others.context) return 'overtaken';
-    // `othersByDigest` returns no context, which replaces everything that this store has. But counts that the client
-    // has read at another store need marks too. So build a context that covers everything, and carries those totals.
+    // `othersByDigest` returns no context, so the write would replace exactly the changes that this store has. But the
+    // client may have read, at another store, increments that have not arrived here, and those need marks too. So
+    // build a context that covers the whole record, and also carries the client's totals.
     const { vector, totals, fieldTotals, shownAs } = context;
     const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
     const fullContext = (isUnknown || (isByDigest && hasTotals(context))) && {
@@ -151,23 +153,26 @@ export class RecordWriter {
   }
 
   edit(edit: Edit): EditedRecord | EditRejection {
-    const edited = editRecord(this.#shown, edit, this.#nextWriting(this.#incarnationOf(true)), this.#parameters);
+    const edited = editRecord(this.#view, edit, this.#nextWriteStamp(this.#incarnationOf(true)), this.#parameters);
     if (typeof edited === 'string') return edited;
     this.#advance(edited);
     return edited;
   }
 
-  /** Handles an edit that needs a value but has found none. Only a TTL change may then write (`touch-deleted.ts`). */
+  /**
+   * Handles an edit that was rejected because the key is absent. A TTL change (touch) of a deleted key may still be
+   * stored, so that concurrent increments that survive the delete expire. Returns `undefined` if nothing is written.
+   */
   touchDeleted(edit: Edit): EditedRecord | undefined {
     if (!this.#record) return undefined;
-    const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#incarnationOf(false)), this.#parameters);
+    const edited = touchDeleted(this.#view, edit, this.#nextWriteStamp(this.#incarnationOf(false)), this.#parameters);
     if (edited) this.#advance(edited);
     return edited;
   }
 
-  get #shown(): ShownKey {
-    this.#key ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#viewOptions);
-    return this.#key;
+  get #view(): ShownKey {
+    this.#cachedView ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#viewOptions);
+    return this.#cachedView;
   }
 
   /** Whether the key that the client read has expired, and was created again. Its old content would mix with the changes of the new key. */
@@ -195,26 +200,27 @@ export class RecordWriter {
   #replace(context: Context | undefined, newValue: NewValue, causal: CausalMetadata, folded?: readonly Folded[]): void {
     const record = this.#record;
     const rules = this.#parameters;
-    const writing = this.#nextWriting(causal.incarnation);
+    const writing = this.#nextWriteStamp(causal.incarnation);
     const { body, contentType, expiresAtMs, session } = newValue;
     const value = { body, contentType, expiresAtMs, session, causal };
     const { dot, wallMs } = writing;
     const mayLeaveMarks = context?.totals?.size || context?.fieldTotals;
     if ((!record || isPlainRecord(record)) && !mayLeaveMarks && !folded)
       this.#advance({ record: updateRecord(record, context, value, dot, wallMs, rules.ledgerPolicy), dot });
-    else this.#advance(overwrite(this.#shown, context, value, writing, rules, folded));
+    else this.#advance(overwrite(this.#view, context, value, writing, rules, folded));
   }
 
+  /** Writes `value` and preserves the other values: `folded` ones keep their dots, `rewritten` ones get new dots. */
   #writeKeepingOthers(
     { context, folded, rewritten }: OtherValues,
     value: NewValue,
-    read: SeenIncarnation | undefined,
+    readIncarnation: SeenIncarnation | undefined,
   ): void {
     const { compression, session } = this.#parameters;
-    const causal = this.#causalMetadataOf(context, value, read);
-    // The other values lack the writes that the client has read but this store does not have, so those
-    // writes must still apply to them on arrival.
-    const ofOthers = { ...causal, seen: meet(causal.seen, this.#shown.record.vector) };
+    const causal = this.#causalMetadataOf(context, value, readIncarnation);
+    // The client may have read an edit that has not arrived here. Its own value includes that edit, but the other
+    // values do not. They must not claim to have seen it, or it would not apply to them on arrival.
+    const ofOthers = { ...causal, seen: meet(causal.seen, this.#view.record.vector) };
     // The winner is written last, so that it is the latest.
     const values: NewValue[] = rewritten
       .toReversed()
@@ -231,21 +237,23 @@ export class RecordWriter {
   #causalMetadataOf(
     context: Context | undefined,
     { body }: NewValue,
-    read: SeenIncarnation | undefined,
+    readIncarnation: SeenIncarnation | undefined,
   ): CausalMetadata {
     const record = this.#record ?? EMPTY_RECORD;
     const incarnation = this.#incarnationOf(body !== null);
-    const isBehind = body && context && !descends(record.vector, coveringVector(context));
+    const lacksClientsRead = body && context && !descends(record.vector, coveringVector(context));
     const { isLww } = this.#viewOptions;
-    // Under last-writer-wins, even unseen siblings lose to this write and leave the record. Only their causal metadata
-    // records which writes they had replaced before those writes arrived here, so this write inherits that metadata.
+    // Under last-writer-wins, this write displaces even siblings that its client has not seen. Such a sibling may have
+    // replaced a write that has yet to arrive here. Only the sibling's `seen` records that, so this write inherits it.
     const inherited = isLww ? inheritedIn(record) : undefined;
     const seen = join(seenBy(record, context, body !== null), inherited ?? EMPTY_VECTOR);
     return {
-      incarnation: isBehind ? incarnationWith(incarnation, this.#parameters.wallMs, read) : incarnation,
+      incarnation: lacksClientsRead
+        ? incarnationWith(incarnation, this.#parameters.wallMs, readIncarnation)
+        : incarnation,
       seen,
-      disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
-      wins: body && context ? winsBefore(record, context, isLww ? seen : EMPTY_VECTOR, () => this.#shown) : NO_PATHS,
+      disputed: body && context && record.changes ? disputedBy(this.#view, context) : NO_PATHS,
+      wins: body && context ? winsBefore(record, context, isLww ? seen : EMPTY_VECTOR, () => this.#view) : NO_PATHS,
       foldedMs: 0,
     };
   }
@@ -256,7 +264,7 @@ export class RecordWriter {
     const onlySibling = siblings[0];
     const incarnation =
       changes || siblings.length > 1
-        ? this.#shown.incarnation
+        ? this.#view.incarnation
         : onlySibling
           ? incarnationOf(onlySibling)
           : EARLIEST_INCARNATION;
@@ -271,15 +279,15 @@ export class RecordWriter {
     return next;
   }
 
-  #nextWriting(incarnation: Incarnation): WriteStamp {
+  #nextWriteStamp(incarnation: Incarnation): WriteStamp {
     const { firstDot, wallMs, session } = this.#parameters;
-    return { dot: dotAfter(firstDot, this.#steps), wallMs, session, incarnation };
+    return { dot: dotAfter(firstDot, this.#dotsUsed), wallMs, session, incarnation };
   }
 
   #advance({ record, dot }: WrittenRecord): void {
     this.#record = record;
-    this.#key = undefined;
-    this.#steps = dot.sequence - this.#parameters.firstDot.sequence + 1;
+    this.#cachedView = undefined;
+    this.#dotsUsed = dot.sequence - this.#parameters.firstDot.sequence + 1;
   }
 }
 

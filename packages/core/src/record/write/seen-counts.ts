@@ -20,7 +20,10 @@ import { digestOfText } from '../values/digests.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
 import { firstDotOf } from '../view/key-parts.ts';
 
-/** The totals that the client has seen at a path, including those that belong to another of the key's values. */
+/**
+ * The totals that the client has seen at a path. This includes those of a sibling value that the client does not
+ * replace, which `fieldTotals` has under the digest plus `OF_OTHER_VALUE`.
+ */
 export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
   const ofField = (digest: number) => {
     const [ofClientValue, ofOtherValues] = [fieldTotals?.get(digest), fieldTotals?.get(digest + OF_OTHER_VALUE)];

@@ -1,4 +1,5 @@
-// Detects writes in a record that a client has not read, so that a read-modify-write can restart instead of creating a conflict.
+// Detects writes in a record that a client has not read, so that a read-modify-write can restart instead of creating a
+// conflict. A record has values and *changes* (CRDT entries from partial updates), which set or increment fields.
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, coveringVector, hasSeen } from '../causality/context.ts';
@@ -34,10 +35,12 @@ export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, contex
 }
 
 /**
- * A merge (a partial update of fields) replaces all changes (CRDT entries) that its store has for those fields, even
- * changes that its client has not read. Given the records before and after a merge, this restores those. They are
- * then concurrent with the merge, as if they had arrived a moment later. Returns `undefined` if the record has an
- * unread value, or the merge replaced unread increments: only a put can then replace exactly what the client has read.
+ * Restores the unread changes that a *merge*, a partial update of fields, has replaced. Say that a client reads `size`
+ * 1, another write sets 2, and the client then merges `size: 3`. The merge replaces the 2, although the client never
+ * saw it. This puts the 2 back, in conflict with the 3, as if it had arrived a moment later.
+ *
+ * Returns `undefined` if the record has an unread value, or the merge replaced unread increments: only a put can then
+ * replace exactly what the client has read.
  */
 export function keepUnseenChanges(
   beforeMerge: VersionedRecord,
@@ -70,8 +73,8 @@ function replacesUnseenCount(beforeMerge: VersionedRecord, afterMerge: Versioned
 }
 
 function unseenChanges({ changes, vector }: VersionedRecord, context: Context): readonly CrdtEntry[] {
-  // A context that identifies its value by a digest has no vector.
-  const isUnknown = context.vector.size === 0 && context.shownAs !== undefined;
-  if (!changes || isUnknown || descends(context.vector, vector)) return [];
+  // A context that names its value by a digest (`shownAs`) has no vector, so it cannot tell which changes were read.
+  const cannotTell = context.vector.size === 0 && context.shownAs !== undefined;
+  if (!changes || cannotTell || descends(context.vector, vector)) return [];
   return changesIn(changes.pagesOfFields()).filter(({ dot }) => !hasSeen(context, dot));
 }

@@ -33,15 +33,18 @@ const WINS_MAX = 8;
 /** A context without an incarnation comes from a record without causal metadata. */
 const ANY_INCARNATION: SeenIncarnation = { firstMs: 0, endMs: NEVER };
 
-/** The incarnation that follows `former`, even if the wall clock is behind. */
+/**
+ * The incarnation that follows `former`, even if the wall clock is behind. An incarnation is identified by its creation
+ * time. Concurrent creations count as one incarnation, with times from `firstMs` to `lastMs`.
+ */
 export function incarnationAfter(former: Incarnation, wallMs: number): Incarnation {
   const atMs = Math.min(Math.max(Math.floor(wallMs), former.lastMs > 0 ? former.lastMs + 1 : 0), TIME_MS_MAX);
   return { firstMs: atMs, lastMs: atMs };
 }
 
 /**
- * A put at a store that lacks what the client has read joins the incarnation that the client read, unless that
- * incarnation has ended. `incarnation` is the incarnation that the store would otherwise choose.
+ * Say that a client reads a key at store A, and puts it at store B, which has not received the key. B would start a
+ * new `incarnation`. This extends it back to the one that the client read, unless that has been deleted or has expired.
  */
 export function incarnationWith(
   incarnation: Incarnation,
@@ -52,31 +55,32 @@ export function incarnationWith(
 }
 
 /**
- * Computes `CausalMetadata.seen`. A client counts as having seen everything that the writers of the values it read had
- * seen, which the context of a single value does not include. The result is empty if the key has certainly never had
- * changes (CRDT entries), because only changes are compared with it.
+ * Computes `CausalMetadata.seen`: the writes that the client has read, and those that their writers had seen. The
+ * latter are added because the context of a single value omits them. The result is only ever compared with changes
+ * (CRDT entries), so it is left empty if the key has certainly never had any.
  */
 export function seenBy(record: VersionedRecord, context: Context | undefined, isPut: boolean): VersionVector {
-  const read = context ?? record;
+  const clientView = context ?? record;
   let seen = context?.inherited ?? EMPTY_VECTOR;
   for (const { dot, causal } of record.siblings)
-    if (causal?.seen.size && hasSeen(read, dot)) seen = join(seen, causal.seen);
+    if (causal?.seen.size && hasSeen(clientView, dot)) seen = join(seen, causal.seen);
   const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ causal }) => causal?.seen.size);
   // A store cannot determine whether the key has had changes if it lacks some of what the client has
   // read, or if a value is in the old format.
   const cannotTell =
-    context && (!descends(record.vector, read.vector) || record.siblings.some(({ causal }) => !causal));
+    context && (!descends(record.vector, clientView.vector) || record.siblings.some(({ causal }) => !causal));
   const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
-  return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
+  return seen.size > 0 || mayHaveHadChanges ? join(seen, clientView.vector) : seen;
 }
 
 /**
- * The path digests of the fields that the replaced value had modified, in conflict with a change that the client has
- * not seen. If the new put sets such a field back to its earlier content, that must still count as a modification.
+ * Computes `CausalMetadata.disputed`, as digests of paths. A field is disputed if the value that this put replaces had
+ * modified it (`new` to `cancelled`), concurrently with a change that the client has not seen (`new` to `paid`).
  */
 export function disputedBy(key: ShownKey, context: Context): readonly number[] {
+  // Each field edit leaves a stamp. If the client has seen all stamps, it has missed no edit.
   if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
-  const { object, sources: [replacedValue] = [] } = valueReadWith(key, context) ?? {};
+  const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
   if (!object || !replacedValue) return NO_PATHS;
   const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
     (change): change is FieldEntry => change.kind === 'field' && !covers(context.vector, change.dot),
@@ -104,18 +108,18 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
 }
 
 /**
- * Computes `CausalMetadata.wins`: the wins of the replaced value, and the fields in which that value won against
- * changes that the client has seen. `hiddenWrites` covers the changes that the put hides. If the client has not read
- * them all, any field that the put leaves unchanged may be a win against one of them.
+ * Computes `CausalMetadata.wins`: the result of `knownWins`, plus `UNKNOWN_DIGEST` if that list may be incomplete.
+ * It may be if this store lacks some of what the client has read, or if the client has not read all of `hiddenWrites`:
+ * the writes that this put supersedes under last-writer-wins.
  */
 export function winsBefore(
   { vector, changes, siblings }: VersionedRecord,
   context: Context,
   hiddenWrites: VersionVector,
-  shown: () => ShownKey,
+  viewOfKey: () => ShownKey,
 ): readonly number[] {
   const identifiedWins =
-    changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
+    changes || siblings.some(({ causal }) => causal?.wins.length) ? knownWins(viewOfKey(), context) : NO_PATHS;
   // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are this put's wins.
   const { own, shownAs } = context;
   const previousPut = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
@@ -125,27 +129,32 @@ export function winsBefore(
   return isKnown && hasReadHidden ? identifiedWins : [...identifiedWins, UNKNOWN_DIGEST];
 }
 
+/**
+ * The `wins` of the value that this put replaces, plus one for each field in which that value has itself won against a
+ * change that the client has seen.
+ */
 function knownWins(key: ShownKey, context: Context): readonly number[] {
-  const { object, sources: [replacedValue] = [] } = valueReadWith(key, context) ?? {};
+  const { object, sources: [replacedValue] = [] } = findValueClientRead(key, context) ?? {};
   const inheritedWins = replacedValue?.causal?.wins.filter((win) => win !== UNKNOWN_DIGEST) ?? NO_PATHS;
   if (object?.type !== 'json' || !replacedValue) return inheritedWins;
   const mayHaveLost = (one: CrdtEntry): boolean =>
     one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replacedValue.dot));
   const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
   if (rivals.length === 0) return inheritedWins;
+  // Serialize the object as readers see it, and collect the conflicting fields in which the put's content wins.
   const wonPaths: Path[] = [];
-  const shown = object.json((path, [winner]) => {
+  const visibleJson = object.json((path, [winner]) => {
     if (winner?.party === PUT_PARTY) wonPaths.push(path);
     return winner as Rival;
   });
-  const read = storedAt({ root: { path: object.root.path, base: new JsonBase(shown) } }, wonPaths);
+  const winningContents = storedAt({ root: { path: object.root.path, base: new JsonBase(visibleJson) } }, wonPaths);
   const wins = rivals.flatMap(({ path, dot }) =>
-    read.has(path) ? digestOfWin(path, digestOfJson(read.get(path)), dot) : [],
+    winningContents.has(path) ? digestOfWin(path, digestOfJson(winningContents.get(path)), dot) : [],
   );
   return [...inheritedWins, ...wins].slice(-WINS_MAX);
 }
 
-function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {
+function findValueClientRead(key: ShownKey, context: Context): ShownValue | undefined {
   const { record, viewOptions } = key;
   const { values } = viewOptions.isLww && record.siblings.length > 1 ? key.withLosers() : key;
   return (

@@ -1,3 +1,6 @@
+// The in-memory summary of one namespace in a store: its keys divided into ranges (*chunks*), each with digests for
+// anti-entropy repair, and with key counts and sizes for usage stats.
+
 import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
 import type { ChunkReading } from './chunk-reading.ts';
 

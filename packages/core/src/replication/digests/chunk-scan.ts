@@ -55,10 +55,10 @@ export function countRow(
   const digest = rowDigest(keyHash, comparedBytes, hashes);
   digests.add(chunk, replicas(key), sign > 0 ? digest : -digest);
 
-  // `untilMs` is the row's expiry time: 0 if it is deleted, and infinity if it has no TTL. The stats include exactly
-  // the rows that expire at `chunk.expiresAtMs` or later. Say that this is 12:00, and the row expires at 11:00:
-  // - The row is not subtracted, because it was never counted.
-  // - The row is added only if it is not yet 11:00. `chunk.expiresAtMs` then becomes 11:00.
+  // `untilMs` is the row's expiry time: 0 if it is deleted, and infinity if it has no TTL. No row in the stats expires
+  // before `chunk.expiresAtMs`. Say that this is 12:00, and the row expires at 11:00:
+  // - Subtracting the row changes no stats, because it cannot have been counted.
+  // - Adding the row counts it only if it has not expired yet, and then lowers `chunk.expiresAtMs` to 11:00.
   const untilMs = countedUntilMs(key, record);
   if (untilMs < chunk.expiresAtMs && (sign < 0 || untilMs <= wallMs)) return;
   chunk.expiresAtMs = Math.min(chunk.expiresAtMs, untilMs);

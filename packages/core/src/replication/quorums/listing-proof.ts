@@ -32,7 +32,9 @@ export interface Proven {
 export function provenBy(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
   if (!isEnough(quorum, rowsByReplica)) return undefined;
   const [first] = rowsByReplica.values();
-  return isRegisterBytes(first as Uint8Array) ? registerIn(rowsByReplica, quorum) : recordIn(rowsByReplica, quorum);
+  return isRegisterBytes(first as Uint8Array)
+    ? proveFromRegisters(rowsByReplica, quorum)
+    : proveFromRecords(rowsByReplica, quorum);
 }
 
 /**
@@ -56,7 +58,7 @@ export function mayBeLeftOut(row: Uint8Array): boolean {
  * majority could include a disk that has since been lost and replaced. A read detects this by sending the store ids of all replicas
  * with its query, but a listing does not send them.
  */
-function registerIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+function proveFromRegisters(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
   const states = [...rowsByReplica].map(([store, row]) => ({ store, ...decodeRegister(row) }));
   let chosen: Proposal | undefined;
   for (const { committed } of states)
@@ -80,7 +82,7 @@ function registerIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | unde
  * Finds the current record of a key in an eventual namespace, by merging the rows that the replicas returned for a listing. The result
  * counts only if a majority already holds the merged record, because otherwise read repair is needed first (`readQuorum`).
  */
-function recordIn(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
+function proveFromRecords(rowsByReplica: RowsByReplica, quorum: Quorum): Proven | undefined {
   const rows = [...rowsByReplica.values()];
   const first = rows[0] as Uint8Array;
   if (rows.every((row) => sameBytes(row, first))) return { record: decodeRecord(first) };

@@ -11,9 +11,10 @@ import type { VersionedRecord } from '../../record/entries/record.ts';
 export type SessionToken = VersionVector;
 
 /**
- * Writes that every store has are *settled*. A token omits them, and has this entry with sequence 1 instead. A store
- * that still has its data satisfies this entry, but a store with a new or rolled-back disk does not. The entry
- * has the form of a store id, so that tokens and exports keep their formats.
+ * Writes that every store has are *settled*. To stay small, a token omits them, and has the single entry `SETTLED: 1`
+ * instead, which means "requires all settled writes". Any store that still has its data meets that requirement, but
+ * one with a new or rolled-back disk does not. The name looks like a store id, so that tokens and exports keep their
+ * formats.
  */
 export const SETTLED = '0.settled' as StoreId;
 

@@ -47,8 +47,8 @@ export interface Checkpoint extends Basis {
   readonly offsets: ReadonlyMap<StoreId, SourceOffset>;
   readonly watermark: Watermark | undefined;
   /**
-   * A key that the watcher has received may expire in part: one sibling at noon, while another remains. After this
-   * time, no such partial expiry is pending. Cursors of release 0.4.0 lack this field, so for them one always may be.
+   * The latest time at which a key that the watcher has received expires in part: one sibling expires, while another
+   * remains. Cursors of release 0.4.0 lack this field, which then counts as infinity.
    */
   readonly partsUntilMs?: number | undefined;
 }
@@ -67,7 +67,7 @@ export interface View extends Basis {
    * all writes of their keys.
    */
   readonly movesFromEpoch: number;
-  /** Whether the store is retired, or has left the layout and no longer counts. */
+  /** Whether the store was declared gone for good, has left the layout and no longer counts, or is still present. */
   readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
 
@@ -98,8 +98,9 @@ export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focu
     partsUntilMs: checkpoint.partsUntilMs,
   };
   const { offsets, watermark } = checkpoint;
-  const isAssignedAlike = checkpoint.assignment === view.assignment || checkpoint.assignment === focus?.wholeAssignment;
-  const hasSameSources = isAssignedAlike && view.sources.every((id) => offsets.has(id));
+  const hasSameAssignment =
+    checkpoint.assignment === view.assignment || checkpoint.assignment === focus?.wholeAssignment;
+  const hasSameSources = hasSameAssignment && view.sources.every((id) => offsets.has(id));
   if (hasSameSources && checkpoint.epoch >= view.staysFromEpoch) {
     const keptOffsets = new Map([...offsets].filter(([id]) => view.sources.includes(id)));
     return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets: keptOffsets, watermark } };
@@ -107,6 +108,7 @@ export function cursorActionFor(checkpoint: Checkpoint, view: View, focus?: Focu
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
   if (watermark.epoch < view.movesFromEpoch) return reset('layout');
   const timeMs = Math.min(...[...offsets.values()].map((offset) => offset.timeMs));
+  // `null` means that nothing is known yet of the new source's removals, and that no scan of existing keys is needed.
   const offsetIn = (id: StoreId): SourceOffset => ({
     sequence: watermark.sequences.get(id) as Sequence,
     timeMs,

@@ -60,11 +60,11 @@ export class ScopeIndex<Item> {
       ];
     let texts = [...prefixes, ...keys];
     for (let length = SHORTENED_LENGTH_MAX; texts.length > countMax; length -= Math.ceil(length / 4))
-      texts = [...new Set(texts.map((text) => text.slice(0, length).replace(HALF_A_PAIR, '')))];
+      texts = [...new Set(texts.map((text) => text.slice(0, length).replace(TRAILING_HIGH_SURROGATE, '')))];
     return texts.map((text) => ({ text, isPrefix: true }));
   }
 }
 
 const SHORTENED_LENGTH_MAX = 64;
 /** The first half of a surrogate pair, which UTF-8 cannot encode alone. */
-const HALF_A_PAIR = /[\ud800-\udbff]$/;
+const TRAILING_HIGH_SURROGATE = /[\ud800-\udbff]$/;

@@ -1,5 +1,6 @@
 // Compares entity tags to decide which of two responses for a key is older. A long poll needs this,
 // because its tag may come from another replica.
+// An eventual key's tag starts with its writes: `k3x95~` is write 5 of the store whose id ends in `k3x9`.
 
 import type { StoreId } from '../../base/ids.ts';
 import type { Context } from '../../record/causality/context.ts';
@@ -12,13 +13,13 @@ const REGISTER_TAG = /^v(\d+)\.([^~]+)$/;
 
 /** The first part of a record's tag: the last write per store that the client has seen, each followed by `~`. */
 export function writesInTag({ vector, own: extraDot }: Context): string {
-  let text = extraDot ? writeText(extraDot.store, extraDot.sequence) : '';
+  let text = extraDot ? formatWrite(extraDot.store, extraDot.sequence) : '';
   // A record merged during a read has its stores in arbitrary order, but must get the same tag as when it is stored.
-  for (const store of storesIn(vector)) text += writeText(store, vector.get(store) as number);
+  for (const store of storesIn(vector)) text += formatWrite(store, vector.get(store) as number);
   return text;
 }
 
-function writeText(store: StoreId, sequence: number): string {
+function formatWrite(store: StoreId, sequence: number): string {
   return `${store.slice(-ID_LENGTH)}${sequence.toString(36)}~`;
 }
 
@@ -30,22 +31,25 @@ function writeText(store: StoreId, sequence: number): string {
 export function lacksWriteOf(tag: string, other: string): boolean {
   const [register, otherRegister] = [REGISTER_TAG.exec(tag), REGISTER_TAG.exec(other)];
   if (register) return register[2] === otherRegister?.[2] && Number(register[1]) < Number(otherRegister?.[1]);
-  const writes = writesOf(tag);
-  return writesOf(other).some(
+  const writes = parseWrites(tag);
+  return parseWrites(other).some(
     ([store, sequence]) => !writes.some(([tagStore, tagSequence]) => tagStore === store && tagSequence >= sequence),
   );
 }
 
-function writesOf(tag: string): readonly (readonly [store: string, sequence: number])[] {
+function parseWrites(tag: string): readonly (readonly [store: string, sequence: number])[] {
   const writes = tag.split('~').slice(0, -1);
   return writes.map((text) => [text.slice(0, ID_LENGTH), Number.parseInt(text.slice(ID_LENGTH), 36)]);
 }
 
 /**
- * Whether a response with this tag and number of values still shows a value that had already expired in `other`, because its
- * replica's clock is behind. Once a value has expired, a record's tag ends with the number of live values.
+ * Whether the response with `tag` still shows a value that had already expired in the response with `other`, because
+ * its replica's clock is behind. Once a value has expired, a record's tag ends with the number of live values. So if
+ * `other` ends with `.1`, and a response for the same version has a `valueCount` of 2, the result is true.
  */
-export function showsExpiredOf(tag: string, values: number, other: string): boolean {
+export function showsExpiredOf(tag: string, valueCount: number, other: string): boolean {
   const [, version, liveValueCount] = /^(.*~[^~.]+)\.(\d+)$/.exec(other) ?? [];
-  return version !== undefined && (tag === version || tag.startsWith(`${version}.`)) && values > Number(liveValueCount);
+  return (
+    version !== undefined && (tag === version || tag.startsWith(`${version}.`)) && valueCount > Number(liveValueCount)
+  );
 }

@@ -68,7 +68,7 @@ export async function openDirectoryTarget(root: string, mustExist = false): Prom
     });
     return new DirectoryTarget(root, directoryModeIn((await stat(root)).mode), run);
   } catch (error) {
-    throw failure(root, error);
+    throw toTargetError(root, error);
   }
 }
 
@@ -98,7 +98,7 @@ class DirectoryTarget implements BackupTarget {
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
-    return this.#use(name, async (path) => {
+    return this.#withObjectPath(name, async (path) => {
       if (!(await isExistingFile(path))) await this.#create(path, bytes);
       // Sync even if the object already existed, because its writer may have crashed before syncing.
       // The second argument limits how far up the ancestors are synced.
@@ -108,7 +108,7 @@ class DirectoryTarget implements BackupTarget {
   }
 
   read(name: string): Promise<Uint8Array> {
-    return this.#use(name, async (path) => {
+    return this.#withObjectPath(name, async (path) => {
       const bytes = await readFile(path).catch(ignoreCode('ENOENT'));
       if (bytes) return bytes;
       await access(this.#root);
@@ -117,27 +117,27 @@ class DirectoryTarget implements BackupTarget {
   }
 
   has(name: string): Promise<boolean> {
-    return this.#use(name, isExistingFile);
+    return this.#withObjectPath(name, isExistingFile);
   }
 
   async *list(prefix: string): AsyncGenerator<BackupObject> {
     try {
       yield* this.#walk('', prefix);
     } catch (error) {
-      throw failure(this.#root, error);
+      throw toTargetError(this.#root, error);
     }
   }
 
   remove(name: string): Promise<void> {
-    return this.#use(name, (path) => rm(path, { force: true }));
+    return this.#withObjectPath(name, (path) => rm(path, { force: true }));
   }
 
-  async #use<Result>(name: string, action: (path: string) => Promise<Result>): Promise<Result> {
+  async #withObjectPath<Result>(name: string, action: (path: string) => Promise<Result>): Promise<Result> {
     checkObjectName(name);
     try {
       return await this.#run(() => action(join(this.#root, name)));
     } catch (error) {
-      throw failure(this.#root, error);
+      throw toTargetError(this.#root, error);
     }
   }
 
@@ -210,7 +210,7 @@ function ignoreCode(code: string): (error: NodeJS.ErrnoException) => undefined {
   };
 }
 
-function failure(root: string, error: unknown): BackupTargetError {
+function toTargetError(root: string, error: unknown): BackupTargetError {
   if (error instanceof BackupTargetError) return error;
   const { code = 'unknown error', path } = error as NodeJS.ErrnoException;
   const [problem, reason] = PROBLEMS[code] ?? ['UNREACHABLE', `its disk reported an error (${code})`];

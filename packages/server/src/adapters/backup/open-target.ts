@@ -54,7 +54,7 @@ export async function openBackupTarget(url: string, options: BackupTargetOptions
     region,
     addressing: options.addressing,
     credentials: awsCredentials(options, environment),
-    ...(endpoint ? { endpoint: parse(endpoint, /^https?:/i, NO_ENDPOINT) } : {}),
+    ...(endpoint ? { endpoint: parseUrl(endpoint, /^https?:/i, NO_ENDPOINT) } : {}),
   });
   await bucket.check();
   return bucket;
@@ -81,27 +81,30 @@ async function isInAny(location: BackupLocation, urls: readonly string[]): Promi
         'bucket' in candidate && candidate.bucket === location.bucket && location.prefix.startsWith(candidate.prefix),
     );
   }
-  const resolvedPath = join(await withoutLinks(location.folder), sep);
+  const resolvedPath = join(await resolveSymlinks(location.folder), sep);
   for (const candidate of candidates)
-    if ('folder' in candidate && resolvedPath.startsWith(join(await withoutLinks(candidate.folder), sep))) return true;
+    if ('folder' in candidate && resolvedPath.startsWith(join(await resolveSymlinks(candidate.folder), sep)))
+      return true;
   return false;
 }
 
 /** Resolves symbolic links, even for a directory that does not exist yet. */
-function withoutLinks(path: string): Promise<string> {
+function resolveSymlinks(path: string): Promise<string> {
   const parent = dirname(path);
-  return realpath(path).catch(async () => (parent === path ? path : join(await withoutLinks(parent), basename(path))));
+  return realpath(path).catch(async () =>
+    parent === path ? path : join(await resolveSymlinks(parent), basename(path)),
+  );
 }
 
 function parseLocation(url: string): BackupLocation {
   if (isAbsolute(url)) return { folder: resolve(url) };
-  const target = parse(url, /^(?:file:\/\/\/(?!.*%2f)|s3:\/\/\w[\w.-]+\w(?:\/|$))/i, NO_TARGET);
+  const target = parseUrl(url, /^(?:file:\/\/\/(?!.*%2f)|s3:\/\/\w[\w.-]+\w(?:\/|$))/i, NO_TARGET);
   if (target.protocol === 'file:') return { folder: resolve(fileURLToPath(target)) };
   const prefix = decodeURIComponent(target.pathname).replace(/^\/+|\/+$/g, '');
   return { bucket: target.hostname, prefix: prefix && `${prefix}/` };
 }
 
-function parse(text: string, format: RegExp, problem: string): URL {
+function parseUrl(text: string, format: RegExp, problem: string): URL {
   if (/:\/\/[^?#]*:[^?#]*@/.test(text) || (URL.canParse(text) && new URL(text).username !== ''))
     throw new BackupTargetError(
       'INVALID',

@@ -102,7 +102,7 @@ export class S3Bucket {
     // The server may close the connection after an early response.
     request.on('error', () => undefined);
     let hasTimedOut = false;
-    const stopAfter = (bytes: number) =>
+    const startTimeoutFor = (bytes: number) =>
       setTimeout(
         () => {
           hasTimedOut = true;
@@ -110,12 +110,12 @@ export class S3Bucket {
         },
         responseMsMax + Math.min(bytes, RESPONSE_BYTES_MAX) / BYTES_PER_MS_MIN,
       );
-    let timer = stopAfter(body?.length ?? 0);
+    let timer = startTimeoutFor(body?.length ?? 0);
     try {
       request.end(body);
       const [response]: IncomingMessage[] = await once(request, 'response');
       clearTimeout(timer);
-      timer = stopAfter(Number(response!.headers['content-length'] ?? 0));
+      timer = startTimeoutFor(Number(response!.headers['content-length'] ?? 0));
       const pieces: Buffer[] = [];
       let bytes = 0;
       for await (const piece of response!) {
@@ -137,7 +137,7 @@ export class S3Bucket {
       const reason = (outcome as NodeJS.ErrnoException).code ?? outcome.message;
       return new BackupTargetError('UNREACHABLE', `Cannot reach ${this.#label} (${reason}).`, { cause: outcome });
     }
-    const [problem, text] = meaningOf(outcome, name);
+    const [problem, text] = classifyErrorResponse(outcome, name);
     const statusAndCode = `${outcome.status} ${errorCode(outcome)}`.trim();
     return new BackupTargetError(problem, `${this.#label} ${text} (${statusAndCode}).`);
   }
@@ -167,7 +167,7 @@ function regionIn({ headers, bytes }: S3Response): string | undefined {
   return typeof region === 'string' && REGION.test(region) ? region : undefined;
 }
 
-function meaningOf(response: S3Response, name: string | undefined): readonly [BackupTargetProblem, string] {
+function classifyErrorResponse(response: S3Response, name: string | undefined): readonly [BackupTargetProblem, string] {
   const { status } = response;
   const code = errorCode(response);
   if (code === 'NoSuchBucket') return ['INVALID', 'does not exist'];

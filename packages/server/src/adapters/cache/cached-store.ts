@@ -58,8 +58,9 @@ interface Lookup {
 /** A read of the store that is in progress. */
 interface StoreRead {
   readonly store: StoreId;
-  /** What the store was known to hold before the read. */
+  /** The store's claims (replication watermarks) before the read: the result includes at least those writes. */
   readonly claims: VersionVector;
+  /** When the read started, on the wall clock and on the monotonic clock respectively. */
   readonly atMs: number;
   readonly startedAtMs: number;
   readonly row: Promise<StoredRow | undefined>;
@@ -71,6 +72,7 @@ interface StoreRead {
  * validated against the commits known to this node (docs/decisions/redis-cache.md).
  */
 export class CachedStore implements Store {
+  /** Set if several nodes share the store's database. */
   readonly shared?: Shared;
   readonly #store: Store;
   readonly #cache: GuardedCache;
@@ -80,7 +82,7 @@ export class CachedStore implements Store {
   readonly #counters = new CacheCounters();
   readonly #changed: ChangedKeys;
   readonly #lookups = new Map<RecordKey, Lookup>();
-  /** The store id of these lookups. Reads under another id must not join them. */
+  /** The store's id when `#lookups` were started. If the id changes, new reads must not join them. */
   #lookupsStoreId: StoreId | undefined;
   readonly #reads = new Map<RecordKey, StoreRead>();
   /** How many commits are being written to the cache. */
@@ -146,10 +148,10 @@ export class CachedStore implements Store {
     const lookupResult = await lookup.answer;
     lookup.answer = undefined;
     if (this.#lookups.get(key) === lookup) this.#lookups.delete(key);
-    const found = lookupResult?.entry && this.#recordIfUsable(id, key, lookupResult.entry, isEnough);
-    if (found) {
+    const cachedRecord = lookupResult?.entry && this.#recordIfUsable(id, key, lookupResult.entry, isEnough);
+    if (cachedRecord) {
       this.#counters.hits += 1;
-      return found;
+      return cachedRecord;
     }
     if (!lookupResult?.entry) this.#counters.misses += 1;
     return this.#readStore(key, isEnough, lookupResult);

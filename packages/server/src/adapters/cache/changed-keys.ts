@@ -16,16 +16,16 @@ const REMOVAL_OFFSET = 0.5;
  */
 export class ChangedKeys {
   readonly #changedAt = new Float64Array(2 ** SLOT_BITS);
-  #knownFrom: Sequence;
+  #completeFrom: Sequence;
 
-  /** Changes up to `knownFrom` are unknown, so any key may have been changed until then. */
-  constructor(knownFrom: Sequence) {
-    this.#knownFrom = knownFrom;
+  /** Changes up to `completeFrom` are unknown, so any key may have been changed until then. */
+  constructor(completeFrom: Sequence) {
+    this.#completeFrom = completeFrom;
   }
 
   /** Declares that all changes above this sequence have been recorded. */
   knownFrom(sequence: Sequence): void {
-    this.#knownFrom = sequence;
+    this.#completeFrom = sequence;
   }
 
   recordChange(key: RecordKey, sequence: Sequence): void {
@@ -48,7 +48,7 @@ export class ChangedKeys {
    */
   isCurrent(store: StoreId, key: RecordKey, { record, sequence, claims }: CacheEntry): boolean {
     const readAtSequence = Math.max(sequence, claims.get(store) ?? 0);
-    if (readAtSequence < this.#knownFrom) return false;
+    if (readAtSequence < this.#completeFrom) return false;
     return (record ? readAtSequence : readAtSequence + REMOVAL_OFFSET) >= (this.#changedAt[slotOf(key)] as number);
   }
 }

@@ -22,7 +22,7 @@ export interface CircuitBreakerOptions {
 export class CircuitBreaker {
   readonly #options: CircuitBreakerOptions;
   #state: 'closed' | 'open' | 'half-open' = 'closed';
-  #opened = 0;
+  #openedCount = 0;
   #windowFromMs: number;
   #calls = 0;
   #failures = 0;
@@ -52,28 +52,28 @@ export class CircuitBreaker {
 
   /** How often the breaker has opened. */
   get opened(): number {
-    return this.#opened;
+    return this.#openedCount;
   }
 
   succeeded(): void {
-    this.#count();
+    this.#countCall();
     this.#failuresInRow = 0;
   }
 
   failed(): void {
-    this.#count();
+    this.#countCall();
     this.#failures += 1;
     this.#failuresInRow += 1;
     const isFrequent = this.#failures >= FAILURES_TO_OPEN && this.#failures >= this.#calls * FAILED_SHARE_TO_OPEN;
     // In a busy window, a few consecutive failures are just the calls affected by one short stall.
-    const isSilent = this.#failuresInRow >= FAILURES_TO_OPEN && this.#failures === this.#calls;
-    if (isFrequent || isSilent) this.trip();
+    const isUnresponsive = this.#failuresInRow >= FAILURES_TO_OPEN && this.#failures === this.#calls;
+    if (isFrequent || isUnresponsive) this.trip();
   }
 
   /** Opens the breaker without waiting for further failures. */
   trip(): void {
     if (this.#state !== 'closed' || this.#isStopped) return;
-    this.#opened += 1;
+    this.#openedCount += 1;
     this.#failedProbes = 0;
     this.#open();
     this.#options.onOpen();
@@ -84,7 +84,7 @@ export class CircuitBreaker {
     this.#cancelProbe();
   }
 
-  #count(): void {
+  #countCall(): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#windowFromMs > WINDOW_MS) this.#startWindow(nowMs);
     this.#calls += 1;

@@ -149,22 +149,22 @@ export class GuardedCache {
       if (outcome === 'kept' || outcome === 'dropped') this.#counters.writeThroughs += 1;
   }
 
-  #call<Result>(timeoutMs: number, ask: () => Promise<Result>): Promise<Result | undefined> {
+  #call<Result>(timeoutMs: number, callCache: () => Promise<Result>): Promise<Result | undefined> {
     if (!this.breaker.isClosed) return Promise.resolve(undefined);
-    return this.#withTimeout(timeoutMs, ask, (hasResponded) => {
+    return this.#withTimeout(timeoutMs, callCache, (hasResponded) => {
       if (hasResponded) this.breaker.succeeded();
       else this.breaker.failed();
     });
   }
 
   #probe(): Promise<boolean> {
-    const ask = (): Promise<boolean> => this.#cache.probe().then(() => true);
-    return this.#withTimeout(PROBE_TIMEOUT_MS, ask, () => undefined).then((result) => result === true);
+    const callCache = (): Promise<boolean> => this.#cache.probe().then(() => true);
+    return this.#withTimeout(PROBE_TIMEOUT_MS, callCache, () => undefined).then((result) => result === true);
   }
 
   #withTimeout<Result>(
     timeoutMs: number,
-    ask: () => Promise<Result>,
+    callCache: () => Promise<Result>,
     onSettled: (hasResponded: boolean) => void,
   ): Promise<Result | undefined> {
     return new Promise((resolve) => {
@@ -184,7 +184,7 @@ export class GuardedCache {
       // If this process itself was blocked, the response may already be in the socket buffer. `soon` fires
       // after the socket has been read.
       const cancel = this.#clock.timer(timeoutMs, () => this.#clock.soon(() => settle(undefined, true)));
-      ask().then(
+      callCache().then(
         (result) => settle(result, false),
         (error: unknown) => {
           this.#lastFailureReason = (error as Error).message;

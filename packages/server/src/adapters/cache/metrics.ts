@@ -1,3 +1,5 @@
+// The counters of the Redis cache in front of a store, and the names under which they are exported as metrics.
+
 import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 import type { CacheMetrics } from '../../ports/cache.ts';
 import type { CacheReads } from '../../ports/machine.ts';

@@ -74,10 +74,10 @@ function expandExactly(bytes: Uint8Array, coding: Coding, maxOutputLength: numbe
 }
 
 /**
- * If the content ends exactly at the end of an output buffer, Node 22 and 24.11 read past the frame and fail on
- * `SENTINEL`. The buffers therefore have an odd size, of which full blocks are not a multiple, and a retry uses a
- * different size. No content size below 256 MiB is a multiple of both. A retry without `SENTINEL` would accept a frame
- * followed by part of another frame.
+ * Works around a bug: if the content's size is a multiple of the output buffer's size, Node 22 and 24.11 read past the
+ * frame and fail on `SENTINEL`. The first attempt uses buffers of 16 KiB + 1, because round sizes are common. If it
+ * fails, the second uses 16 KiB. No content size below 256 MiB is a multiple of both. Retrying without `SENTINEL`
+ * instead would accept a frame followed by part of another frame.
  */
 function readFrame(input: Uint8Array, maxOutputLength: number): WithInfo {
   const read = (chunkSize: number) =>

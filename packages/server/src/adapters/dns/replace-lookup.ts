@@ -21,10 +21,10 @@ export function replaceLookup(clock: Clock): void {
       return;
     }
     resolver.lookUp({ host, family: options.family, hints: options.hints }).then(
-      (found) =>
+      (addresses) =>
         options.all
-          ? process.nextTick(callback, null, [...found])
-          : process.nextTick(callback, null, found[0]?.address, found[0]?.family),
+          ? process.nextTick(callback, null, [...addresses])
+          : process.nextTick(callback, null, addresses[0]?.address, addresses[0]?.family),
       (error: Error) => process.nextTick(callback, error),
     );
   };

@@ -41,7 +41,7 @@ interface HostState {
  */
 export class Resolver {
   readonly #dependencies: ResolverDependencies;
-  readonly #names = new BoundedMap<string, HostState>(NAMES_MAX);
+  readonly #hosts = new BoundedMap<string, HostState>(NAMES_MAX);
   /** The number of hung lookups in this process. While there are any, new lookups go to the child process. */
   #hungLocalLookups = 0;
 
@@ -56,32 +56,32 @@ export class Resolver {
    */
   lookUp(query: LookupQuery): Promise<Addresses> {
     const id = `${query.host} ${query.family ?? 0} ${query.hints ?? 0}`;
-    const name = this.#names.get(id) ?? { hangs: false };
-    this.#names.set(id, name);
-    name.running ??= this.#refresh(name, query);
-    return name.running;
+    const hostState = this.#hosts.get(id) ?? { hangs: false };
+    this.#hosts.set(id, hostState);
+    hostState.running ??= this.#refresh(hostState, query);
+    return hostState.running;
   }
 
   /** May resolve early with the last good addresses. The lookup stays `running` until it has actually ended. */
-  #refresh(name: HostState, query: LookupQuery): Promise<Addresses> {
+  #refresh(hostState: HostState, query: LookupQuery): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       let hangs = false;
       const cancel = this.#dependencies.clock.timer(HANGING_MS, () => {
         hangs = true;
-        if (name.lastGood) resolve(name.lastGood);
+        if (hostState.lastGood) resolve(hostState.lastGood);
       });
       const lookup =
-        name.hangs || this.#hungLocalLookups > 0
+        hostState.hangs || this.#hungLocalLookups > 0
           ? this.#dependencies.inOtherProcess(query)
           : this.#lookUpLocallyFirst(query);
       const end = (addresses: Addresses | undefined, error?: unknown): void => {
         cancel();
-        Object.assign(name, { lastGood: addresses, running: undefined, hangs });
+        Object.assign(hostState, { lastGood: addresses, running: undefined, hangs });
         if (addresses) resolve(addresses);
         else reject(error);
       };
       lookup.then(end, (error: NodeJS.ErrnoException) =>
-        end(error.code === 'ENOTFOUND' ? undefined : name.lastGood, error),
+        end(error.code === 'ENOTFOUND' ? undefined : hostState.lastGood, error),
       );
     });
   }
