@@ -1,4 +1,5 @@
-// Flushes memtable rows to LevelDB in batches.
+// Flushes the store's memtable to LevelDB in batches. The memtable (`PendingRows`) is Meridian's own: it holds the rows
+// that were committed to the write-ahead log, but are not in LevelDB yet.
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
@@ -10,7 +11,7 @@ import type { Head } from './stored-form.ts';
 
 const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };
 /** A flush yields to the event loop after encoding this many rows, which takes about 1 ms. */
-const ROWS_AT_ONCE = 128;
+const ROWS_PER_PAUSE = 128;
 /**
  * A flush must end before the next one is due, so it encodes `times` rows per newly committed row: if 100 rows were
  * committed since its last pause, it encodes 300 before the next. It still yields after `rowsMax` rows.
@@ -40,8 +41,8 @@ export class RowWriter {
   readonly #hasRoomFor: RoomCheck;
   readonly #rowsWaiting: () => number;
   #batch: Batch;
-  #rowsUntilPause = ROWS_AT_ONCE;
-  #waitingBefore = 0;
+  #rowsUntilPause = ROWS_PER_PAUSE;
+  #rowsWaitingAtLastPause = 0;
 
   /**
    * `rowsWaiting` returns how many rows wait for the next flush. The more rows wait, the less often the writer yields to the event loop, so
@@ -73,9 +74,9 @@ export class RowWriter {
   async #pause(isFull: boolean): Promise<boolean> {
     await (isFull ? this.write() : new Promise(setImmediate));
     const waiting = this.#rowsWaiting();
-    const rowsToKeepPace = Math.min(FLUSH_PACE.rowsMax, FLUSH_PACE.times * (waiting - this.#waitingBefore));
-    this.#waitingBefore = waiting;
-    this.#rowsUntilPause = Math.max(ROWS_AT_ONCE, waiting >>> 6, rowsToKeepPace);
+    const rowsToKeepPace = Math.min(FLUSH_PACE.rowsMax, FLUSH_PACE.times * (waiting - this.#rowsWaitingAtLastPause));
+    this.#rowsWaitingAtLastPause = waiting;
+    this.#rowsUntilPause = Math.max(ROWS_PER_PAUSE, waiting >>> 6, rowsToKeepPace);
     return isFull;
   }
 
@@ -127,7 +128,8 @@ export async function writeRows(
 
 /**
  * Prepares a row for a flush that may be a retry. Looks up the row that LevelDB currently holds for the key, and
- * returns `row` marked as replacing that row, so that the correct index entries are deleted.
+ * returns `row` marked as replacing that row, so that the old row's index entries are deleted. One index is ordered by
+ * sequence number (0 means that there is no old row), the other by the time at which a row is deleted or expires.
  */
 function replacingStoredRow(database: Database, row: PendingRow): PendingRow {
   const storedRow = database.read(row.key);

@@ -42,7 +42,7 @@ const BIRTH_MIGRATED = Buffer.from('taken-over');
 
 /** A read-only view of a store that an earlier release kept in LMDB, with a log of commits that LMDB's B-trees may lack. */
 export class LegacyLmdbStore {
-  /** The store's metadata in the B-trees, before `entries` are applied. */
+  /** The store's own state in the B-trees, such as its id and metadata entries, before `entries` are applied. */
   readonly state: StoreState;
   /** The commits that the B-trees lack, in order. */
   readonly entries: readonly LogEntry[];
@@ -73,7 +73,7 @@ export class LegacyLmdbStore {
     if (!(await checkDataFile(path))) return undefined;
     const root = await openTrees(path);
     try {
-      const head = headOf(root, path);
+      const head = readHead(root, path);
       if (!head) {
         await root.close();
         return undefined;
@@ -82,7 +82,7 @@ export class LegacyLmdbStore {
       await log.close();
       const records = root.openDB<Buffer, Buffer>({ name: 'records', ...BINARY });
       return new LegacyLmdbStore(root, records, {
-        state: stateOf(root, head),
+        state: readStoreState(root, head),
         entries,
         lastCommit: `${head.id} ${log.number}`,
         birth: await creationTimeOf(join(path, DATA_FILE)),
@@ -187,6 +187,7 @@ async function openTrees(path: string): Promise<Root> {
   }
 }
 
+/** The entry `state`: the store's format, id and sequence, and the log position that the B-trees reflect. */
 interface Head {
   readonly format: number;
   readonly id: StoreId;
@@ -200,7 +201,7 @@ interface Head {
  * Returns `undefined` for a store that was never written.
  * @throws StoreOpenError UNKNOWN_FORMAT
  */
-function headOf(root: Root, path: string): Head | undefined {
+function readHead(root: Root, path: string): Head | undefined {
   const bytes = root.get(Buffer.from('state'));
   if (!bytes) return undefined;
   const head = parse(bytes) as Head;
@@ -216,7 +217,7 @@ function headOf(root: Root, path: string): Head | undefined {
   );
 }
 
-function stateOf(root: Root, { id, sequence }: Head): StoreState {
+function readStoreState(root: Root, { id, sequence }: Head): StoreState {
   const positions = new Map<StoreId, StreamPosition>();
   const notes = new Map<string, string>();
   for (const [name, value] of entriesWithPrefix(root, 'position/'))

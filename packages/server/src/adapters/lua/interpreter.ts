@@ -15,17 +15,17 @@ export interface RunEnvironment extends Pick<LuaHost, 'clockMs' | 'onError'> {
 /** The highest instruction limit that the library accepts. It is in effect no limit, because a script's time runs out much earlier. */
 export const ALL_INSTRUCTIONS = 2 ** 32 - 1;
 /** How many compiled scripts are cached. Each takes about 150 kB. */
-const IMAGES_MAX = 64;
+const CACHED_SCRIPTS_MAX = 64;
 /** A script that is longer than this is not cached, and is compiled again for each run. */
-const IMAGE_SOURCE_BYTES_MAX = 16 * 1024;
-/** One run may write this many log messages, and each is truncated to `LOGGED_BYTES_MAX`. */
-const LOGGED_MAX = 10;
-const LOGGED_BYTES_MAX = 1024;
+const CACHED_SOURCE_BYTES_MAX = 16 * 1024;
+/** One run may write this many log messages, and each is truncated to `LOG_MESSAGE_BYTES_MAX`. */
+const LOG_MESSAGES_MAX = 10;
+const LOG_MESSAGE_BYTES_MAX = 1024;
 /** The offset of the read-only flag within a table, in this build of Lua. */
 const READ_ONLY_OFFSET = 8;
 
 /** The environment while the interpreter starts, before the first script runs. */
-const STARTING: RunEnvironment = {
+const STARTUP_ENVIRONMENT: RunEnvironment = {
   instructionsMax: ALL_INSTRUCTIONS,
   call: () => '',
   clockMs: () => 0,
@@ -39,13 +39,14 @@ const STARTING: RunEnvironment = {
  * point. And a script behaves identically when it is replayed with the same replies.
  */
 export class Interpreter {
-  #environment = STARTING;
+  #environment = STARTUP_ENVIRONMENT;
   #protocol: 2 | 3 = 2;
   #logMessages: string[] = [];
   readonly #host: LuaHost = {
     call: (words) => libraryReplyOf(this.#environment.call(words, this.#protocol)),
     sha1: (text) => createHash('sha1').update(text, 'latin1').digest('hex'),
-    log: (text) => this.#logMessages.length < LOGGED_MAX && this.#logMessages.push(text.slice(0, LOGGED_BYTES_MAX)),
+    log: (text) =>
+      this.#logMessages.length < LOG_MESSAGES_MAX && this.#logMessages.push(text.slice(0, LOG_MESSAGE_BYTES_MAX)),
     setProtocol: (protocol) => {
       this.#protocol = protocol;
     },
@@ -53,16 +54,16 @@ export class Interpreter {
     onError: () => this.#environment.onError(),
   };
   #lua = new LuaModule(this.#host);
-  readonly #initialImage = prepareInitialImage(this.#lua);
+  readonly #initialSnapshot = prepareInitialSnapshot(this.#lua);
   /** The cache of compiled scripts. It maps the hash of a script to a snapshot of the memory after compiling that script. */
-  readonly #images = new BoundedMap<string, Image>(IMAGES_MAX);
+  readonly #snapshotsByScript = new BoundedMap<string, Image>(CACHED_SCRIPTS_MAX);
 
   run(script: Script, environment: RunEnvironment): ScriptEnd {
     [this.#environment, this.#protocol, this.#logMessages] = [environment, 2, []];
     try {
       const message = this.#load(script);
       if (message !== undefined) return { kind: 'invalid', message };
-      const reply = script.isOnlyCompiled ? '' : this.#reply(script);
+      const reply = script.isOnlyCompiled ? '' : this.#runLoadedScript(script);
       if (reply.length > script.replyBytesMax) return { kind: 'stopped', limit: 'reply' };
       return { kind: 'replied', reply, logged: this.#logMessages };
     } catch (thrown) {
@@ -76,17 +77,17 @@ export class Interpreter {
 
   /** Loads the script from the cache, or compiles it. Returns the compiler's error message if the script is not valid Lua. */
   #load({ sha, source }: Script): string | undefined {
-    const image = this.#images.get(sha);
-    this.#lua.restore(image ?? this.#initialImage);
-    if (image) return undefined;
+    const snapshot = this.#snapshotsByScript.get(sha);
+    this.#lua.restore(snapshot ?? this.#initialSnapshot);
+    if (snapshot) return undefined;
     const message = this.#lua.evaluate('return __compile(ARGV[1])', [], [source], ALL_INSTRUCTIONS);
     if (typeof message === 'string') return message;
-    if (source.length > IMAGE_SOURCE_BYTES_MAX) return undefined;
-    this.#images.set(sha, this.#lua.image());
+    if (source.length > CACHED_SOURCE_BYTES_MAX) return undefined;
+    this.#snapshotsByScript.set(sha, this.#lua.image());
     return undefined;
   }
 
-  #reply({ source, keys, args, protocol, seed }: Script): string {
+  #runLoadedScript({ source, keys, args, protocol, seed }: Script): string {
     const result = this.#lua.evaluate(
       `return __run(${protocol},${seed})`,
       keys,
@@ -122,20 +123,20 @@ function tailCallLine(source: string): number {
  * Returns the memory snapshot that all scripts start from. The prelude changes global tables that the library has
  * made read-only. The library has no call to unlock them, so their flags are cleared directly in memory, and set again afterwards.
  */
-function prepareInitialImage(lua: LuaModule): Image {
+function prepareInitialSnapshot(lua: LuaModule): Image {
   const evaluate = (code: string, ...args: string[]) => lua.evaluate(code, [], args, ALL_INSTRUCTIONS);
   lua.start();
   const tables = evaluate(
     'return { tostring(_G), tostring(getmetatable(_G)), tostring(redis), tostring(string), tostring(struct) }',
   );
-  const flags = (tables as string[]).map((name) => Number(name.replace('table: ', '')) + READ_ONLY_OFFSET);
-  if (flags.some((at) => lua.memory[at] !== 1))
+  const flagAddresses = (tables as string[]).map((name) => Number(name.replace('table: ', '')) + READ_ONLY_OFFSET);
+  if (flagAddresses.some((at) => lua.memory[at] !== 1))
     throw new Error(
       'Unsupported build of lua-redis-wasm: its tables have an unexpected memory layout. Reinstall Meridian.',
     );
-  for (const at of flags) lua.memory[at] = 0;
+  for (const at of flagAddresses) lua.memory[at] = 0;
   evaluate(`assert(loadstring(ARGV[1], '@prelude'))()`, PRELUDE);
-  for (const at of flags) lua.memory[at] = 1;
+  for (const at of flagAddresses) lua.memory[at] = 1;
   evaluate('collectgarbage()');
   return lua.image();
 }

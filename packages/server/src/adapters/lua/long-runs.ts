@@ -12,6 +12,7 @@ export const SPARE_THREADS = 2;
 /** A thread is terminated once it has been idle for this long. */
 const IDLE_MS = 30_000;
 
+/** The result of a script that got no thread. */
 const BUSY: ScriptEnd = { kind: 'stopped', limit: 'busy' };
 
 interface WaitingScript extends Pick<ScriptHost, 'owner' | 'namespace'> {
@@ -22,7 +23,7 @@ interface WaitingScript extends Pick<ScriptHost, 'owner' | 'namespace'> {
 /** A thread pool for scripts that need a dedicated thread. Each owner gets one thread at a time, so that no client can take them all. */
 export class LongRuns {
   readonly #threads = new Set<Thread>();
-  readonly #idle = new Map<Thread, NodeJS.Timeout>();
+  readonly #idleTimers = new Map<Thread, NodeJS.Timeout>();
   /** The owners that have a thread, with their namespaces. */
   readonly #owners = new Map<object, string | undefined>();
   readonly #waiting = new Set<WaitingScript>();
@@ -34,13 +35,13 @@ export class LongRuns {
       return this.#isClosed ? BUSY : await this.#runOn(this.#takeThread(), run, host);
     } finally {
       this.#owners.delete(host.owner);
-      this.#admit();
+      this.#admitWaitingScripts();
     }
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#threads].map((thread) => this.#end(thread)));
+    await Promise.all([...this.#threads].map((thread) => this.#terminate(thread)));
   }
 
   /**
@@ -57,11 +58,11 @@ export class LongRuns {
       };
       const [waiting, timeout] = [{ owner, namespace, enter }, setTimeout(enter, 2 * msMax, false)];
       this.#waiting.add(waiting);
-      this.#admit();
+      this.#admitWaitingScripts();
     });
   }
 
-  #admit(): void {
+  #admitWaitingScripts(): void {
     for (const { owner, namespace, enter } of this.#waiting) {
       const spareThreads = [...this.#owners.values()].includes(namespace) ? 0 : SPARE_THREADS;
       if (this.#owners.has(owner) || this.#owners.size >= LONG_THREADS_MAX + spareThreads) continue;
@@ -71,9 +72,9 @@ export class LongRuns {
   }
 
   #takeThread(): Thread {
-    const [thread = new Thread()] = this.#idle.keys();
-    clearTimeout(this.#idle.get(thread));
-    this.#idle.delete(thread);
+    const [thread = new Thread()] = this.#idleTimers.keys();
+    clearTimeout(this.#idleTimers.get(thread));
+    this.#idleTimers.delete(thread);
     this.#threads.add(thread);
     return thread;
   }
@@ -82,9 +83,9 @@ export class LongRuns {
     let timeout: NodeJS.Timeout | undefined;
     try {
       await thread.ready;
-      timeout = setTimeout(() => void this.#end(thread), host.msMax);
-      // Each message from the thread is one outcome, `[calls, end]`: the script's next command, or how it ended.
-      // There is no message if the thread was terminated.
+      timeout = setTimeout(() => void this.#terminate(thread), host.msMax);
+      // Each message from the thread is a list of one outcome, `[calls, end]`. Either `calls` has the script's next
+      // Redis command, or `end` says how the script ended. There is no message if the thread was terminated.
       let outcome = (await thread.ask(['long', run]))?.[0];
       for (let call = outcome?.[0][0]; call; call = outcome?.[0][0]) {
         const [words, protocol] = call;
@@ -103,21 +104,21 @@ export class LongRuns {
       return outcome[1] as ScriptEnd;
     } finally {
       clearTimeout(timeout);
-      if (!this.#idle.has(thread)) void this.#end(thread);
+      if (!this.#idleTimers.has(thread)) void this.#terminate(thread);
     }
   }
 
   #returnToPool(thread: Thread): void {
     if (thread.isEnded) return;
-    this.#idle.set(
+    this.#idleTimers.set(
       thread,
-      setTimeout(() => void this.#end(thread), IDLE_MS),
+      setTimeout(() => void this.#terminate(thread), IDLE_MS),
     );
   }
 
-  #end(thread: Thread): Promise<void> {
-    clearTimeout(this.#idle.get(thread));
-    this.#idle.delete(thread);
+  #terminate(thread: Thread): Promise<void> {
+    clearTimeout(this.#idleTimers.get(thread));
+    this.#idleTimers.delete(thread);
     this.#threads.delete(thread);
     return thread.end();
   }

@@ -3,8 +3,9 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
 /**
- * Loads the WebAssembly module of `lua-redis-wasm` without the library's JavaScript wrapper. docs/decisions/lua.md says why, what this file
- * relies on inside the module, and how to update the library.
+ * The low-level binding through which `interpreter.ts` runs the Lua scripts of Redis clients. It loads the WebAssembly
+ * module of `lua-redis-wasm` ("the library") without its JavaScript wrapper. docs/decisions/lua.md says why, what this
+ * file relies on inside the module, and how to update the library.
  */
 
 /** Node has the global `WebAssembly`, but TypeScript declares it only among the types for browsers. */
@@ -65,9 +66,9 @@ const SMALL_HEAP_BYTES = 4 * 1024 * 1024;
 /** A snapshot of the memory: the ranges that hold state, each with its address. */
 export type Image = readonly (readonly [address: number, bytes: Uint8Array])[];
 
-let cachedModule: object | undefined;
+let cachedWasmModule: object | undefined;
 
-function compiledModule(): object {
+function compileWasmModule(): object {
   // `bin/bundle-server.mjs` copies the file into the bundle.
   const directory = import.meta.url.endsWith('.ts')
     ? dirname(createRequire(import.meta.url).resolve('lua-redis-wasm'))
@@ -86,9 +87,9 @@ export class LuaModule {
   readonly #breakAddress: number;
 
   constructor(host: LuaHost) {
-    cachedModule ??= compiledModule();
-    const imports = this.#importsOf(host);
-    this.#exports = new WebAssembly.Instance(cachedModule, { env: imports, wasi_snapshot_preview1: imports })
+    cachedWasmModule ??= compileWasmModule();
+    const imports = this.#buildImports(host);
+    this.#exports = new WebAssembly.Instance(cachedWasmModule, { env: imports, wasi_snapshot_preview1: imports })
       .exports as Exports;
     this.memory = Buffer.from(this.#exports.memory.buffer);
     this.#exports.__wasm_call_ctors();
@@ -121,6 +122,7 @@ export class LuaModule {
 
   /** Takes a snapshot of all state of Lua and of the C runtime. */
   image(): Image {
+    // Everything but the two stacks: the static data, the heap below the replacement stack, and the heap above it.
     const ranges = [
       [0, this.#libraryStackTop - LIBRARY_STACK_BYTES],
       [this.#libraryStackTop, this.#stackTop - STACK_BYTES + HEADER_BYTES],
@@ -200,7 +202,7 @@ export class LuaModule {
     this.memory.writeUInt32LE(text.length, result + 4);
   }
 
-  #importsOf(host: LuaHost): object {
+  #buildImports(host: LuaHost): object {
     const call = (result: number, words: number): void =>
       this.#writeResult(result, host.call(this.#readTexts(words, 0)));
     const fail = (): never => {
@@ -231,12 +233,12 @@ export class LuaModule {
         host.onError();
         throw LONG_JUMP;
       },
-      invoke_vii: (index: number, first: number, second: number) => this.#protect(index, first, second),
+      invoke_vii: (index: number, first: number, second: number) => this.#callCatchingLongJump(index, first, second),
     };
   }
 
   /** Calls a C function, and catches a `longjmp` out of it, as Emscripten's `invoke_` functions do. */
-  #protect(index: number, first: number, second: number): void {
+  #callCatchingLongJump(index: number, first: number, second: number): void {
     const exports = this.#exports;
     const stack = exports.emscripten_stack_get_current();
     try {
@@ -254,7 +256,7 @@ const TAGS = { nothing: 0, integer: 1, text: 2, list: 3, status: 4, error: 5, ma
 const LINE_TAGS: Readonly<Record<string, number>> = { '+': TAGS.status, '-': TAGS.error };
 const LIST_TAGS: Readonly<Record<string, number>> = { '*': TAGS.list, '%': TAGS.map, '~': TAGS.set };
 
-function head(tag: number, count: number): string {
+function encodeTagAndCount(tag: number, count: number): string {
   return String.fromCharCode(tag, count & 255, (count >>> 8) & 255, (count >>> 16) & 255, count >>> 24);
 }
 
@@ -268,14 +270,14 @@ export function libraryReplyOf(resp: string): string {
     const [type, line] = [resp[at] as string, resp.slice(at + 1, end)];
     const [lineTag, listTag] = [LINE_TAGS[type], LIST_TAGS[type]];
     at = end + 2;
-    if (lineTag) reply += head(lineTag, line.length) + line;
+    if (lineTag) reply += encodeTagAndCount(lineTag, line.length) + line;
     else if (type === ':') {
       integerScratch.writeBigInt64LE(BigInt(line));
-      reply += head(TAGS.integer, 8) + integerScratch.toString('latin1');
-    } else if (type === '_' || line === '-1') reply += head(TAGS.nothing, 0);
-    else if (listTag) reply += head(listTag, Number(line));
+      reply += encodeTagAndCount(TAGS.integer, 8) + integerScratch.toString('latin1');
+    } else if (type === '_' || line === '-1') reply += encodeTagAndCount(TAGS.nothing, 0);
+    else if (listTag) reply += encodeTagAndCount(listTag, Number(line));
     else {
-      reply += head(TAGS.text, Number(line)) + resp.slice(at, at + Number(line));
+      reply += encodeTagAndCount(TAGS.text, Number(line)) + resp.slice(at, at + Number(line));
       at += Number(line) + 2;
     }
   }

@@ -36,7 +36,7 @@ class Runner {
     this.#data = data;
   }
 
-  /** Runs scripts until the batch is done or its time is used up. Returns the outcomes of the runs that were made, at least one. */
+  /** Runs scripts until the batch is done or its time is used up. Returns at least one outcome. */
   runBatch(runs: readonly ScriptRun[]): readonly ScriptOutcome[] {
     const [outcomes, untilMs] = [[] as ScriptOutcome[], performance.now() + BATCH_MS_MAX];
     for (const [at, run] of runs.entries()) {
@@ -62,6 +62,7 @@ class Runner {
     // Reading the clock abandons the run too, because a replay would see a different time.
     const end = this.#run(run, { instructionsMax: SHORT_INSTRUCTIONS, call, clockMs: abandon, onError: abandon });
     Atomics.store(this.#data.running, 0, 0);
+    // An outcome is `[calls, end]`: the commands issued, and the script's result. An abandoned run has no `end`.
     return end?.kind === 'replied' && end.reply.length > SHORT_BYTES_MAX ? [calls] : [calls, end];
   }
 

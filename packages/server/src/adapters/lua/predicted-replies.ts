@@ -1,3 +1,7 @@
+// Predicts the replies to a Lua script's Redis commands, so that the script can continue without waiting for them.
+// If a real reply turns out to differ, the script is rerun with that reply.
+
+/** The usual reply in RESP, the Redis protocol, by command name. */
 const PREDICTED_REPLIES: ReadonlyMap<string, string> = new Map(
   Object.entries({
     '+OK\r\n': 'hmset mset psetex set setex',

@@ -2,6 +2,11 @@
  * Lua code that runs once before any script, while the globals are still writable. It makes the library behave like Valkey where the two
  * differ, and defines `__compile` and `__run`, which `interpreter.ts` calls. "The library" is `lua-redis-wasm`, a
  * WebAssembly build of Lua. Names that end in 32 keep its original functions, whose integers have only 32 bits.
+ * The parts, in order:
+ * 1. The `redis.*` API. `resp` is the RESP version in which the script gets the replies to its commands.
+ * 2. 64-bit integers for `string.format`, `tonumber` and `struct`. `whole` truncates toward zero.
+ * 3. `encode`, which converts the script's result to RESP. `isResp3` says whether the client uses version 3.
+ * 4. Error handling. `located` pairs an error with its line in the script. `protected` is the original `pcall`.
  */
 export const PRELUDE = String.raw`
 local type, select, unpack, error, tostring, rawget, next = type, select, unpack, error, tostring, rawget, next

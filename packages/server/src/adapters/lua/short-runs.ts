@@ -1,4 +1,4 @@
-import { setImmediate as endOfTurn } from 'node:timers/promises';
+import { setImmediate as nextLoopIteration } from 'node:timers/promises';
 import { type ScriptOutcome, type ScriptRun, TOO_LONG } from './runs.ts';
 import { Thread } from './thread.ts';
 
@@ -9,7 +9,7 @@ import { Thread } from './thread.ts';
  * The interval of the watchdog. A run that is in progress at two checks in a row counts as stuck in a C function, such as pattern matching,
  * where Lua's instruction limit does not apply.
  */
-const WATCH_MS = 50;
+const WATCHDOG_INTERVAL_MS = 50;
 /**
  * After a run got stuck, all scripts of its owner go to dedicated threads for this long. The ban is temporary, because an overloaded
  * machine can make any run look stuck.
@@ -29,13 +29,13 @@ interface WaitingRun {
 export class ShortRuns {
   #thread: Thread | undefined;
   #waiting: WaitingRun[] = [];
-  #isWorking = false;
+  #isDraining = false;
   #isClosed = false;
   /** For each owner whose run got stuck, the time at which the ban ends. */
   readonly #bannedUntilMs = new WeakMap<object, number>();
 
   run(run: ScriptRun, owner: object): Promise<ScriptOutcome> {
-    if (!this.#isWorking) void this.#work();
+    if (!this.#isDraining) void this.#drainQueue();
     return new Promise((resolve, reject) => this.#waiting.push({ run, owner, resolve, reject }));
   }
 
@@ -44,10 +44,10 @@ export class ShortRuns {
     await this.#thread?.end();
   }
 
-  async #work(): Promise<void> {
-    this.#isWorking = true;
+  async #drainQueue(): Promise<void> {
+    this.#isDraining = true;
     // A message to the thread costs more than a run, so all runs from one event loop iteration are batched into one message.
-    for (await endOfTurn(); this.#waiting.length > 0; await endOfTurn()) {
+    for (await nextLoopIteration(); this.#waiting.length > 0; await nextLoopIteration()) {
       const batch: WaitingRun[] = [];
       const nowMs = performance.now();
       for (const waiting of this.#waiting.splice(0, BATCH_MAX))
@@ -59,7 +59,7 @@ export class ShortRuns {
         for (const { reject } of batch) reject(error);
       }
     }
-    this.#isWorking = false;
+    this.#isDraining = false;
   }
 
   async #runBatch(batch: readonly WaitingRun[]): Promise<void> {
@@ -77,7 +77,7 @@ export class ShortRuns {
       if (!stuckRun) return;
       this.#bannedUntilMs.set(stuckRun.owner, performance.now() + BAN_MS);
       void thread.end();
-    }, WATCH_MS);
+    }, WATCHDOG_INTERVAL_MS);
     try {
       const outcomes = (await thread.ask(['short', ...batch.map(({ run }) => run)])) ?? [];
       for (const [at, outcome] of outcomes.entries()) batch[at]?.resolve(outcome);

@@ -12,30 +12,30 @@ import { ShortRuns } from './short-runs.ts';
  * which blocks for each reply. docs/decisions/lua.md has the reasons.
  */
 export class ThreadedLua implements ScriptEngine {
-  readonly #short = new ShortRuns();
-  readonly #long = new LongRuns();
+  readonly #shortRuns = new ShortRuns();
+  readonly #longRuns = new LongRuns();
 
   async run(script: Script, host: ScriptHost): Promise<ScriptEnd> {
     const replies: string[] = [];
     const bytesMax = SHORT_BYTES_MAX - script.source.length - bytesOf(script.keys) - bytesOf(script.args);
     for (let runs = 0; runs < SHORT_RUNS_MAX && bytesOf(replies) <= bytesMax; runs++) {
-      const [calls, end] = await this.#short.run(runOf(script, replies), host.owner);
+      const [calls, end] = await this.#shortRuns.run(runOf(script, replies), host.owner);
       // `end` is the script's result, and is missing if the run was abandoned. Without a new command either, another
       // speculative run would get no further.
       if (calls.length === 0 && !end) break;
-      let wasPredicted = true;
+      let werePredictionsCorrect = true;
       for (const [words, protocol, predictedReply] of calls) {
         const reply = host.call(words, protocol);
         replies.push(typeof reply === 'string' ? reply : await reply);
-        wasPredicted = replies.at(-1) === predictedReply;
-        if (!wasPredicted) break;
+        werePredictionsCorrect = replies.at(-1) === predictedReply;
+        if (!werePredictionsCorrect) break;
       }
-      if (wasPredicted && end) return end;
+      if (werePredictionsCorrect && end) return end;
     }
-    return this.#long.run(runOf(script, replies), host);
+    return this.#longRuns.run(runOf(script, replies), host);
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#short.close(), this.#long.close()]);
+    await Promise.all([this.#shortRuns.close(), this.#longRuns.close()]);
   }
 }

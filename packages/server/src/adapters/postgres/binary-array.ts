@@ -10,20 +10,20 @@ const TWO_TO_32 = 0x1_0000_0000;
 
 /** Encodes an array parameter in PostgreSQL's binary format, which is half the size of the text format and needs no quoting. */
 export function byteaArray(values: readonly Uint8Array[]): Buffer {
-  return arrayOfBytes(BYTEA, values);
+  return encodeByteStrings(BYTEA, values);
 }
 
 export function textArray(values: readonly string[]): Buffer {
-  return arrayOfBytes(
+  return encodeByteStrings(
     TEXT,
     values.map((value) => Buffer.from(value)),
   );
 }
 
-function arrayOfBytes(elementType: number, values: readonly Uint8Array[]): Buffer {
+function encodeByteStrings(elementType: number, values: readonly Uint8Array[]): Buffer {
   let length = HEADER_BYTES;
   for (const value of values) length += 4 + value.length;
-  const target = arrayOf(elementType, values.length, length);
+  const target = allocateWithHeader(elementType, values.length, length);
   let at = HEADER_BYTES;
   for (const value of values) {
     at = target.writeInt32BE(value.length, at);
@@ -35,7 +35,7 @@ function arrayOfBytes(elementType: number, values: readonly Uint8Array[]): Buffe
 
 /** The values must be integers that a double represents exactly. */
 export function bigintArray(values: readonly number[]): Buffer {
-  const target = arrayOf(BIGINT, values.length, HEADER_BYTES + values.length * 12);
+  const target = allocateWithHeader(BIGINT, values.length, HEADER_BYTES + values.length * 12);
   let at = HEADER_BYTES;
   for (const value of values) {
     at = target.writeInt32BE(8, at);
@@ -46,7 +46,7 @@ export function bigintArray(values: readonly number[]): Buffer {
   return target;
 }
 
-function arrayOf(elementType: number, count: number, length: number): Buffer {
+function allocateWithHeader(elementType: number, count: number, length: number): Buffer {
   const target = Buffer.allocUnsafe(length);
   target.writeInt32BE(1, 0);
   target.writeInt32BE(0, 4);

@@ -29,7 +29,7 @@ function requireBinding(connection: Connection): void {
   let hasFailed = false;
   connection.emit = (event: string | symbol, ...values: unknown[]): boolean => {
     if (hasFailed) return event === 'end' && emit(event);
-    const problem = problemWith(event, values[0], isServerVerified);
+    const problem = findBindingViolation(event, values[0], isServerVerified);
     if (problem !== undefined) {
       const message = `channel_binding is require, but the server ${problem}`;
       return connection.emit('error', new PostgresFailure('refused', message, INVALID_AUTHORIZATION));
@@ -44,7 +44,7 @@ function requireBinding(connection: Connection): void {
   };
 }
 
-function problemWith(event: string | symbol, message: unknown, isServerVerified: boolean): string | undefined {
+function findBindingViolation(event: string | symbol, message: unknown, isServerVerified: boolean): string | undefined {
   switch (event) {
     case 'authenticationCleartextPassword':
     case 'authenticationMD5Password':

@@ -8,6 +8,7 @@ import type { StatementResult } from './pipeline.ts';
 import type { PostgresReads } from './reads.ts';
 import { named } from './statement.ts';
 
+/** The column of `citus.version` in the result of `SAFEGUARDS`. */
 const CITUS_VERSION_CELL = 5;
 
 /**
@@ -35,7 +36,7 @@ export async function isDistributed(reads: PostgresReads, schema: string): Promi
 
 /**
  * Runs a single-value query on the worker that holds a distributed schema. `%L` in the query stands for
- * the name of the shard of `records`. Returns `undefined` if the worker fails.
+ * the name of the shard of the store's table `records`. Returns `undefined` if the worker fails.
  */
 export async function askWorker(reads: PostgresReads, schema: string, query: string): Promise<string | undefined> {
   const rows = await reads.run(ON_WORKER, `"${schema}".records`, query);

@@ -1,3 +1,5 @@
+// Translates a store's PostgreSQL settings into the options of the `pg` driver, including its password and TLS files.
+
 import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import type { ClientConfig } from 'pg';
@@ -23,7 +25,7 @@ export function clientConfig(settings: PostgresSettings): ClientConfig {
     database,
     user,
     // Always a function: without one, the driver looks for a password in files of its own choice.
-    password: () => passwordOf(settings),
+    password: () => loadPassword(settings),
     // A list of hosts may include a Unix socket, on which PostgreSQL has no TLS.
     ssl: !host.startsWith('/') && tlsOptions(tls),
     enableChannelBinding: settings.channelBinding !== undefined,
@@ -38,7 +40,7 @@ export function clientConfig(settings: PostgresSettings): ClientConfig {
   };
 }
 
-async function passwordOf({ password, passwordFile }: PostgresSettings): Promise<string> {
+async function loadPassword({ password, passwordFile }: PostgresSettings): Promise<string> {
   if (passwordFile === undefined) return password ?? '';
   try {
     return (await readFile(passwordFile, 'utf8')).replace(/\r?\n$/, '');
@@ -51,7 +53,7 @@ async function passwordOf({ password, passwordFile }: PostgresSettings): Promise
 
 function tlsOptions(tls: PostgresTls): false | ConnectionOptions {
   if (tls.mode === 'disable') return false;
-  const files = filesOf(tls);
+  const files = loadTlsFiles(tls);
   if (tls.mode === 'verify-full') return files;
   // As in libpq, specifying a root certificate implies that the server's certificate is verified against it.
   if (tls.mode === 'verify-ca' || tls.rootCertificate !== undefined) {
@@ -60,7 +62,7 @@ function tlsOptions(tls: PostgresTls): false | ConnectionOptions {
   return { ...files, rejectUnauthorized: false };
 }
 
-function filesOf(tls: PostgresTls): ConnectionOptions {
+function loadTlsFiles(tls: PostgresTls): ConnectionOptions {
   try {
     return readTlsFiles(tls);
   } catch (error) {

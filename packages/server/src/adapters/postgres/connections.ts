@@ -36,14 +36,14 @@ import { CONTENT, contentOf, findTransaction, hasTransaction } from './store-con
 import { Timelines } from './timelines.ts';
 
 /**
- * How many missing transactions are remembered. When the database loses commits, as in a failover, at most one
- * transaction per node of the store is reported missing.
+ * How many transactions `confirmsLossOf` remembers as missing. Each node of the store checks that the database has the
+ * latest transaction that the node knows. So a failover that loses commits adds at most one transaction per node.
  */
 const MISSING_TRANSACTIONS_MAX = 256;
 /** The interval between checks for a promoted host. Each check opens a connection to every other host. */
 const PROMOTION_CHECK_EVERY_MS = 5_000;
 /** How long the reason for rejecting a server is reported to operators. Longer than a search of the hosts takes. */
-const REJECTION_MS = 10_000;
+const REJECTION_REPORTED_MS = 10_000;
 
 export interface Connection {
   readonly client: Client;
@@ -72,16 +72,18 @@ export class Connections {
   readonly #addresses: readonly Address[];
   readonly #openClients = new Set<Client>();
   readonly #probes = new Set<Client>();
-  readonly #pooled = new WeakMap<Client, Connection>();
+  readonly #pooledConnections = new WeakMap<Client, Connection>();
   /** The transactions that a server was found to lack. See `confirmsLossOf`. */
   readonly #missingTransactions = new Set<string>();
   /** The problem that the latest check found with each of the other hosts. */
-  readonly #otherPrimaries = new Map<Address, string>();
+  readonly #otherPrimaryWarnings = new Map<Address, string>();
   #pool: Pool | undefined;
   #address: Address;
   /**
-   * After a failure, the address is `doubted`, and new connections search the hosts first. While it is
-   * `unknown`, no new connection may use it.
+   * Whether `#address` is known to be the primary. This matters only if several hosts are configured.
+   * - `found`: the last search of the hosts chose it.
+   * - `doubted`: a connection has failed since. New connections search first, but pooled ones still serve reads.
+   * - `unknown`: no new connection may use it until a search has run.
    */
   #addressState: 'found' | 'doubted' | 'unknown' = 'unknown';
   #search: Promise<void> | undefined;
@@ -98,6 +100,7 @@ export class Connections {
     this.#log = log;
     this.#addresses = addressesOf(settings);
     this.#address = this.#addresses[0] as Address;
+    // The callback runs if the nodes abandon a promoted server, and return to the previous primary, `server`.
     this.timelines = new Timelines(clock, (server) => {
       log?.warn(
         { event: 'postgres.failover_reverted', timeline: server.number },
@@ -121,7 +124,7 @@ export class Connections {
 
   /** A message for operators, set while another host is a primary with a different history of the store. */
   get otherPrimary(): string | undefined {
-    return this.#otherPrimaries.values().next().value;
+    return this.#otherPrimaryWarnings.values().next().value;
   }
 
   /** The system identifier of the server in use. */
@@ -131,7 +134,7 @@ export class Connections {
 
   /** Reconnects if `timeline` shows that the server in use has been replaced by a promoted standby. */
   followTimeline(timeline: Timeline): void {
-    if (!this.#isReplaced(this.#server, timeline) || !isNewer(timeline, this.timelines.newest)) return;
+    if (!this.#isFormerPrimary(this.#server, timeline) || !isNewer(timeline, this.timelines.newest)) return;
     this.timelines.follow(timeline);
     this.#reconnect();
   }
@@ -147,7 +150,7 @@ export class Connections {
     for (const address of this.#addresses.filter((one) => one !== this.#address))
       this.#probe(address, false).then(
         (other) => this.#onOtherPrimary(other),
-        () => this.#otherPrimaries.delete(address),
+        () => this.#otherPrimaryWarnings.delete(address),
       );
   }
 
@@ -157,7 +160,7 @@ export class Connections {
    * missing there, only a warning is recorded. The host remains a candidate in case the current primary fails.
    */
   #onOtherPrimary({ address, identity, content, latest = 'present' }: Primary): void {
-    this.#otherPrimaries.delete(address);
+    this.#otherPrimaryWarnings.delete(address);
     if (!identity || content === CONTENT.none || address === this.#address) return;
     const [hostNumber, hostNumberInUse] = [
       this.#addresses.indexOf(address) + 1,
@@ -165,8 +168,8 @@ export class Connections {
     ];
     if (latest === 'present') this.followTimeline(identity);
     else if (isNewer(identity, this.#server))
-      this.#otherPrimaries.set(address, promotedWithoutWrites(hostNumber, hostNumberInUse));
-    else this.#otherPrimaries.set(address, otherInstallation(hostNumber, hostNumberInUse));
+      this.#otherPrimaryWarnings.set(address, promotedWithoutWrites(hostNumber, hostNumberInUse));
+    else this.#otherPrimaryWarnings.set(address, otherInstallation(hostNumber, hostNumberInUse));
   }
 
   /**
@@ -194,10 +197,10 @@ export class Connections {
     const client = trackIn(this.#openClients, new (clientClass(settings))(clientConfig(settings)));
     try {
       await client.connect();
-      return await this.#admit(client, settings);
+      return await this.#setUpAndCheckServer(client, settings);
     } catch (error) {
       this.end(client);
-      throw this.#failedToConnect(error);
+      throw this.#onConnectFailure(error);
     }
   }
 
@@ -206,9 +209,9 @@ export class Connections {
    * @throws PostgresFailure
    */
   async borrow<Result>(use: (connection: Connection) => Promise<Result>): Promise<Result> {
-    const client = await this.#fromPool();
+    const client = await this.#acquireFromPool();
     try {
-      const result = await use(this.#pooled.get(client) as Connection);
+      const result = await use(this.#pooledConnections.get(client) as Connection);
       client.release();
       this.timelines.onReached();
       return result;
@@ -224,7 +227,7 @@ export class Connections {
     const failure = failureOf(error);
     // A rejected statement or a full disk does not suggest that the primary has changed.
     if (!this.#openClients.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
-    this.#doubtAddress();
+    this.#markAddressSuspect();
     // The other connections lead to the same server, and each would need its own timeout to detect the failure.
     if (!failure.isFromServer) this.#dropAll();
     return failure;
@@ -257,16 +260,19 @@ export class Connections {
     cancel();
   }
 
-  async #fromPool(): Promise<PoolClient> {
+  async #acquireFromPool(): Promise<PoolClient> {
     // A `doubted` address does not delay reads while pooled connections still work.
-    if (this.#isClosed || (this.#needsSearch && ![...this.#openClients].some((client) => this.#pooled.has(client))))
+    if (
+      this.#isClosed ||
+      (this.#needsSearch && ![...this.#openClients].some((client) => this.#pooledConnections.has(client)))
+    )
       await this.#findAddress();
     this.#pool ??= this.#newPool();
     if (this.#pool.idleCount === 0 && this.#pool.totalCount >= this.settings.poolSize) this.#counters.poolWaits++;
     try {
       return await this.#pool.connect();
     } catch (error) {
-      throw this.#failedToConnect(error);
+      throw this.#onConnectFailure(error);
     }
   }
 
@@ -295,7 +301,7 @@ export class Connections {
 
   async #admitToPool(client: Client): Promise<void> {
     try {
-      this.#pooled.set(client, await this.#admit(client, this.settings));
+      this.#pooledConnections.set(client, await this.#setUpAndCheckServer(client, this.settings));
     } catch (error) {
       // The pool reports the failure only when the connection has ended, and the server may not respond.
       drop(client);
@@ -304,9 +310,9 @@ export class Connections {
   }
 
   /** Sets up a new connection and checks its server. If that is a new primary, all other connections are dropped. */
-  async #admit(client: Client, settings: PostgresSettings): Promise<Connection> {
+  async #setUpAndCheckServer(client: Client, settings: PostgresSettings): Promise<Connection> {
     const local = await setUpSession(client, settings);
-    const server = await this.#identify(client, true);
+    const server = await this.#identifyOrReject(client, true);
     // The pool opens connections for queued reads by itself, without a search.
     if (!this.#openClients.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
       throw new PostgresFailure('lost', 'the primary has changed');
@@ -326,26 +332,26 @@ export class Connections {
   }
 
   /**
-   * Reads a server's identity. `needsConnection` is false if this is only the routine check of another host.
+   * Reads a server's identity. `isSeekingPrimary` is false if this is only the routine check of another host.
    * @throws PostgresFailure if this primary must not be used. Its kind, `lost`, means that the session is unusable.
    */
-  async #identify(client: Client, needsConnection: boolean): Promise<ServerIdentity | undefined> {
+  async #identifyOrReject(client: Client, isSeekingPrimary: boolean): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await rejectReadOnly(client);
     const server = await identityOf(client);
     if (!server) return undefined;
     const rejection =
       (await this.#checkForMissingData(client, server)) ??
-      (await this.#checkForFormerPrimary(client, server, needsConnection));
+      (await this.#checkForFormerPrimary(client, server, isSeekingPrimary));
     if (!rejection) return server;
     if (rejection.problem)
-      this.#rejection = { text: rejection.problem, untilMs: this.#clock.monotonicMs() + REJECTION_MS };
+      this.#rejection = { text: rejection.problem, untilMs: this.#clock.monotonicMs() + REJECTION_REPORTED_MS };
     throw new PostgresFailure('lost', rejection.reason);
   }
 
   /** Rejects a server that lacks the store's data: a mistakenly promoted standby, or another installation. */
   async #checkForMissingData(client: Client, server: ServerIdentity): Promise<Rejection | undefined> {
     const { schema } = this.settings;
-    if (!this.#server || this.#isReplaced(server, this.timelines.newest)) return undefined;
+    if (!this.#server || this.#isFormerPrimary(server, this.timelines.newest)) return undefined;
     if (server.system === this.system) return mistakenPromotion(client, schema, server, this.timelines);
     if ((await contentOf(client, schema)) === CONTENT.data) return undefined;
     return {
@@ -359,21 +365,22 @@ export class Connections {
   async #checkForFormerPrimary(
     client: Client,
     server: ServerIdentity,
-    needsConnection: boolean,
+    isSeekingPrimary: boolean,
   ): Promise<Rejection | undefined> {
     const { newest, latest } = this.timelines;
-    if (!this.#isReplaced(server, newest)) return undefined;
-    if (needsConnection && latest)
+    if (!this.#isFormerPrimary(server, newest)) return undefined;
+    if (isSeekingPrimary && latest)
       this.timelines.onFormerPrimary(server, await hasTransaction(client, this.settings.schema, latest));
     return formerPrimary(server, newest);
   }
 
   /**
-   * Whether `server` is a former primary, because its timeline is older than `newerTimeline`. There is one exception if
-   * only one address is configured. A server that started after the promotion is then accepted, because an operator has
-   * pointed the address to it, for example after a restore. In a list of hosts, it may just have rebooted.
+   * Whether `server` is a former primary, because its timeline is older than `newerTimeline`.
+   * Exception: with a single configured address, a server that started after the promotion is accepted. An operator
+   * must have pointed the address to it, for example after a restore. With several hosts, a late start proves nothing,
+   * because the former primary may just have rebooted.
    */
-  #isReplaced(server: ServerIdentity | undefined, newerTimeline: Timeline | undefined): boolean {
+  #isFormerPrimary(server: ServerIdentity | undefined, newerTimeline: Timeline | undefined): boolean {
     if (!server || !newerTimeline || !isNewer(newerTimeline, server)) return false;
     return this.#addresses.length > 1 || server.startedAtMs < newerTimeline.seenAtMs;
   }
@@ -392,14 +399,14 @@ export class Connections {
     const address = await findPrimary(this.#addresses, (one) => this.#probe(one, true), this.#clock, this.system);
     if (address !== this.#address) {
       this.#dropAll();
-      this.#otherPrimaries.clear();
+      this.#otherPrimaryWarnings.clear();
     }
     this.#address = address;
     this.#addressState = 'found';
   }
 
-  /** Examines a host over a temporary connection. `needsConnection` is false for the routine check of other hosts. */
-  async #probe(address: Address, needsConnection: boolean): Promise<Primary> {
+  /** Examines a host over a temporary connection. `isSeekingPrimary` is false for the routine check of other hosts. */
+  async #probe(address: Address, isSeekingPrimary: boolean): Promise<Primary> {
     const settings = { ...this.settings, ...address };
     const config = { ...clientConfig(settings), query_timeout: settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS };
     const client = trackIn(this.#probes, new (clientClass(settings))(config));
@@ -409,7 +416,7 @@ export class Connections {
       const { latest } = this.timelines;
       return {
         address,
-        identity: await this.#identify(client, needsConnection),
+        identity: await this.#identifyOrReject(client, isSeekingPrimary),
         content: await contentOf(client, settings.schema),
         latest: latest && (await findTransaction(client, settings.schema, latest)),
         commitsAlone: latest !== undefined && (await commitsAlone(client)),
@@ -420,8 +427,8 @@ export class Connections {
   }
 
   /** Open connections are kept, because the server may only have reached its connection limit. */
-  #failedToConnect(error: unknown): PostgresFailure {
-    this.#doubtAddress();
+  #onConnectFailure(error: unknown): PostgresFailure {
+    this.#markAddressSuspect();
     return failureOf(error);
   }
 
@@ -429,7 +436,7 @@ export class Connections {
     return this.#addressState !== 'found' && this.#addresses.length > 1;
   }
 
-  #doubtAddress(): void {
+  #markAddressSuspect(): void {
     if (this.#addressState === 'found') this.#addressState = 'doubted';
   }
 

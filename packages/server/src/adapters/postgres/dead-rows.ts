@@ -1,4 +1,4 @@
-// Finds dead (deleted or expired) rows in PostgreSQL, using the index table `dead_rows`.
+// Lists a PostgreSQL store's dead (deleted or expired) rows for garbage collection, using the index table `dead_rows`.
 // An *entry* of that table has a key, the sequence of its row, and the time from which the row is dead (`deadFromMs`).
 // To save work, a write need not update the entry. If a key that expires at 10:00 is renewed until 11:00, its entry is
 // *stale*: it still says 10:00. The entry is corrected once it is *due*, after 10:00. A `DeadPlace` is a page cursor.
@@ -14,12 +14,15 @@ import { type BoundStatement, bind } from './pipeline.ts';
 import { type PostgresReads, pageValues } from './reads.ts';
 import { type Cells, keyBytes } from './rows.ts';
 
-const START: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
+const FIRST_POSITION: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
 const LAST_KEY = '\u{10ffff}' as RecordKey;
-/** A smaller backward jump of the clock is harmless, because writes always update an entry due within this time. */
+/**
+ * If the clock jumps back by more than this, all due entries are checked for staleness again. A smaller jump is
+ * harmless, because a write always updates an entry that will be due within this time.
+ */
 const CLOCK_JUMP_MS = 60_000;
 /** The limits for one step of the background scan. */
-const STEP = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
+const STEP_LIMITS = { rowsMax: 1_000, bytesMax: 1024 * 1024 };
 
 /** The indexed sequence and `deadFromMs` come from the `dead_rows` entry. `sequence` and `record` come from the key's current row. */
 type PageCells = readonly [
@@ -48,7 +51,8 @@ export function recordDeadRows(
     const from = deadFromMs(record);
     if (from === undefined) continue;
     keys.push(keyBytes(key));
-    // The entry of a value with a TTL is stored as negative numbers, which hides it from release 0.2.0.
+    // Release 0.2.0 deletes stale entries instead of correcting them. It ignores negative numbers, so the entry of a
+    // value with a TTL, which may become stale, is hidden from that release by subtracting a large offset.
     const hidingOffset = from === 0 ? 0 : HIDDEN;
     times.push(from - hidingOffset);
     sequences.push(sequence - hidingOffset);
@@ -67,10 +71,10 @@ export function recordDeadRows(
 export class DeadRows {
   readonly #reads: PostgresReads;
   readonly #statements: DeadStatements;
-  readonly #backfill = new BackgroundSteps(() => this.#step());
+  readonly #backfill = new BackgroundSteps(() => this.#backfillStep());
   /** Up to this time, each entry has the correct deletion or expiry time of its key's current row. */
   #correctedToMs = 0;
-  #correcting: Promise<void> | undefined;
+  #runningCorrection: Promise<void> | undefined;
 
   constructor(reads: PostgresReads, statements: DeadStatements) {
     this.#reads = reads;
@@ -79,37 +83,42 @@ export class DeadRows {
 
   async page(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
     if (cursor === undefined) this.#backfill.start();
-    // The entry of a value whose TTL was renewed still has the old expiry time, which may be before `cursor`.
+    // Correct all due entries first. The entry of a value whose TTL was renewed still has the old expiry time, which
+    // may be before `cursor`.
     while (this.#correctedToMs < atMs) {
-      this.#correcting ??= this.#correctUpTo(atMs).finally(() => {
-        this.#correcting = undefined;
+      this.#runningCorrection ??= this.#correctUpTo(atMs).finally(() => {
+        this.#runningCorrection = undefined;
       });
-      await this.#correcting;
+      await this.#runningCorrection;
     }
     // If the clock has jumped back, entries before the previously corrected time can become stale again.
     if (atMs > 0 && atMs < this.#correctedToMs - CLOCK_JUMP_MS) this.#correctedToMs = 0;
-    return this.#page(atMs, cursor, limits);
+    return this.#readPageAndCorrect(atMs, cursor, limits);
   }
 
   async #correctUpTo(atMs: number): Promise<void> {
-    let cursor: DeadPlace | undefined = deadPlaceOf({ ...START, deadFromMs: Math.floor(this.#correctedToMs) + 1 });
-    while (cursor !== undefined) cursor = (await this.#page(atMs, cursor, STEP)).next;
+    let cursor: DeadPlace | undefined = deadPlaceOf({
+      ...FIRST_POSITION,
+      deadFromMs: Math.floor(this.#correctedToMs) + 1,
+    });
+    while (cursor !== undefined) cursor = (await this.#readPageAndCorrect(atMs, cursor, STEP_LIMITS)).next;
     this.#correctedToMs = atMs;
   }
 
-  async #page(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
-    const after = cursor === undefined ? START : parseDeadPlace(cursor);
+  async #readPageAndCorrect(atMs: number, cursor: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage> {
+    const after = cursor === undefined ? FIRST_POSITION : parseDeadPlace(cursor);
     const [rows, bytes] = pageValues(limits);
     const values = [Math.floor(atMs), after.deadFromMs, after.sequence, rows, bytes];
     const pageRows = (await this.#reads.run(
       this.#statements.page,
       ...values,
     )) as readonly Cells[] as readonly PageCells[];
-    await this.#correct(pageRows.filter(([, indexedSequence, sequence]) => indexedSequence !== sequence));
+    await this.#correctStaleEntries(pageRows.filter(([, indexedSequence, sequence]) => indexedSequence !== sequence));
     const last = pageRows.at(-1);
+    // This is the last page if neither the byte limit nor the row limit has cut it short. Cells: see `PageCells`.
     const isLast = !last || (pageRows.length === last[5] && pageRows.length < rows);
     return {
-      rows: pageRows.flatMap((cells) => (cells[1] === cells[2] ? rowsIn(cells) : [])),
+      rows: pageRows.flatMap((cells) => (cells[1] === cells[2] ? currentRowOfEntry(cells) : [])),
       next: isLast ? undefined : deadPlaceOf({ deadFromMs: last[4], sequence: last[1] }),
     };
   }
@@ -118,9 +127,9 @@ export class DeadRows {
    * Replaces stale entries with entries for the keys' current rows. Removes the entries of keys that
    * have no row, or a value without a TTL.
    */
-  async #correct(stale: readonly PageCells[]): Promise<void> {
+  async #correctStaleEntries(stale: readonly PageCells[]): Promise<void> {
     if (stale.length === 0) return;
-    await this.#addFound(stale.flatMap(rowsIn));
+    await this.#addEntriesFor(stale.flatMap(currentRowOfEntry));
     const keys = byteaArray(stale.map(([key]) => key));
     await this.#reads.run(
       this.#statements.removeStale,
@@ -129,7 +138,7 @@ export class DeadRows {
     );
   }
 
-  async #addFound(rows: readonly StoredRow[]): Promise<void> {
+  async #addEntriesFor(rows: readonly StoredRow[]): Promise<void> {
     for (const { statement, values } of recordDeadRows(this.#statements, 'addFound', rows))
       await this.#reads.run(statement, ...values);
   }
@@ -137,15 +146,15 @@ export class DeadRows {
   /**
    * One step of the backfill scan. Several nodes may run it concurrently: they continue from the same position, and add the same entries.
    */
-  async #step(): Promise<boolean> {
+  async #backfillStep(): Promise<boolean> {
     // These statements read, advance and delete the scan's stored position. No position means that no scan is needed.
     const { walkPlace, moveWalk, endWalk } = this.#statements;
     const [row] = await this.#reads.run(walkPlace);
     if (!row) return false;
     const [cursor] = row as readonly [Buffer];
     const from = `${cursor.toString('utf8')}\0` as RecordKey;
-    const { rows, isComplete } = await this.#reads.scan(from, LAST_KEY, STEP);
-    await this.#addFound(rows);
+    const { rows, isComplete } = await this.#reads.scan(from, LAST_KEY, STEP_LIMITS);
+    await this.#addEntriesFor(rows);
     const last = rows.at(-1);
     if (last) await this.#reads.run(moveWalk, keyBytes(last.key));
     if (isComplete) await this.#reads.run(endWalk, last ? keyBytes(last.key) : cursor);
@@ -159,6 +168,6 @@ export class DeadRows {
 }
 
 /** The current row of an entry's key, if any. */
-function rowsIn([key, , sequence, record]: PageCells): readonly StoredRow[] {
+function currentRowOfEntry([key, , sequence, record]: PageCells): readonly StoredRow[] {
   return sequence === null || record === null ? [] : [{ key: key.toString('utf8') as RecordKey, sequence, record }];
 }

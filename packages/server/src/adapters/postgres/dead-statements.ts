@@ -1,6 +1,7 @@
-// SQL statements for `dead_rows`, the index table of deleted and expiring rows. An entry is *due* once its row's
-// deletion or expiry time has passed, and *stale* if its key has since been rewritten or removed.
-// The *walk* is a background scan of all records that adds missing entries. The table `dead_walk` holds its position.
+// SQL statements for `dead_rows`, the index table in which garbage collection finds deleted and expiring ("dead") rows.
+// An entry has a key, its row's sequence, and the row's deletion or expiry time (`dead_from`). The entry is *due* once
+// that time has passed, and *stale* if its key has since been rewritten or removed.
+// The *backfill* is a background scan of all records that adds missing entries. Its position is in `dead_walk.place`.
 
 import { bytesOf } from './rows.ts';
 import { named } from './statement.ts';
@@ -20,13 +21,12 @@ export const HIDDEN = 2 ** 53;
 export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
 
 /**
- * Statements for the table `dead_rows`, which has an entry for each row that is dead, or will be at a
- * known time. There are two kinds of entry:
- * - For a deleted row, the entry has the row's time and sequence. Release 0.2.0 writes all entries like this. It
- * updates them with each write, and deletes a due entry if its key has another row by then.
- * - For a value with a TTL, `HIDDEN` is subtracted from both numbers, because 0.2.0 ignores negative numbers. The
- * entry stays unchanged while rewrites only extend the value's lifetime: after a renewal from 10:00 to 11:00, it says
- * 10:00 until it is due and corrected. Updating it each time would cost the database half as much as the write itself.
+ * There are two kinds of entry:
+ * - A deleted row's entry has the row's time and sequence as they are.
+ * - A TTL entry is updated lazily. If a TTL is renewed from 10:00 to 11:00, it says 10:00 until it is due, and is
+ *   corrected then. Updating it with each renewal would cost the database half as much as the write itself.
+ * Release 0.2.0 may share the table. It updates entries with each write, and deletes a stale due entry instead of
+ * correcting it. It ignores negative numbers, so `HIDDEN` is subtracted from a TTL entry's time and sequence.
  */
 export function deadStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
@@ -35,8 +35,9 @@ export function deadStatementsFor(schema: string) {
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
     // Writes the entries of new rows, but keeps an existing TTL entry whose time is not later than the new one.
-    // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it. `OFFSET 0` forces a lookup
-    // per key: a join plan, made while the table was small, could scan the whole table. Without `WITH`, Citus fails on `now()`.
+    // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it.
+    // `OFFSET 0` forces a lookup per key: a join plan, made while the table was small, could scan the whole table.
+    // Without `WITH`, Citus fails on `now()`. The alias `noted` is the existing entry.
     put: named(
       'dead_put',
       `WITH wanted AS MATERIALIZED (${given} WHERE given.dead_from >= 0
@@ -44,24 +45,24 @@ export function deadStatementsFor(schema: string) {
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
-    // Sets the walk's position to `LEGACY_SCAN_POSITION`, unless a walk is in progress. The table has at most one row.
+    // Sets the backfill's position to `LEGACY_SCAN_POSITION`, unless one is in progress. The table has at most one row.
     requestLegacyScan: named(
       'dead_ask_older',
       `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${LEGACY_SCAN_POSITION}') ON CONFLICT (one) DO NOTHING`,
     ),
     remove: named('dead_remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
-    page: named('dead_page', pageText(schema), [bytesOf, Number, Number, bytesOf, Number, Number]),
+    page: named('dead_page', pageSql(schema), [bytesOf, Number, Number, bytesOf, Number, Number]),
     removeStale: named(
       'dead_remove_stale',
       `DELETE FROM ${table} AS dead USING unnest($1::bytea[], $2::bigint[]) AS stale (key, sequence)
-        WHERE dead.key = stale.key AND ${sequenceIn('dead')} = stale.sequence`,
+        WHERE dead.key = stale.key AND ${entrySequenceSql('dead')} = stale.sequence`,
     ),
     // Adds entries for rows that were read. It keeps a newer entry, because a node may have written the key meanwhile.
     addFound: named(
       'dead_add_found',
-      `${insert} ${given} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`,
+      `${insert} ${given} ${update} WHERE ${entrySequenceSql('dead')} < ${entrySequenceSql('excluded')}`,
     ),
-    // The next three read, advance and delete the walk's position, which is the column `place`.
+    // The next three read, advance and delete the backfill's position.
     walkPlace: named(
       'dead_walk_place',
       `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${LEGACY_SCAN_POSITION}'`,
@@ -74,28 +75,29 @@ export function deadStatementsFor(schema: string) {
 
 /**
  * Selects a page of due entries, each with its key's current row. The column `noted` is the entry's sequence. If the
- * row has a different sequence, or is missing, the entry is stale.
+ * row has a different sequence, or is missing, the entry is stale. `found` counts the entries before the byte limit is
+ * applied, and `place` is the row number.
  * $1: the time; $2, $3: time and sequence of the previous entry; $4: row limit; $5: byte limit.
  */
-function pageText(schema: string): string {
+function pageSql(schema: string): string {
   return `SELECT key, noted, sequence, record, dead_from, found FROM (
       SELECT entries.key, noted, records.sequence, record, dead_from, count(*) OVER () AS found,
         row_number() OVER (ORDER BY dead_from, noted) AS place,
         coalesce(sum(octet_length(record)) OVER (ORDER BY dead_from, noted
           ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) AS bytes_before
-      FROM (${entriesText(schema, 0)} UNION ALL ${entriesText(schema, HIDDEN)} ORDER BY dead_from, noted LIMIT $4) AS entries
+      FROM (${entriesSql(schema, 0)} UNION ALL ${entriesSql(schema, HIDDEN)} ORDER BY dead_from, noted LIMIT $4) AS entries
       LEFT JOIN "${schema}".records ON records.key = entries.key
     ) AS measured WHERE place = 1 OR bytes_before < $5 ORDER BY dead_from, noted`;
 }
 
 /** Selects the first entries of one kind, whose numbers are stored with `offset` subtracted. */
-function entriesText(schema: string, offset: number): string {
+function entriesSql(schema: string, offset: number): string {
   return `(SELECT key, dead_from + ${offset} AS dead_from, sequence + ${offset} AS noted FROM "${schema}".dead_rows AS entry
     WHERE dead_from <= $1::bigint - ${offset} AND (dead_from, sequence) > ($2::bigint - ${offset}, $3::bigint - ${offset})
     ORDER BY entry.dead_from, entry.sequence LIMIT $4)`;
 }
 
 /** The sequence in an entry of either kind. */
-function sequenceIn(entry: string): string {
+function entrySequenceSql(entry: string): string {
   return `(${entry}.sequence & ${HIDDEN - 1})`;
 }

@@ -1,3 +1,5 @@
+// Detects whether the server is CockroachDB or YugabyteDB instead of PostgreSQL, and checks its isolation level.
+
 import type { ClientBase, QueryResult } from 'pg';
 import { PostgresFailure } from './failures.ts';
 import { ignoreUnsupported } from './session-settings.ts';

@@ -1,3 +1,5 @@
+// Classifies errors from PostgreSQL and its driver, so that callers know whether to retry, reconnect or give up.
+
 import { DatabaseError } from 'pg';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
 
@@ -48,10 +50,10 @@ function isProgrammingError(error: unknown): boolean {
 function serverFailure({ code = '', message }: DatabaseError): PostgresFailure {
   const isRedacted = REDACTED_CLASSES.has(code.slice(0, 2));
   const text = isRedacted ? `SQLSTATE ${code}` : `${oneLine(message)} (SQLSTATE ${code})`;
-  return new PostgresFailure(kindOf(code), text, code, true);
+  return new PostgresFailure(classifySqlState(code), text, code, true);
 }
 
-function kindOf(code: string): FailureKind {
+function classifySqlState(code: string): FailureKind {
   if (code === '53100') return 'full';
   if (ROLLED_BACK_CODES.has(code)) return 'undone';
   if (SESSION_LOST_CODES.has(code) || SESSION_LOST_CLASSES.has(code.slice(0, 2))) return 'lost';

@@ -1,3 +1,5 @@
+// The first step of opening a PostgreSQL store at startup: migrates the schema, and reads or creates the store's state.
+
 import { type StoreId, type StoreName, storeIdFor } from '@meridian/core/base/ids';
 import type { Random } from '../../ports/random.ts';
 import { StoreOpenError } from '../../ports/store.ts';
@@ -48,7 +50,8 @@ export async function findOrCreateStore(
       } catch (error) {
         if (error instanceof StoreOpenError) throw error;
         const failure = failureOf(error);
-        // `refused` failures are not retried. While opening, retry them too, unless waiting cannot help.
+        // A statement that the server has rejected (`refused`) is normally not retried. At startup it is, unless
+        // waiting cannot help, as with a wrong password.
         throw failure.kind === 'refused' && !isPermanent(failure) ? retriable(failure) : failure;
       }
     });
@@ -83,8 +86,9 @@ async function findOrCreate(
     // This insert need not wait for the disk. The server writes its log in order, so the row is durable before any of
     // the store's later transactions.
     await session.run(bind(statements.createStore, storeName));
-    const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
-    if (owner !== storeName) throw otherStoreError(connections.settings, owner ?? ('' as StoreName), storeName);
+    const storedName = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
+    if (storedName !== storeName)
+      throw otherStoreError(connections.settings, storedName ?? ('' as StoreName), storeName);
     // The store's state is in the row of its latest transaction. A new store has none, so create the first one.
     // `row.known` holds the metadata entries that were last read, none so far. Its `tag` identifies their version.
     const row = new StateRow();
@@ -101,9 +105,9 @@ async function findOrCreate(
   }
 }
 
-function otherStoreError(settings: PostgresSettings, owner: StoreName, wanted: StoreName): StoreOpenError {
+function otherStoreError(settings: PostgresSettings, storedName: StoreName, wanted: StoreName): StoreOpenError {
   return new StoreOpenError(
     'OTHER_STORE',
-    `the schema ${settings.schema} of ${placeOf(settings)} belongs to the store ${owner}, not to ${wanted}`,
+    `the schema ${settings.schema} of ${placeOf(settings)} belongs to the store ${storedName}, not to ${wanted}`,
   );
 }

@@ -7,6 +7,7 @@ import { CONTENT, type Content, type TransactionPresence } from './store-content
 /** How long the other hosts have to respond once a primary with data is found. A dead machine would otherwise cost the whole timeout. */
 const OTHER_HOSTS_WAIT_MS = 1_000;
 
+/** The result of probing a host that reports being a primary. */
 export interface Primary {
   readonly address: Address;
   readonly identity: ServerIdentity | undefined;
@@ -41,7 +42,7 @@ export async function findPrimary(
     if (primaries[at].content === CONTENT.data) cancel ??= clock.timer(OTHER_HOSTS_WAIT_MS, waitEnded.resolve);
   });
   await Promise.any(probes).catch(({ errors }: AggregateError) => {
-    throw noPrimary(addresses, errors.map(failureOf));
+    throw noPrimaryFailure(addresses, errors.map(failureOf));
   });
   await Promise.race([waitEnded.promise, Promise.allSettled(probes)]);
   cancel?.();
@@ -56,11 +57,12 @@ function isBetter(one: Primary, other: Primary, system: string | undefined): boo
   return system !== undefined && one.identity?.system === system;
 }
 
+/** Whether the primary on the older timeline wins: it can still commit, and has a write that the newer one lacks. */
 function mustKeepOlder(older: Primary, newer: Primary): boolean {
   return older.commitsAlone && older.latest === 'present' && newer.latest === 'absent';
 }
 
-function noPrimary(addresses: readonly Address[], failures: readonly PostgresFailure[]): PostgresFailure {
+function noPrimaryFailure(addresses: readonly Address[], failures: readonly PostgresFailure[]): PostgresFailure {
   const reasons = addresses.map((address, at) => `${addressText(address)}: ${failures[at]?.message}`);
   const message = `no host is a usable primary (${reasons.join('; ')})`;
   return new PostgresFailure(failures.every(isPermanent) ? 'refused' : 'lost', message, failures[0]?.code);

@@ -7,7 +7,7 @@ import { PostgresFailure } from './failures.ts';
 import type { PostgresReads } from './reads.ts';
 import { named } from './statement.ts';
 
-const EVERY_MS = 10_000;
+const CHECK_INTERVAL_MS = 10_000;
 /** The longer pause after the database has rejected the query, because it will probably always do so. */
 const AFTER_REJECTION_MS = 600_000;
 /**
@@ -52,7 +52,7 @@ export class Inspection {
   readonly #schema: string;
   readonly #clock: Clock;
   #dueAtMs = Number.NEGATIVE_INFINITY;
-  #running: Promise<void> | undefined;
+  #runningCheck: Promise<void> | undefined;
 
   constructor(reads: PostgresReads, schema: string, clock: Clock) {
     this.#reads = reads;
@@ -63,17 +63,17 @@ export class Inspection {
   /** Never rejects: after a failure, the previous result is kept. */
   runIfDue(): Promise<void> | undefined {
     if (this.#clock.monotonicMs() < this.#dueAtMs) return undefined;
-    this.#running ??= this.#inspect()
-      .then(() => EVERY_MS, pauseAfter)
+    this.#runningCheck ??= this.#inspect()
+      .then(() => CHECK_INTERVAL_MS, pauseAfterFailure)
       .then((pauseMs) => {
         this.#dueAtMs = this.#clock.monotonicMs() + pauseMs;
-        this.#running = undefined;
+        this.#runningCheck = undefined;
       });
-    return this.#running;
+    return this.#runningCheck;
   }
 
   async #inspect(): Promise<void> {
-    const server = setupIn((await this.#reads.run(SETUP))[0]?.[0]);
+    const server = parseSetup((await this.#reads.run(SETUP))[0]?.[0]);
     const { citusRecoveryMs } = server;
     this.isDistributed = citusRecoveryMs !== null && (await isDistributed(this.#reads, this.#schema));
     const citusWarnings = citusRecoveryMs === null ? [] : await this.#citusWarnings(citusRecoveryMs);
@@ -87,7 +87,7 @@ export class Inspection {
           text: `its schema is not distributed, so it stays on the Citus coordinator: run SELECT citus_schema_distribute('${this.#schema}')`,
         },
       ];
-    const worker = setupIn(await askWorker(this.#reads, this.#schema, SETUP.text));
+    const worker = parseSetup(await askWorker(this.#reads, this.#schema, SETUP.text));
     const warnings = standbyWarnings('Citus worker', worker);
     if (recoveryMs <= 0 || recoveryMs > RECOVERY_MS_MAX)
       warnings.push({
@@ -101,12 +101,12 @@ export class Inspection {
   }
 }
 
-function setupIn(json: unknown): ServerSetup {
+function parseSetup(json: unknown): ServerSetup {
   return JSON.parse(String(json)) as ServerSetup;
 }
 
-function pauseAfter({ cause }: Error): number {
-  return cause instanceof PostgresFailure && cause.kind === 'refused' ? AFTER_REJECTION_MS : EVERY_MS;
+function pauseAfterFailure({ cause }: Error): number {
+  return cause instanceof PostgresFailure && cause.kind === 'refused' ? AFTER_REJECTION_MS : CHECK_INTERVAL_MS;
 }
 
 function standbyWarnings(server: string, setup: ServerSetup): DatabaseWarning[] {

@@ -39,11 +39,11 @@ export interface Recalled {
 }
 
 /**
- * Cached copies of the large rows that this node has read or written. Every read still queries the database,
- * which omits a record if the row has the copy's sequence and the copy's witness transaction is in the
- * database's history. The sequence alone is not enough, because a database that has lost commits reuses
- * sequences: after a failover, sequence 7 may hold another record than the cached one. The witness is then missing from
- * the history, so the record is sent. A copy thus needs no invalidation, and a stale copy only takes memory.
+ * Cached copies of the large rows that this node has read or written. Every read still queries the database.
+ * Say a row with sequence 40 was cached when transaction 7 was the latest. Transaction 7 is the copy's *witness*. The
+ * database omits the record from its result if the row still has sequence 40, and its history still has the witness.
+ * The sequence alone is not enough: after a failover that lost commits, sequence 40 may be reused for another record.
+ * The witness is then missing, so the record is sent. A copy thus needs no invalidation: a stale one only takes memory.
  */
 export class LargeRows {
   /** Least recently used first. */
@@ -56,19 +56,19 @@ export class LargeRows {
     const clearCountAtStart = this.#clearCount;
     const copies = this.#copies.size === 0 ? [] : keys.flatMap((key) => this.#copies.get(key) ?? []);
     return {
-      parameters: copies.length === 0 ? undefined : parametersOf(copies),
+      parameters: copies.length === 0 ? undefined : validationParameters(copies),
       complete: (latestTransaction, resultRows) => {
-        const rows = rowsIn(resultRows, copies);
+        const rows = parseResultRows(resultRows, copies);
         if (clearCountAtStart !== this.#clearCount) return rows;
-        for (const { row } of copies) if (!rows.has(row.key)) this.#drop(row.key);
-        for (const row of rows.values()) this.#keep(row, latestTransaction);
+        for (const { row } of copies) if (!rows.has(row.key)) this.#evict(row.key);
+        for (const row of rows.values()) this.#cacheIfLarge(row, latestTransaction);
         return rows;
       },
       onCommit: (committedTransaction, { rows, removed }) => {
-        for (const { key } of removed) this.#drop(key);
+        for (const { key } of removed) this.#evict(key);
         for (const row of rows) {
-          if (clearCountAtStart === this.#clearCount) this.#keep(row, committedTransaction);
-          else this.#drop(row.key);
+          if (clearCountAtStart === this.#clearCount) this.#cacheIfLarge(row, committedTransaction);
+          else this.#evict(row.key);
         }
       },
     };
@@ -79,7 +79,7 @@ export class LargeRows {
     if (this.#copies.size === 0) return;
     for (const { key, record } of rows) {
       const copy = this.#copies.get(key);
-      if (copy && Buffer.compare(copy.row.record, record) !== 0) this.#drop(key);
+      if (copy && Buffer.compare(copy.row.record, record) !== 0) this.#evict(key);
     }
   }
 
@@ -89,16 +89,16 @@ export class LargeRows {
     this.#clearCount++;
   }
 
-  #keep(row: StoredRow, { id, version, transaction }: TransactionRef): void {
-    const previousCopy = this.#drop(row.key);
+  #cacheIfLarge(row: StoredRow, { id, version, transaction }: TransactionRef): void {
+    const previousCopy = this.#evict(row.key);
     if (row.record.length < LARGE_RECORD_BYTES || row.record.length > RECORD_BYTES_MAX) return;
     const keptRow = previousCopy?.row === row ? row : detachedCopyOf(row);
     this.#copies.set(keptRow.key, { row: keptRow, witness: { id, version, transaction } });
     this.#bytes += retainedBytes(keptRow);
-    while (this.#bytes > LARGE_ROWS_BYTES_MAX) this.#drop(this.#copies.keys().next().value as RecordKey);
+    while (this.#bytes > LARGE_ROWS_BYTES_MAX) this.#evict(this.#copies.keys().next().value as RecordKey);
   }
 
-  #drop(key: RecordKey): CachedCopy | undefined {
+  #evict(key: RecordKey): CachedCopy | undefined {
     const copy = this.#copies.size === 0 ? undefined : this.#copies.get(key);
     if (!copy) return undefined;
     this.#copies.delete(key);
@@ -107,7 +107,7 @@ export class LargeRows {
   }
 }
 
-function parametersOf(copies: readonly CachedCopy[]): readonly Buffer[] {
+function validationParameters(copies: readonly CachedCopy[]): readonly Buffer[] {
   return [
     bigintArray(copies.map(({ row }) => row.sequence)),
     bigintArray(copies.map(({ witness }) => witness.version)),
@@ -116,7 +116,7 @@ function parametersOf(copies: readonly CachedCopy[]): readonly Buffer[] {
   ];
 }
 
-function rowsIn(resultRows: readonly Cells[], copies: readonly CachedCopy[]): Map<RecordKey, StoredRow> {
+function parseResultRows(resultRows: readonly Cells[], copies: readonly CachedCopy[]): Map<RecordKey, StoredRow> {
   const rows = new Map<RecordKey, StoredRow>();
   for (const cells of resultRows) {
     // The cells are the key, the sequence, and the record, which is null if the database has omitted it.

@@ -1,3 +1,5 @@
+// The counters that a PostgreSQL store keeps, and the Prometheus metrics that export them.
+
 import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 
 /** Counters since the database was opened. `COUNTERS` describes each counter. */

@@ -104,10 +104,10 @@ function send(
     connection.close({ type: 'S', name }, true);
     connection.parse({ name, text, types: [] }, true);
   }
-  connection.bind({ statement: preparedNames ? name : '', values: values.map(textOf) }, true);
+  connection.bind({ statement: preparedNames ? name : '', values: values.map(toWireValue) }, true);
   connection.execute(null, true);
 }
 
-function textOf(value: Parameter): Buffer | string {
+function toWireValue(value: Parameter): Buffer | string {
   return typeof value === 'number' ? String(value) : value;
 }

@@ -1,6 +1,7 @@
 // Detects two clusters sharing one database. Nodes of different clusters cannot connect to each other, so each running node
 // keeps a presence row in its database. An advisory lock would not work behind a pooler, and would be released when an idle
-// node disconnects. The rows are in the table "notes", where earlier releases ignore them.
+// node disconnects. The rows are in "notes", the table of metadata entries, where earlier releases ignore them.
+// A row's key is the column `tag`, and its JSON content is the column `notes`.
 
 import type { Clock } from '../../ports/clock.ts';
 import { StoreOpenError } from '../../ports/store.ts';
@@ -11,7 +12,7 @@ import { type PostgresReads, rowsOf } from './reads.ts';
 import { CLOSE_TIMEOUT_MS, placeOf } from './settings.ts';
 import { named, type Statement } from './statement.ts';
 
-/** How often a node that is not idle checks that its row exists. */
+/** How often a node checks that its row exists. An *idle* node, whose store is not in use, does not check. */
 const CHECK_MS = 1_000;
 /** How long a running node gets to write its row again, after a starting node has deleted the row as a test. */
 const REWRITE_WAIT_MS = 4 * CHECK_MS;
@@ -21,7 +22,7 @@ const AFTER_FAILURE_MS = 10_000;
 const RENEW_MS = 600_000;
 /** How long a row stays valid. An idle node renews its row only when it wakes. The extra margin allows for clock skew. */
 const VALID_MS = IDLE_MS_MAX + 3 * RENEW_MS;
-const ALL_ROWS = "tag LIKE 'node:%'";
+const IS_PRESENCE_ROW = "tag LIKE 'node:%'";
 /**
  * Makes a write of a presence row commit asynchronously. Its node rewrites a lost row anyway, and waiting for a
  * stopped standby would block a read connection.
@@ -41,7 +42,7 @@ export interface DatabaseUser {
 }
 
 /** The content of a presence row. */
-interface Entry extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {
+interface PresenceRow extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {
   /** Identifies the database. The value differs in a copy of the database. */
   readonly database: string;
   /** When the node last renewed the row, rounded down to a multiple of `RENEW_MS`. */
@@ -57,7 +58,7 @@ interface Dependencies {
 function statementsFor(schema: string) {
   const table = `"${schema}".notes`;
   return {
-    all: named('all_nodes', `SELECT notes FROM ${table} WHERE ${ALL_ROWS}`),
+    all: named('all_nodes', `SELECT notes FROM ${table} WHERE ${IS_PRESENCE_ROW}`),
     find: named('find_node', `SELECT 1 FROM ${table} WHERE tag = $1 AND notes = $2`),
     save: named(
       'save_node',
@@ -91,10 +92,10 @@ export class Presence {
     const { clock, connections } = this.#dependencies;
     const idleEntry = entries.find((entry) => this.#mayBeIdle(entry));
     if (idleEntry) {
-      const sql = `DELETE FROM ${connections.settings.schema}.notes WHERE ${ALL_ROWS}`;
+      const sql = `DELETE FROM ${connections.settings.schema}.notes WHERE ${IS_PRESENCE_ROW}`;
       throw this.#inUseError(idleEntry, `If that node has crashed, or this database is a copy, run: ${sql}`);
     }
-    for (const entry of entries) await this.#write(this.#sql.remove, tagOf(entry));
+    for (const entry of entries) await this.#write(this.#sql.remove, rowKeyFor(entry));
     await new Promise<void>((resolve) => clock.timer(REWRITE_WAIT_MS, resolve));
     const [rewrittenEntry] = await this.#entriesOfOtherClusters();
     if (rewrittenEntry) throw this.#inUseError(rewrittenEntry, 'To rename a cluster, stop all its nodes first');
@@ -121,7 +122,7 @@ export class Presence {
     return new Promise((resolve) => {
       const cancel = this.#dependencies.clock.timer(CLOSE_TIMEOUT_MS / 2, resolve);
       void Promise.resolve(this.#runningRenewal)
-        .then(() => this.#write(this.#sql.remove, tagOf(this.#user)))
+        .then(() => this.#write(this.#sql.remove, rowKeyFor(this.#user)))
         .then(cancel, cancel)
         .then(resolve);
     });
@@ -130,31 +131,31 @@ export class Presence {
   async #renew(): Promise<void> {
     const { cluster, node, fingerprint } = this.#user;
     const atMs = RENEW_MS * Math.floor(this.#dependencies.clock.wallMs() / RENEW_MS);
-    const entry: Entry = { cluster, node, fingerprint, database: this.#database, atMs };
-    const values = [tagOf(entry), JSON.stringify(entry)];
+    const entry: PresenceRow = { cluster, node, fingerprint, database: this.#databaseIdentity, atMs };
+    const values = [rowKeyFor(entry), JSON.stringify(entry)];
     const found = await this.#dependencies.reads.run(this.#sql.find, ...values);
     if (found.length === 0) await this.#write(this.#sql.save, ...values);
   }
 
-  get #database(): string {
+  get #databaseIdentity(): string {
     const { settings, system = '' } = this.#dependencies.connections;
     return `${system} ${placeOf(settings)} ${settings.schema}`;
   }
 
   /**
-   * Whether the row may belong to a node that is running but idle. Such a node would not restore a deleted row, so
+   * Whether the row may belong to a node that is running but idle. An idle node would not restore a deleted row, so
    * deleting it proves nothing. Rows of the nodes in this node's cluster file never count as idle, so that a cluster
    * can be renamed after a crash.
    */
-  #mayBeIdle({ fingerprint, database, atMs }: Entry): boolean {
-    if (database !== this.#database || this.#user.clusterFingerprints.includes(fingerprint)) return false;
+  #mayBeIdle({ fingerprint, database, atMs }: PresenceRow): boolean {
+    if (database !== this.#databaseIdentity || this.#user.clusterFingerprints.includes(fingerprint)) return false;
     return this.#dependencies.clock.wallMs() - atMs < VALID_MS;
   }
 
-  async #entriesOfOtherClusters(): Promise<readonly Entry[]> {
+  async #entriesOfOtherClusters(): Promise<readonly PresenceRow[]> {
     const rows = await this.#dependencies.reads.run(this.#sql.all);
     return rows
-      .map(([text]) => JSON.parse(String(text)) as Entry)
+      .map(([text]) => JSON.parse(String(text)) as PresenceRow)
       .filter(({ cluster }) => cluster !== this.#user.cluster);
   }
 
@@ -164,7 +165,7 @@ export class Presence {
     );
   }
 
-  #inUseError({ cluster, node }: Entry, furtherAdvice: string): StoreOpenError {
+  #inUseError({ cluster, node }: PresenceRow, furtherAdvice: string): StoreOpenError {
     const databaseAddress = placeOf(this.#dependencies.connections.settings);
     return new StoreOpenError(
       'IN_USE',
@@ -173,6 +174,6 @@ export class Presence {
   }
 }
 
-function tagOf({ cluster, node }: Pick<Entry, 'cluster' | 'node'>): string {
+function rowKeyFor({ cluster, node }: Pick<PresenceRow, 'cluster' | 'node'>): string {
   return `node:${cluster}:${node}`;
 }

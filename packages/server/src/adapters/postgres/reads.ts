@@ -23,14 +23,18 @@ import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
 
 /** The table "turns" has one row per recent write transaction. Its newest row holds the store's state. */
-const NO_STATE =
+const NO_STATE_MESSAGE =
   'the table "turns" of its database is empty: restore it, or restart all nodes of this store, which then keep its records and bootstrap';
 /** Upper limits of a page: the server measures every row in the page, and this process briefly holds its bytes twice. */
 const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The leading cells of each row from a `view` statement, which reads records together with the store's state. */
-type ViewCells = [id: StoreId, version: number, transaction: string, seenTransaction: string | null];
+/**
+ * The first four cells of each row from a `view` statement: the store's id, the number and unique name of its latest
+ * transaction, and the name that the database has for the transaction number that the caller passed. The key, sequence
+ * and record follow, and are null if no key matched.
+ */
+type ViewCells = [id: StoreId, version: number, transaction: string, nameAtSeenVersion: string | null];
 
 export interface ReadsOptions {
   readonly connections: Connections;
@@ -55,28 +59,28 @@ export class PostgresReads {
 
   /** `seen` is the latest transaction known to the caller. The result's `hasSeen` says whether the database has it. */
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
-    return this.#confirmingLoss(seen, () => this.#get(keys, seen));
+    return this.#rereadIfCommitsMissing(seen, () => this.#get(keys, seen));
   }
 
   /** A message for operators, set while the database responds but its "turns" table is empty. */
   get problem(): string | undefined {
-    return this.#hasState ? undefined : NO_STATE;
+    return this.#hasState ? undefined : NO_STATE_MESSAGE;
   }
 
   readState(seen: TransactionRef): Promise<FoundState> {
-    return this.#confirmingLoss(seen, () => this.#readState(seen));
+    return this.#rereadIfCommitsMissing(seen, () => this.#readState(seen));
   }
 
   /**
    * Runs `read`. If the server lacks the transaction `seen`, either the database has lost commits, or the connection
    * leads to a former primary. To rule out the latter, the read is repeated on a new connection.
    */
-  async #confirmingLoss<Found extends { readonly hasSeen: boolean }>(
+  async #rereadIfCommitsMissing<Result extends { readonly hasSeen: boolean }>(
     seen: TransactionRef,
-    read: () => Promise<Found>,
-  ): Promise<Found> {
-    const found = await read();
-    if (found.hasSeen) return found;
+    read: () => Promise<Result>,
+  ): Promise<Result> {
+    const result = await read();
+    if (result.hasSeen) return result;
     // `confirmsLossOf` replaces all connections when a transaction is first reported missing. The read is repeated even
     // if another read has reported it first, because this response may still have come over an old connection.
     this.#options.connections.confirmsLossOf(seen);
@@ -91,14 +95,14 @@ export class PostgresReads {
     const view = parameters ? statements.viewUnlessKept : statements.view;
     const result = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(parameters ?? []));
     if (result[0] === undefined) throw new StoreFailedError(NO_STORE);
-    const [id, version, transaction, seenTransaction] = result[0] as ViewCells;
-    const found = result.filter((cells) => cells[4] !== null).map((cells) => cells.slice(4));
-    const rows = complete({ id, version, transaction }, found);
+    const [id, version, transaction, nameAtSeenVersion] = result[0] as ViewCells;
+    const recordCells = result.filter((cells) => cells[4] !== null).map((cells) => cells.slice(4));
+    const rows = complete({ id, version, transaction }, recordCells);
     return {
       id,
       version,
       transaction,
-      hasSeen: includesTransaction(seen, { id, version, transaction }, seenTransaction),
+      hasSeen: includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion),
       rows,
     };
   }

@@ -46,7 +46,7 @@ export function formerPrimary(server: ServerIdentity, newest: Timeline | undefin
 /**
  * Checks whether a promoted server must be rejected. A promoted server that lacks writes is normally used anyway,
  * as after a failover to a lagging standby. It is rejected in two cases:
- * - The nodes have already left it and returned to the previous primary. The writes made since are the valid history.
+ * - The nodes have already abandoned it, and returned to the previous primary. The writes made since must be kept.
  * - It cannot commit, because it has no synchronous standby. Using it would only cause stale reads.
  */
 export async function mistakenPromotion(
@@ -58,17 +58,17 @@ export async function mistakenPromotion(
   // The first commit since the nodes returned to the previous primary, if they have. The server they left lacks it.
   const firstCommitSinceReturn = timelines.requiredOf(server);
   if (firstCommitSinceReturn && !(await hasTransaction(client, schema, firstCommitSinceReturn)))
-    return lacksWrites(RESTART_ADVICE);
+    return missingWritesRejection(RESTART_ADVICE);
   // `number` is the PostgreSQL timeline. A server on timeline 1 was never promoted.
   if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(ignoreUnsupported))?.rows.length)
     return undefined;
   for (const transaction of timelines.expected)
     if (!(await hasTransaction(client, schema, transaction)))
-      return lacksWrites('connect a synchronous standby to the promoted server');
+      return missingWritesRejection('connect a synchronous standby to the promoted server');
   return undefined;
 }
 
-function lacksWrites(howToDiscard: string): Rejection {
+function missingWritesRejection(howToDiscard: string): Rejection {
   return {
     reason: 'the server was promoted, but lacks writes of the previous primary',
     problem: `it rejects a promoted database server that lacks writes: make the previous primary reachable, or to discard those writes, ${howToDiscard}`,

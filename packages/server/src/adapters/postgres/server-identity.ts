@@ -1,3 +1,5 @@
+// Identifies a PostgreSQL primary, so that a node can tell after a failover which of two servers is the newer one.
+
 import type { ClientBase } from 'pg';
 import type { Timeline } from '../../ports/store.ts';
 import { failureOf } from './failures.ts';
@@ -31,7 +33,7 @@ export async function identityOf(client: ClientBase): Promise<ServerIdentity | u
     if (!rows[0]?.every(Boolean)) return undefined;
     const [system, walFile, startedAt, now] = rows[0];
     const number = Number.parseInt(walFile.slice(0, TIMELINE_DIGITS), 16);
-    return { system, number, startedAtMs: msOf(startedAt), seenAtMs: msOf(now) };
+    return { system, number, startedAtMs: secondsToMs(startedAt), seenAtMs: secondsToMs(now) };
   } catch (error) {
     const failure = failureOf(error);
     // `refused` means that the same statement would fail again.
@@ -40,7 +42,7 @@ export async function identityOf(client: ClientBase): Promise<ServerIdentity | u
   }
 }
 
-function msOf(seconds: string): number {
+function secondsToMs(seconds: string): number {
   return Math.round(1_000 * Number(seconds));
 }
 

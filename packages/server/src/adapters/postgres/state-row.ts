@@ -46,7 +46,7 @@ export class StateRow {
   parse({ rows }: StatementResult, known: KnownMetadata, seen: TransactionRef): FoundRow {
     const cells = rows[0] as StateCells | undefined;
     if (cells === undefined) throw new PostgresFailure('refused', NO_STORE);
-    const [id, sequence, version, transaction, seenTransaction, positionsText, metadataTag, metadataText] = cells;
+    const [id, sequence, version, transaction, nameAtSeenVersion, positionsText, metadataTag, metadataText] = cells;
     // `metadataText` is null if the cached entries are current, or if the store has never had metadata entries.
     const notes =
       metadataText === null
@@ -56,10 +56,10 @@ export class StateRow {
         : new Map(JSON.parse(metadataText) as [string, string][]);
     if (metadataText !== null) this.#cachedMetadata = { tag: metadataTag, notes };
     if (positionsText !== this.#positionsText) {
-      this.#positions = positionsOf(positionsText);
+      this.#positions = parsePositions(positionsText);
       this.#positionsText = positionsText;
     }
-    const hasSeen = includesTransaction(seen, { id, version, transaction }, seenTransaction);
+    const hasSeen = includesTransaction(seen, { id, version, transaction }, nameAtSeenVersion);
     return { metadataTag, state: { id, sequence, version, transaction, hasSeen, positions: this.#positions, notes } };
   }
 }
@@ -68,23 +68,26 @@ export class StateRow {
  * Whether the database still has `seen`, a transaction that this node observed earlier. If not, it has lost commits.
  * Each transaction has a version number and a unique name. Say the node saw version 7, named "a". Commits were lost if
  * the database's latest transaction (`found`) is version 6, or if its version 7 is now named "b".
- * `seenTransaction` is the database's name for `seen.version`, or null if it has no row for that version.
+ * `nameAtSeenVersion` is the database's name for `seen.version`, or null if it has no row for that version.
  * Versions under different store ids are not compared.
  */
 export function includesTransaction(
   seen: TransactionRef,
   found: TransactionRef,
-  seenTransaction: string | null,
+  nameAtSeenVersion: string | null,
 ): boolean {
   if (seen.id !== found.id) return true;
-  return seen.version <= found.version && (seenTransaction === null || seenTransaction === seen.transaction);
+  return seen.version <= found.version && (nameAtSeenVersion === null || nameAtSeenVersion === seen.transaction);
 }
 
 export function metadataTextOf(notes: ReadonlyMap<string, string>): string {
   return JSON.stringify([...notes]);
 }
 
-/** The stored form of a replication position: how far this store has received the writes of the store `origin`. */
+/**
+ * The stored form of a replication position: how far this store has received the writes of the store `origin`.
+ * The fields are those of `StreamPosition`. `isFilled` is the stored name for "bootstrapped".
+ */
 type PositionEntry = [origin: StoreId, cursor: Sequence, applied: Sequence, isFilled: boolean];
 
 export function positionsTextOf(positions: ReadonlyMap<StoreId, StreamPosition>): string {
@@ -94,7 +97,7 @@ export function positionsTextOf(positions: ReadonlyMap<StoreId, StreamPosition>)
   return JSON.stringify(entries);
 }
 
-function positionsOf(text: string): ReadonlyMap<StoreId, StreamPosition> {
+function parsePositions(text: string): ReadonlyMap<StoreId, StreamPosition> {
   const entries = JSON.parse(text) as PositionEntry[];
   return new Map(entries.map(([origin, cursor, applied, isFilled]) => [origin, { cursor, applied, isFilled }]));
 }

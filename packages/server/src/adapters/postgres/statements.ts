@@ -54,6 +54,8 @@ export function statementsFor(schema: string) {
     pin: named('pin', `DELETE FROM "${schema}".store WHERE one = 0`),
     // `one` is the key of the table's only row, and is always 1.
     lock: named('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
+    // Reads the current state. $1: the tag of the caller's cached metadata entries, which are omitted if current.
+    // $2: a transaction number, whose name is returned too, so that the caller can detect lost commits.
     // Reads from the upper end of the index, so it never scans deleted rows that cannot be vacuumed yet.
     readState: named(
       'read_state',
@@ -95,9 +97,9 @@ export function statementsFor(schema: string) {
         VALUES (0, '', $1, (SELECT coalesce(max(sequence), 0) FROM "${schema}".records), '[]', '')
         ON CONFLICT (version) DO NOTHING`,
     ),
-    scan: named('scan', scanText(schema, 'key'), [bytesOf, Number, bytesOf, Number]),
-    scanBack: named('scan_back', scanText(schema, 'key DESC'), [bytesOf, Number, bytesOf, Number]),
-    changes: named('changes', changesText(schema), [Number, bytesOf, Number, bytesOf, Number]),
+    scan: named('scan', scanSql(schema, 'key'), [bytesOf, Number, bytesOf, Number]),
+    scanBack: named('scan_back', scanSql(schema, 'key DESC'), [bytesOf, Number, bytesOf, Number]),
+    changes: named('changes', changesSql(schema), [Number, bytesOf, Number, bytesOf, Number]),
     // For the index of deleted and expiring ("dead") rows, which garbage collection reads.
     dead: deadStatementsFor(schema),
   };
@@ -136,10 +138,10 @@ function recordUnlessCached(schema: string, first: number): string {
 }
 
 /**
- * Returns each row with the number of rows found, up to the limit plus one. The page also ends after a
- * number of bytes, which PostgreSQL can compute without reading the long values.
+ * Cuts the result of the query `rows` to a page of at most $2 rows and about $3 bytes, but at least one row. PostgreSQL
+ * can compute the sizes without reading the long values. Each row also has `found`, the number of rows before the cut.
  */
-function pageText(rows: string, order: string): string {
+function pageSql(rows: string, order: string): string {
   return `SELECT key, sequence, record, found FROM (
       SELECT key, sequence, record, count(*) OVER () AS found, row_number() OVER (ORDER BY ${order}) AS place,
         coalesce(sum(octet_length(key) + octet_length(record))
@@ -149,15 +151,15 @@ function pageText(rows: string, order: string): string {
 }
 
 /** $1: from; $2: row limit; $3: byte limit; $4: $2 + 1; $5: to */
-function scanText(schema: string, order: 'key' | 'key DESC'): string {
+function scanSql(schema: string, order: 'key' | 'key DESC'): string {
   const rows = `SELECT key, sequence, record FROM "${schema}".records WHERE key >= $1 AND key < $5 ORDER BY ${order} LIMIT $4`;
-  return `${pageText(rows, order)} ORDER BY ${order}`;
+  return `${pageSql(rows, order)} ORDER BY ${order}`;
 }
 
 /** $1: after; $2, $3 and $4: as above. A single statement sees one snapshot, so the store's sequence matches the rows. */
-function changesText(schema: string): string {
+function changesSql(schema: string): string {
   const rows = `SELECT key, sequence, record FROM "${schema}".records WHERE sequence > $1 ORDER BY sequence LIMIT $4`;
   return `SELECT head.sequence, page.key, page.sequence, page.record, page.found
     FROM (SELECT sequence FROM "${schema}".turns ORDER BY version DESC LIMIT 1) AS head
-    LEFT JOIN (${pageText(rows, 'sequence')}) AS page ON true ORDER BY page.sequence`;
+    LEFT JOIN (${pageSql(rows, 'sequence')}) AS page ON true ORDER BY page.sequence`;
 }

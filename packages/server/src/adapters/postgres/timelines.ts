@@ -26,7 +26,7 @@ export class Timelines {
   /** When this process learned of the newest timeline. */
   #learnedAtMs = 0;
   /** The time since which only the previous primary has responded. */
-  #goneSinceMs: number | undefined;
+  #unreachableSinceMs: number | undefined;
   /** Set after a return: the timeline returned to, the transaction version then, and the first commit after it. */
   #lastReturn: { readonly to: Timeline; readonly atVersion: number; firstCommit?: TransactionRef } | undefined;
 
@@ -53,7 +53,7 @@ export class Timelines {
     this.newest = timeline;
     this.#learnedAtMs = this.#clock.monotonicMs();
     this.#connectedAtMs ??= this.#learnedAtMs;
-    this.unused = this.#goneSinceMs = undefined;
+    this.unused = this.#unreachableSinceMs = undefined;
   }
 
   /** Records `transaction` as the latest. */
@@ -65,16 +65,16 @@ export class Timelines {
 
   /** The primary of the newest timeline has responded. */
   onReached(): void {
-    if (this.#goneSinceMs !== undefined) this.unused = this.#goneSinceMs = undefined;
+    if (this.#unreachableSinceMs !== undefined) this.unused = this.#unreachableSinceMs = undefined;
   }
 
   /** A former primary has responded while this process needed a connection. `hasLatest`: that server has `latest`. */
   onFormerPrimary(server: ServerIdentity, hasLatest: boolean): void {
     if (!this.newest || !isSameTimeline(server, this.#previousTimeline)) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#goneSinceMs ??= nowMs;
+    this.#unreachableSinceMs ??= nowMs;
     this.unused = undefined;
-    if (!hasLatest || nowMs - this.#goneSinceMs < GONE_MS) return;
+    if (!hasLatest || nowMs - this.#unreachableSinceMs < GONE_MS) return;
     this.unused = {
       timeline: this.newest,
       connectedAtMs: this.#connectedAtMs ?? nowMs,
@@ -100,7 +100,7 @@ export class Timelines {
     if (!this.#previousTimeline) return;
     this.#lastReturn = { to: this.#previousTimeline, atVersion: this.latest?.version ?? 0 };
     this.newest = this.#previousTimeline;
-    this.#previousTimeline = this.#goneSinceMs = undefined;
+    this.#previousTimeline = this.#unreachableSinceMs = undefined;
     this.#onReturn(server);
   }
 }

@@ -33,7 +33,7 @@ export interface TransactionsOptions extends ReadsOptions {
   readonly crashSafety: CrashSafety;
 }
 
-interface WantedRows {
+interface RowsToRead {
   readonly keys: readonly Uint8Array[];
   /** This node's cached copies of large rows. The database does not resend a row whose copy is current. */
   readonly recalled: Recalled;
@@ -91,7 +91,7 @@ export class PostgresTransactions {
   #session: Session | undefined;
   #lastSession: Session | undefined;
   #previousRun: Promise<unknown> = Promise.resolve();
-  #usedAtMs = 0;
+  #lastUsedAtMs = 0;
   #cancelIdle: CancelTimer | undefined;
 
   constructor(options: TransactionsOptions) {
@@ -107,7 +107,7 @@ export class PostgresTransactions {
   run(keys: readonly RecordKey[], decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
     const transaction = this.#previousRun.then(() => this.#runNow(keys, decide, latest));
     this.#previousRun = transaction.catch(() => undefined);
-    this.#usedAtMs = this.#options.clock.monotonicMs();
+    this.#lastUsedAtMs = this.#options.clock.monotonicMs();
     this.#endWhenIdle(POOL_IDLE_MS);
     return transaction;
   }
@@ -117,7 +117,7 @@ export class PostgresTransactions {
     const { clock } = this.#options;
     this.#cancelIdle ??= clock.timer(delayMs, () => {
       this.#cancelIdle = undefined;
-      const leftMs = this.#usedAtMs + POOL_IDLE_MS - clock.monotonicMs();
+      const leftMs = this.#lastUsedAtMs + POOL_IDLE_MS - clock.monotonicMs();
       if (leftMs > 0) this.#endWhenIdle(leftMs);
       else this.#previousRun = this.#previousRun.then(() => this.#endSession());
     });
@@ -143,7 +143,7 @@ export class PostgresTransactions {
     const { retries, counters, connections, largeRows } = this.#options;
     counters.transactions++;
     const recalled = largeRows.recall(keys);
-    const wantedRows = { keys: keys.map(keyBytes), recalled };
+    const rowsToRead = { keys: keys.map(keyBytes), recalled };
     let changes: CommitChanges | undefined;
     const decideAndRemember: TransactionDecision = (transaction) => {
       changes = decide(transaction);
@@ -151,7 +151,7 @@ export class PostgresTransactions {
     };
     try {
       const stateAfter = await retries.run(
-        () => this.#attempt(wantedRows, decideAndRemember, latest),
+        () => this.#attempt(rowsToRead, decideAndRemember, latest),
         () => counters.retries++,
       );
       connections.timelines.see(stateAfter);
@@ -163,9 +163,9 @@ export class PostgresTransactions {
     }
   }
 
-  async #attempt(wantedRows: WantedRows, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
+  async #attempt(rowsToRead: RowsToRead, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
     try {
-      return await this.#transact(wantedRows, decide, latest);
+      return await this.#transact(rowsToRead, decide, latest);
     } catch (error) {
       if (!(error instanceof UnknownOutcome)) throw error;
       // `doubts` counts the commits whose outcome had to be looked up.
@@ -178,20 +178,21 @@ export class PostgresTransactions {
   }
 
   async #transact(
-    wantedRows: WantedRows,
+    rowsToRead: RowsToRead,
     decide: TransactionDecision,
     latest: LatestTransaction,
   ): Promise<SharedState> {
     const session = await this.#connect();
-    // The argument says whether this connection is new. If so, the caller first asks the store's other nodes.
+    // `seen` is the latest transaction that the caller knows. The argument says whether this connection is new. If so,
+    // the caller first asks the store's other nodes for the latest transaction that they know.
     const seen = await latest(session !== this.#lastSession);
     this.#lastSession = session;
     try {
-      const transaction = await this.#begin(session, wantedRows, seen);
+      const transaction = await this.#begin(session, rowsToRead, seen);
       // If the server lacks `seen`, it has lost commits or is a former primary. `confirmsLossOf` returns false and
       // replaces all connections the first time, so a loss is believed only when a new connection shows it too.
       if (!transaction.state.hasSeen && !this.#options.connections.confirmsLossOf(seen)) throw MAY_BE_FORMER_PRIMARY;
-      const changes = decideOn(transaction, decide);
+      const changes = callDecide(transaction, decide);
       if (changes !== undefined) return await this.#commit(session, transaction.found, changes);
       // No need to wait: the next statements of this session run after the rollback.
       session.run(bind(ROLLBACK)).catch(() => session.drop());
@@ -204,7 +205,7 @@ export class PostgresTransactions {
 
   async #begin(
     session: Session,
-    { keys, recalled: { parameters, complete } }: WantedRows,
+    { keys, recalled: { parameters, complete } }: RowsToRead,
     seen: TransactionRef,
   ): Promise<SharedTransaction & { readonly found: FoundRow }> {
     const { statements } = this.#options;
@@ -214,7 +215,7 @@ export class PostgresTransactions {
     // With `parameters`, the server omits the records that this node has cached, and `complete` fills them in.
     const select = parameters ? statements.rowsUnlessKept : statements.rows;
     const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(parameters ?? []))] : [];
-    const [beginResults, results] = await allOf(
+    const [beginResults, results] = await settleAllOrThrow(
       session.together(() => [
         this.#lock(session),
         // Separate statements, so that they see what was committed while this transaction waited for the lock.
@@ -236,9 +237,9 @@ export class PostgresTransactions {
     const { pin, lock } = this.#options.statements;
     const isPinned = isCitus(session.safeguards);
     const beginResults = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
-    // On Citus, `pin` must run before the lock, to keep the locked row's shard from moving to another worker. Behind a
-    // pooler, a connection outlives a restart of the server, so Citus may have been loaded since this session was
-    // opened. Failing here retries with a new session.
+    // On Citus, the sharding extension, `pin` must run before the lock, to keep the locked row's shard from moving to
+    // another worker. Behind a pooler, a connection outlives a restart of the server, so Citus may have been loaded
+    // since this session was opened. Failing here retries with a new session.
     if (session.safeguards && !isPinned && isCitus(beginResults[1]))
       throw new PostgresFailure(
         'lost',
@@ -273,12 +274,13 @@ export class PostgresTransactions {
   #write(session: Session, found: FoundRow, after: SharedState, changes: CommitChanges): Promise<unknown> {
     const { statements, random, transactionsKept } = this.#options;
     const groups = writeStatements(statements, random, { found, after, changes, transactionsKept });
-    return allOf(groups.map((group) => session.run(...group)));
+    return settleAllOrThrow(groups.map((group) => session.run(...group)));
   }
 
   /**
-   * Determines whether a transaction was committed. The transaction held the lock on the store's row, so it has ended once this
-   * session gets that lock. If its connection broke undetected, the server ends it after `IDLE_IN_TRANSACTION_MS`.
+   * Determines whether a transaction was committed. Each commit records its number (`version`) and unique name in the
+   * database, so this takes the store's lock and looks for that name. The transaction held the lock, so it has ended by
+   * then. If its connection broke undetected, the server ends it after `IDLE_IN_TRANSACTION_MS`.
    * @throws StoreFailedError with `isDoubtful` if the database does not respond in time
    */
   async #lookUpOutcome({ after, failure }: UnknownOutcome): Promise<boolean> {
@@ -298,7 +300,7 @@ export class PostgresTransactions {
     const session = await this.#connect();
     try {
       const { known } = this.#stateRow;
-      const [, results] = await allOf(
+      const [, results] = await settleAllOrThrow(
         session.together(() => [
           this.#lock(session),
           session.run(bind(statements.readState, known.tag, version), bind(statements.findTransaction, version)),
@@ -307,8 +309,8 @@ export class PostgresTransactions {
       const [stateResult, lookupResult] = results ?? [];
       const name = lookupResult?.rows[0]?.[0];
       const isCommitted = name === after.transaction;
-      // If the transaction's session ended while it waited for the standbys, the commit is visible before they have it.
-      // So this session commits too: its commit waits for the standbys, and comes after all earlier commits.
+      // If the original session ended while it waited for the standbys, its commit is visible before they have it. So
+      // this lookup commits too, which waits until the standbys have all earlier commits.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
       const { state } = this.#stateRow.parse(stateResult as StatementResult, known, after);
@@ -346,7 +348,7 @@ export class PostgresTransactions {
   }
 }
 
-function decideOn(transaction: SharedTransaction, decide: TransactionDecision): CommitChanges | undefined {
+function callDecide(transaction: SharedTransaction, decide: TransactionDecision): CommitChanges | undefined {
   try {
     return decide(transaction);
   } catch (error) {
@@ -355,7 +357,7 @@ function decideOn(transaction: SharedTransaction, decide: TransactionDecision): 
 }
 
 /** Waits for all results, then throws the first failure: in a transaction, later failures are only its consequences. */
-async function allOf<Result>(results: readonly Promise<Result>[]): Promise<Result[]> {
+async function settleAllOrThrow<Result>(results: readonly Promise<Result>[]): Promise<Result[]> {
   const settled = await Promise.allSettled(results);
   const failed = settled.find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;

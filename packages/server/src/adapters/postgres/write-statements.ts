@@ -1,3 +1,6 @@
+// Builds the SQL statements with which `PostgresTransactions` writes one transaction: its records, its metadata
+// entries, and the store's new state.
+
 import type { Random } from '../../ports/random.ts';
 import type { StoredRow } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
@@ -11,7 +14,7 @@ import type { Statements } from './statements.ts';
 
 const METADATA_TAG_LENGTH = 12;
 /** Old transactions are deleted in groups, with both ends of the range specified, so that the server does not scan below the range. */
-const DELETED_AT_ONCE = 64;
+const TRANSACTIONS_PER_DELETE = 64;
 /** CockroachDB rejects a message of more than 16 MiB. Half of that leaves room for the keys. */
 const PUT_BYTES_MAX = 8 * 1024 * 1024;
 
@@ -52,25 +55,25 @@ export function writeStatements(
   // Maintains the index of deleted and expiring ("dead") rows, which garbage collection reads.
   const deadIndexUpdates = recordDeadRows(statements.dead, 'put', rows);
   if (deadIndexUpdates.length > 0) groups.push([...deadIndexUpdates]);
-  const puts = chunksOf(rows).map((chunk) => [putOf(statements, chunk)]);
+  const puts = splitIntoChunks(rows).map((chunk) => [bindPutRecords(statements, chunk)]);
   const lastGroup = puts.pop() ?? [];
   const positionsText = positionsTextOf(positions);
   lastGroup.push(bind(statements.saveTransaction, version, transaction, id, sequence, positionsText, metadataTag));
-  if (version % DELETED_AT_ONCE === 0) {
+  if (version % TRANSACTIONS_PER_DELETE === 0) {
     const upTo = version - transactionsKept;
-    lastGroup.push(bind(statements.deleteTransactions, upTo - DELETED_AT_ONCE, upTo));
+    lastGroup.push(bind(statements.deleteTransactions, upTo - TRANSACTIONS_PER_DELETE, upTo));
   }
   return [...groups, ...puts, lastGroup];
 }
 
-function putOf(statements: Statements, rows: readonly StoredRow[]): BoundStatement {
+function bindPutRecords(statements: Statements, rows: readonly StoredRow[]): BoundStatement {
   const keys = byteaArray(rows.map(({ key }) => keyBytes(key)));
   const sequences = bigintArray(rows.map((row) => row.sequence));
   return bind(statements.put, keys, sequences, byteaArray(rows.map(({ record }) => record)));
 }
 
 /** Splits rows into chunks with at most `PUT_BYTES_MAX` bytes of records each, unless a chunk has only one record. */
-function chunksOf(rows: readonly StoredRow[]): readonly StoredRow[][] {
+function splitIntoChunks(rows: readonly StoredRow[]): readonly StoredRow[][] {
   const chunks: StoredRow[][] = [];
   let bytes = 0;
   for (const row of rows) {

@@ -5,15 +5,16 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { CacheEntry, CacheLease, CacheLookup } from '../../ports/cache.ts';
 
 /*
- * The format of a value in the Redis cache. It starts with the fields that the Lua scripts compare, as
- * decimal digits, which Lua can read:
- *   kind (R record, N none, L lease) | sequence | own claim | time     1 + 3 x 16 characters
- * After that, a lease has its token. An entry has its claims, its key, its record, and a CRC-32 of all preceding
- * bytes. The key is included so that the reply to another request is never used by mistake.
- * An *entry* caches a key's record (R), or the fact that the key has no record (N). A *lease* is a placeholder stored
- * after a cache miss, which permits its holders to fill the key. An entry's *claims* say, per store, up to which
- * sequence that store's writes had been merged when the record was cached. The *own claim* is the one for the store
- * that this cache serves.
+ * Encodes and decodes the values in the Redis cache in front of a store. A value is one of:
+ * - An *entry*, which caches a key's record (kind R), or the fact that it has no record (kind N). Its *claims* say,
+ *   per store, up to which sequence that store's writes had been merged when the record was cached. The *own claim* is
+ *   the one for the store that this cache serves.
+ * - A *lease* (kind L): a placeholder stored after a cache miss, which permits its holders to fill the key.
+ *
+ * Each value starts with the fields that the cache's Lua scripts compare, as decimal digits, which Lua can read:
+ *   kind | sequence | own claim | time     1 + 3 x 16 characters
+ * A lease then has its token. An entry has its claims, its key, its record, and a CRC-32 of all preceding bytes. The
+ * key is included so that the reply to another request is never used by mistake.
  */
 const DIGITS = 16;
 export const HEADER_BYTES = 1 + 3 * DIGITS;
@@ -26,9 +27,9 @@ const encodedClaims = new WeakMap<VersionVector, Uint8Array>();
 
 export function encodeEntry(store: StoreId, key: RecordKey, entry: CacheEntry): Buffer {
   const { record, sequence, claims, atMs } = entry;
-  const header = `${record ? 'R' : 'N'}${digits(sequence)}${digits(claims.get(store) ?? 0)}${digits(atMs)}`;
+  const header = `${record ? 'R' : 'N'}${formatDigits(sequence)}${formatDigits(claims.get(store) ?? 0)}${formatDigits(atMs)}`;
   const keyBytes = Buffer.byteLength(key);
-  const vector = claimBytes(claims);
+  const vector = encodeClaims(claims);
   const checksumAt = HEADER_BYTES + vector.length + 2 + keyBytes + (record?.length ?? 0);
   const value = Buffer.allocUnsafe(checksumAt + CHECKSUM_BYTES);
   let at = value.write(header, 0, 'latin1');
@@ -40,16 +41,16 @@ export function encodeEntry(store: StoreId, key: RecordKey, entry: CacheEntry): 
   return value;
 }
 
-/** Encodes the lease that a reader stores after a cache miss. `knownSequence`: the store's, as the reader knows it. */
+/** Encodes the lease that a reader stores after a cache miss. `knownSequence`: the latest that the reader knows. */
 export function encodeLease(knownSequence: Sequence, token: string): string {
-  return `L${digits(knownSequence)}${digits(0)}${digits(0)}${token}`;
+  return `L${formatDigits(knownSequence)}${formatDigits(0)}${formatDigits(0)}${token}`;
 }
 
 /** Decodes the result of a lookup. Returns an empty result if the value is corrupt, has another format, or belongs to another key. */
 export function decodeLookup(key: RecordKey, value: Buffer): CacheLookup {
   const [kind] = value;
-  const sequence = number(value, 1);
-  const atMs = number(value, 1 + 2 * DIGITS);
+  const sequence = parseDigits(value, 1);
+  const atMs = parseDigits(value, 1 + 2 * DIGITS);
   if (sequence === undefined || atMs === undefined) return {};
   if (kind === LEASE) return { lease: value.toString('latin1', HEADER_BYTES) as CacheLease };
   if (kind !== RECORD && kind !== NONE) return {};
@@ -82,7 +83,7 @@ function decodeEntryLookup(
   return { entry: { record: hasRecord ? value.subarray(recordAt) : undefined, sequence, claims, atMs } };
 }
 
-function claimBytes(claims: VersionVector): Uint8Array {
+function encodeClaims(claims: VersionVector): Uint8Array {
   const cachedBytes = encodedClaims.get(claims);
   if (cachedBytes) return cachedBytes;
   writer.varint(claims.size);
@@ -97,11 +98,11 @@ function claimBytes(claims: VersionVector): Uint8Array {
   return encoded;
 }
 
-function digits(value: number): string {
+function formatDigits(value: number): string {
   return String(value).padStart(DIGITS, '0');
 }
 
-function number(value: Buffer, from: number): number | undefined {
+function parseDigits(value: Buffer, from: number): number | undefined {
   let result = 0;
   for (let at = from; at < from + DIGITS; at++) {
     // Also covers the end of the value, where `digit` is NaN.

@@ -89,13 +89,13 @@ export class RedisCache implements Cache {
 
   async write(store: StoreId, writes: readonly CacheWrite[]): Promise<readonly CacheOutcome[]> {
     const puts: Put[] = [];
-    const drops: string[] = [];
+    const keysToDelete: string[] = [];
     for (const { key, entry } of writes) {
       const redisKey = this.#redisKeyOf(store, key);
       if (entry) puts.push({ place: redisKey, how: WRITTEN, value: encodeEntry(store, key, entry) });
-      else drops.push(redisKey);
+      else keysToDelete.push(redisKey);
     }
-    const [putOutcomes] = await Promise.all([this.#put(puts), this.#drop(drops)]);
+    const [putOutcomes] = await Promise.all([this.#put(puts), this.#deleteKeys(keysToDelete)]);
     const outcomes = putOutcomes.values();
     return writes.map(({ entry }) => (entry ? (outcomes.next().value ?? 'absent') : 'dropped'));
   }
@@ -127,7 +127,7 @@ export class RedisCache implements Cache {
     });
   }
 
-  async #drop(redisKeys: readonly string[]): Promise<void> {
+  async #deleteKeys(redisKeys: readonly string[]): Promise<void> {
     if (redisKeys.length === 0) return;
     if (this.#isCluster)
       await Promise.all(redisKeys.map((redisKey) => this.#connection.send(redisKey, ['UNLINK', redisKey])));

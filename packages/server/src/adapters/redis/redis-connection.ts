@@ -48,8 +48,8 @@ interface Client {
 }
 
 /**
- * Sends commands to Redis, or to a Redis Cluster, over one connection per server. A command fails immediately
- * if there is no connection. Connections are opened and restored in the background.
+ * Sends the commands of `RedisCache` to Redis, or to a Redis Cluster, over one connection per server. A command fails
+ * immediately if there is no connection. Connections are opened and restored in the background.
  */
 export class RedisConnection {
   readonly #servers: RedisServers;
@@ -81,9 +81,9 @@ export class RedisConnection {
     } catch (error) {
       // The cluster client follows a failover by itself.
       const code = this.#servers.isCluster ? undefined : DEMOTION_ERROR.exec((error as Error).message)?.[1];
-      if (code === undefined) throw new CacheFailedError(this.#problemOf(error));
+      if (code === undefined) throw new CacheFailedError(this.#describeFailure(error));
       this.#lastProblem = code;
-      if (client === this.#client) this.#replace();
+      if (client === this.#client) this.#replaceClient();
       throw new CacheDemotedError(code);
     } finally {
       this.#waitingSinceMs.delete(number);
@@ -93,10 +93,10 @@ export class RedisConnection {
   /** Replaces the connection if a reply is so late that it will not arrive. */
   replaceIfStalled(): void {
     const [oldestMs] = this.#waitingSinceMs.values();
-    if (oldestMs !== undefined && this.#clock.monotonicMs() - oldestMs >= STALLED_MS) this.#replace();
+    if (oldestMs !== undefined && this.#clock.monotonicMs() - oldestMs >= STALLED_MS) this.#replaceClient();
   }
 
-  #replace(): void {
+  #replaceClient(): void {
     if (this.#isClosed) return;
     this.#cancelDiscovery();
     this.#client.destroy();
@@ -129,7 +129,7 @@ export class RedisConnection {
     });
   }
 
-  #problemOf(error: unknown): string {
+  #describeFailure(error: unknown): string {
     return error instanceof ClientOfflineError || error instanceof ClientClosedError
       ? this.#lastProblem
       : describe(error);
@@ -187,7 +187,7 @@ function withServerName(server: RedisServer): RedisServer & { readonly servernam
 }
 
 /** Parses an address in Redis Cluster's format: the port follows the last colon. */
-function serverAt(address: string): RedisServer {
+function parseServerAddress(address: string): RedisServer {
   const colon = address.lastIndexOf(':');
   return { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
 }
@@ -196,7 +196,7 @@ function clusterClient(servers: RedisServers, onError: (error: unknown) => void)
   const cluster = createCluster({
     RESP: 2,
     rootNodes: servers.servers.map((server) => ({ socket: withServerName(server) })),
-    nodeAddressMap: (address) => withServerName(serverAt(address)),
+    nodeAddressMap: (address) => withServerName(parseServerAddress(address)),
     defaults: connectionOptions(servers),
     commandOptions: COMMAND_OPTIONS,
   });

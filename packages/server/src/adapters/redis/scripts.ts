@@ -12,10 +12,11 @@ export interface CacheScript {
 }
 
 /**
- * KEYS: the keys to read. ARGV: TTL of a lease in ms; the lease to store at keys without a value. Returns the value at
- * each key. A key appears empty to the caller if a full server without eviction has rejected the lease, or if it holds a
- * value of another type from another program, which must not make the other keys fail. Any other error is returned,
- * because a server that accepts no writes would otherwise look like an empty cache.
+ * Returns the value at each key, and stores a lease at each key that has none.
+ * KEYS: the keys to read. ARGV: TTL of a lease in ms; the lease.
+ * Two errors only make their key appear empty, so that the other keys do not fail: a full server without eviction
+ * rejects the lease (OOM), or another program has stored a value of another type there (WRONGTYPE). Any other error is
+ * returned, because a server that accepts no writes would otherwise look like an empty cache.
  */
 export const LOOKUP = script(`
 local found = {}
@@ -38,14 +39,19 @@ return found
 export const WRITTEN = '*';
 
 /**
- * KEYS: the keys to write. ARGV: TTL of an entry in ms; all entries in one string; then, per key, the reader's lease (empty if it
- * had none) or `WRITTEN`, and the length of the entry. Returns one letter per key: K the entry was stored, Y the cached
- * value is at least as new, A there is no entry or lease that it may replace, D the cached value was removed.
+ * Stores entries, each only in place of an older entry or of the caller's own lease.
+ * KEYS: the keys to write. ARGV: TTL of an entry in ms; all entries in one string; then, per key, `how` and the length
+ * of the entry. `how` is the reader's lease (empty if it had none), or `WRITTEN`. Returns one letter per key:
+ * K the entry was stored, Y the cached value is at least as new, A there is no entry or lease that it may replace,
+ * D the cached value was removed.
+ *
  * A value starts with its kind, then has three 16-digit numbers: its sequence (position 2), and two tie-breakers, its
  * store's claim (18) and its time (34). A lease's token follows (50). Lua's numbers are exact up to 2^53.
- * - Only a lease's holders can fill it. A committed write cannot, because it may arrive late, and the key may have been
- * written or removed again before the lease started. Instead the write removes the lease, unless the lease's
- * sequence shows that its holder already knew of that write.
+ * In the script, `there` is the start of the cached value. `old` is its sequence, and `new` is the new entry's.
+ *
+ * - Only a lease's holders can fill it, not a committed write. Say write 5 reaches the cache late, and finds a lease.
+ * Write 6 may have changed the key before that lease started, so caching write 5 could be stale. Write 5 removes the
+ * lease instead, unless the lease's sequence shows that its holder already knew of write 5.
  * - Say a reader finds no record while its node knows of sequence 10, and another entry has a record with sequence 12.
  * That record was either removed before the read, or written after it. Whichever of the two entries arrives
  * second removes the cached entry, because a miss is correct in both cases.

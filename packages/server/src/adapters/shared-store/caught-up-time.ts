@@ -6,7 +6,8 @@ interface SequenceReport {
 }
 
 /**
- * Tracks the time as of which this node has every commit of the store, regardless of which node made it.
+ * When several nodes share one store, each learns of the others' commits with a delay. This class tracks the time as of
+ * which this node has every commit of the store.
  * Say a report shows that the store was at sequence 50 at 12:00. Once this node has all commits up to 50, it is up to
  * date as of 12:00.
  */

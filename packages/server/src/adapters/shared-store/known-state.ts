@@ -13,8 +13,9 @@ export interface KnownStateOptions {
 }
 
 /**
- * This node's knowledge of a shared store: its state, and the latest transaction that any node has reported. If the database does
- * not have that transaction, it has lost commits: it was restored from a backup, or it failed over to a lagging standby.
+ * What this node knows of a store that several nodes share in one database: the store's state, and the latest
+ * transaction that any node has reported. Transactions are numbered by `version`. If the database lacks the latest, it
+ * has lost commits: it was restored from a backup, or it failed over to a lagging standby.
  * The store is then *regressed*, and accepts no writes until one of its nodes *renews* it by giving it a new id.
  * The new id is needed because the database will reuse the sequence numbers of the lost commits.
  */
@@ -34,7 +35,7 @@ export class KnownState {
   constructor(options: KnownStateOptions) {
     this.#options = options;
     this.#state = options.state;
-    this.#seenTransaction = refOf(options.state);
+    this.#seenTransaction = toTransactionRef(options.state);
   }
 
   get state(): SharedState {
@@ -87,29 +88,30 @@ export class KnownState {
    * Compares a state that was requested in `epoch` with the known state. Returns false if it shows that commits were lost.
    * @throws StoreFailedError if the database's address now leads to an empty store, or to another cluster's store
    */
-  check(found: FoundState, epoch: number): boolean {
-    this.rejection = found.id === this.#state.id ? undefined : rejectionOf(found, this.#state);
+  check(fetchedState: FoundState, epoch: number): boolean {
+    this.rejection = fetchedState.id === this.#state.id ? undefined : findRejectionReason(fetchedState, this.#state);
     if (this.rejection) throw new StoreFailedError(this.rejection);
-    const hasLost = epoch === this.#epoch && isOlder(found, this.#state);
-    if (hasLost) this.#regress(found);
-    else this.update(found);
-    return !hasLost;
+    const hasLostCommits = epoch === this.#epoch && showsLostCommits(fetchedState, this.#state);
+    if (hasLostCommits) this.#regress(fetchedState);
+    else this.update(fetchedState);
+    return !hasLostCommits;
   }
 
   /**
-   * Adopts `found`, a state read from the database, unless it is older than the known state: responses may arrive out
-   * of order. A state under a former id is older too. `positions` has an entry for each of the store's former ids.
+   * Adopts a state read from the database, unless it is older than the known state: responses may arrive out of order.
+   * A state under one of the store's former ids is older too. The replication `positions` list those ids.
    */
-  update(found: SharedState): void {
+  update(fetchedState: SharedState): void {
     const known = this.#state;
-    if (found.id === known.id ? found.version <= known.version : known.positions.has(found.id)) return;
-    if (found.id !== known.id) this.#renew(found);
-    this.#state = found;
-    this.see(found);
+    if (fetchedState.id === known.id ? fetchedState.version <= known.version : known.positions.has(fetchedState.id))
+      return;
+    if (fetchedState.id !== known.id) this.#onRenewedByOtherNode(fetchedState);
+    this.#state = fetchedState;
+    this.see(fetchedState);
   }
 
   /** Another node has given the store a new id, perhaps because the database had lost commits. */
-  #renew({ positions }: SharedState): void {
+  #onRenewedByOtherNode({ positions }: SharedState): void {
     this.#options.onNewId(positions.get(this.#state.id)?.applied ?? NO_SEQUENCE);
     this.#isRegressed = false;
     this.#epoch += 1;
@@ -118,12 +120,12 @@ export class KnownState {
   /** Records a transaction as seen. The database must still have that transaction. */
   see(ref: TransactionRef): void {
     if (ref.id !== this.#seenTransaction.id || ref.version > this.#seenTransaction.version)
-      this.#seenTransaction = refOf(ref);
+      this.#seenTransaction = toTransactionRef(ref);
   }
 
   /**
-   * Whether these rows include everything that this node has seen. They do not if the database has lost commits. An
-   * unknown id means that another node has detected the loss, and given the store a new id.
+   * Whether a read's result includes everything that this node has seen, and if so, records its transaction as seen.
+   * False if the database has lost commits, or if another node has detected a loss and given the store a new id.
    */
   covers(view: SharedRows): boolean {
     if (view.id !== this.#state.id || !view.hasSeen) return false;
@@ -136,11 +138,11 @@ export class KnownState {
     if (sequence > this.#state.sequence) this.#state = { ...this.#state, sequence };
   }
 
-  #regress(found: SharedState): void {
+  #regress(fetchedState: SharedState): void {
     const sequenceBeforeLoss = this.#state.sequence;
     if (!this.#isRegressed) this.#lostTransaction = this.#seenTransaction;
-    this.#state = found;
-    this.#seenTransaction = refOf(found);
+    this.#state = fetchedState;
+    this.#seenTransaction = toTransactionRef(fetchedState);
     this.#epoch += 1;
     this.#options.onLostCommits();
     if (this.#isRegressed) return;
@@ -151,23 +153,25 @@ export class KnownState {
 }
 
 /**
- * Whether `found` shows that the database has lost commits. A new id alone does not show that, because
+ * Whether `fetchedState` shows that the database has lost commits. A new id alone does not show that, because
  * another node may have renewed the store's id. A former id of the store does.
  */
-function isOlder(found: FoundState, known: SharedState): boolean {
+function showsLostCommits(fetchedState: FoundState, known: SharedState): boolean {
   // `hasSeen`: the database has the latest transaction that this node knew of when it sent the request.
-  return found.id === known.id ? !found.hasSeen : known.positions.has(found.id);
+  return fetchedState.id === known.id ? !fetchedState.hasSeen : known.positions.has(fetchedState.id);
 }
 
-function refOf({ id, version, transaction }: TransactionRef): TransactionRef {
+function toTransactionRef({ id, version, transaction }: TransactionRef): TransactionRef {
   return { id, version, transaction };
 }
 
 /** Returns the reason why a state with a different id cannot belong to the known store, if there is such a reason. */
-function rejectionOf(found: SharedState, known: SharedState): string | undefined {
-  const [theirs, ours] = [found, known].map(({ notes }) => notes.get(CLUSTER_ID_METADATA));
+function findRejectionReason(fetchedState: SharedState, known: SharedState): string | undefined {
+  const [theirs, ours] = [fetchedState, known].map(({ notes }) => notes.get(CLUSTER_ID_METADATA));
   if (theirs && ours && theirs !== ours)
     return `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`;
-  const isEmpty = found.sequence === NO_SEQUENCE && found.positions.size === 0;
-  return isEmpty && known.sequence !== NO_SEQUENCE && !known.positions.has(found.id) ? EMPTY_DATABASE : undefined;
+  const isEmpty = fetchedState.sequence === NO_SEQUENCE && fetchedState.positions.size === 0;
+  return isEmpty && known.sequence !== NO_SEQUENCE && !known.positions.has(fetchedState.id)
+    ? EMPTY_DATABASE
+    : undefined;
 }

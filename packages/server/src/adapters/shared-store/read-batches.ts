@@ -5,7 +5,7 @@ import { Batcher } from '../batcher.ts';
 import type { SharedDatabase, SharedRows } from './shared-database.ts';
 
 export const LOST_TRANSACTIONS = 'the database has lost transactions that this node has already seen';
-const OTHER_ID = "the id of the store has just changed, so the database's response was not used";
+const ID_CHANGED_MESSAGE = "the id of the store has just changed, so the database's response was not used";
 
 /** The maximum number of keys per statement. */
 const KEYS_MAX = 256;
@@ -23,12 +23,12 @@ export interface ReadBatchesOptions {
   /** The latest transaction known to this node when a statement is sent. */
   readonly seen: () => TransactionRef;
   /** Whether these rows are as recent as what this node has already seen of the store. */
-  readonly isRecent: (view: SharedRows) => boolean;
+  readonly isRecent: (result: SharedRows) => boolean;
 }
 
 /**
- * Batches the reads of one tick into one statement, or into several if recently read records were
- * large. A statement is always sent after the reads that it serves have started.
+ * Batches a shared store's key reads of one event loop tick into one SQL statement, or into several if recently read
+ * records were large. A statement is always sent after the reads that it serves have started.
  */
 export class ReadBatches {
   readonly #options: ReadBatchesOptions;
@@ -60,25 +60,25 @@ export class ReadBatches {
   /** Sends a single statement immediately, so the rows come from one snapshot. */
   async readTogether(keys: readonly RecordKey[]): Promise<readonly (StoredRow | undefined)[]> {
     const { database, seen, isRecent } = this.#options;
-    let view: SharedRows;
+    let result: SharedRows;
     try {
-      view = await database.get(keys, seen());
+      result = await database.get(keys, seen());
     } catch (failure) {
-      this.#shrink(keys.length);
+      this.#shrinkKeyLimit(keys.length);
       throw failure;
     }
-    this.#adapt(keys.length, view);
+    this.#adaptKeyLimit(keys.length, result);
     // If the store's id has changed, the read fails instead of being retried. The caller may have checked that the
     // store was bootstrapped, which need not hold under the new id.
-    if (!isRecent(view)) throw new StoreFailedError(view.id === seen().id ? LOST_TRANSACTIONS : OTHER_ID);
-    return keys.map((key) => view.rows.get(key));
+    if (!isRecent(result)) throw new StoreFailedError(result.id === seen().id ? LOST_TRANSACTIONS : ID_CHANGED_MESSAGE);
+    return keys.map((key) => result.rows.get(key));
   }
 
   /**
    * Adapts the key limit. It drops immediately to the number of keys that fits records of this size. It grows only by the
    * number of keys just read, so the next statement is at most twice as large as one that succeeded.
    */
-  #adapt(keys: number, { rows }: SharedRows): void {
+  #adaptKeyLimit(keys: number, { rows }: SharedRows): void {
     let bytes = 0;
     for (const { record } of rows.values()) bytes += record.length;
     const keysThatFit = Math.floor((BYTES_MAX * keys) / Math.max(1, bytes));
@@ -89,7 +89,7 @@ export class ReadBatches {
    * A failed statement may have been too large, so later statements are limited to a quarter of its
    * size. If it had under a quarter of the key limit, size was not the cause, and the limit stays.
    */
-  #shrink(keys: number): void {
+  #shrinkKeyLimit(keys: number): void {
     if (keys * 4 >= this.#keysMax) this.#keysMax = Math.min(this.#keysMax, Math.ceil(keys / 4));
   }
 }

@@ -42,7 +42,10 @@ export interface SharedStoreOptions {
   readonly onError?: (error: unknown) => void;
 }
 
-/** A store that several nodes have open concurrently. The database isolates their transactions. */
+/**
+ * Implements the `Store` port on a database, such as PostgreSQL, that several nodes have open concurrently. The
+ * database isolates their transactions.
+ */
 export class SharedStore implements Store {
   readonly isNew: boolean;
   /**
@@ -139,10 +142,10 @@ export class SharedStore implements Store {
     const page = await this.shared.whileOpen(() =>
       this.shared.readRecent(() => this.#database.deadRows(atMs, after, limits)),
     );
-    // Dead rows keep the store from going idle. With `atMs` 0 nothing counts as expired, so only deleted rows are
-    // listed. The flag is cleared only if the first page of that listing is empty.
-    const isFirstPage = atMs === 0 && after === undefined;
-    this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirstPage);
+    // The store must not go idle while dead rows await garbage collection. Any page with rows sets `hasDeadRows`. It is
+    // cleared only by an empty first page for `atMs` 0, which lists the deleted rows and no expired ones.
+    const isFirstPageOfDeleted = atMs === 0 && after === undefined;
+    this.shared.hasDeadRows = page.rows.length > 0 || (this.shared.hasDeadRows && !isFirstPageOfDeleted);
     return page;
   }
 

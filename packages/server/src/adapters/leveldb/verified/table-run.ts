@@ -1,3 +1,5 @@
+// Finds the SSTables and blocks that hold a key or a key range, so that `VerifiedTables` can verify their checksums.
+
 import { KeySearch, type SortedKeyList } from './key-search.ts';
 import type { TableReader } from './table-reader.ts';
 
@@ -38,7 +40,7 @@ export function isBelow(one: Buffer, other: Buffer): boolean {
   return one.length < other.length;
 }
 
-type BlockOfRun = readonly [table: number, block: number];
+type BlockPosition = readonly [table: number, block: number];
 
 /**
  * Yields the blocks of a run that must be verified after LevelDB has scanned the keys from `first` to `last`. They
@@ -51,7 +53,7 @@ export function* blocksOfScan(
   last: Buffer,
   isReverse: boolean,
 ): Generator<readonly [TableReader, number]> {
-  const [start, end] = [blockFrom(run, first), blockFrom(run, last)];
+  const [start, end] = [findBlock(run, first), findBlock(run, last)];
   const [endTable, endBlock] = isReverse ? end : nextBlock(run, end);
   let position = isReverse ? previousBlock(run, start) : start;
   for (
@@ -66,16 +68,16 @@ export function* blocksOfScan(
   }
 }
 
-function blockFrom(run: TableRun, key: Buffer): BlockOfRun {
+function findBlock(run: TableRun, key: Buffer): BlockPosition {
   const table = run.tableFrom(key);
   return [table, run.tables[table]?.blockOf(key) ?? 0];
 }
 
-function nextBlock(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
+function nextBlock(run: TableRun, [table, block]: BlockPosition): BlockPosition {
   return block + 1 < (run.tables[table]?.blockCount ?? 0) ? [table, block + 1] : [table + 1, 0];
 }
 
-function previousBlock(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
+function previousBlock(run: TableRun, [table, block]: BlockPosition): BlockPosition {
   const previousTable = block === 0 ? run.tables[table - 1] : undefined;
   return previousTable ? [table - 1, previousTable.blockCount - 1] : [table, Math.max(0, block - 1)];
 }

@@ -3,19 +3,19 @@
 // the bytes on the thread pool, which is called a *fetch*.
 
 /** A read from the page cache takes less than this, plus the time to copy its bytes. Even a fast SSD takes more. */
-const CACHED_MS = 0.05;
+const CACHED_READ_MS_MAX = 0.05;
 const COPIED_BYTES_PER_MS = 1_000_000;
 /** The fraction of its time that the event loop may spend waiting for the disk. It is well below the 1% that would show in a p99. */
 const WAITING_SHARE = 1 / 500;
 /** Unused budget accumulates for this long, so that a rare short wait changes nothing. */
-const SAVED_MS = 1_000;
+const ACCUMULATE_MS_MAX = 1_000;
 /**
  * Each read that hits the page cache earns `ms` of wait budget, up to `msMax` in total. A round trip through the thread
  * pool would cost the event loop several times `ms`, so a few cold pages must not send all cached reads to the pool.
  */
 const EARNED = { ms: 0.01, msMax: 25 };
 /** Querying the system's disk read counter takes time, so only one fetch in this many is sampled. */
-const FETCHES_SAMPLED = 16;
+const FETCHES_PER_SAMPLE = 16;
 /** One slow read exhausts the budget for at most this long, because its cause may have been a paused process. */
 const SPENT_MS_MAX = 20_000;
 /** `length` slow reads, with fewer than `gap` fast reads between them, are a *series*, and count as disk waits. */
@@ -28,7 +28,7 @@ const SERIES = { length: 4, gap: 16 };
 export class WaitBudget {
   readonly #countDeviceReads: () => number;
   #deviceReads: number;
-  #quickReads = 0;
+  #fastReads = 0;
   #slowReads = 0;
   #spentUntilMs = Number.NEGATIVE_INFINITY;
   #earnedMs = 0;
@@ -48,9 +48,9 @@ export class WaitBudget {
   /** Accounts for a synchronous read. */
   add(startedAtMs: number, nowMs: number, bytes: number): void {
     const tookMs = nowMs - startedAtMs;
-    if (tookMs < CACHED_MS + bytes / COPIED_BYTES_PER_MS) {
+    if (tookMs < CACHED_READ_MS_MAX + bytes / COPIED_BYTES_PER_MS) {
       this.#earn(1, nowMs);
-      if (++this.#quickReads % SERIES.gap > 0) return;
+      if (++this.#fastReads % SERIES.gap > 0) return;
       this.#slowReads = 0;
       // Refresh the baseline of the disk read counter. Compactions increase it too, so an old one would prove nothing.
       this.#deviceReads = this.#countDeviceReads();
@@ -62,12 +62,12 @@ export class WaitBudget {
     const hasCounterRisen = deviceReads !== this.#deviceReads;
     const wasDisk = ++this.#slowReads >= SERIES.length || hasCounterRisen;
     this.#deviceReads = deviceReads;
-    this.#quickReads = 0;
+    this.#fastReads = 0;
     if (!wasDisk) return;
     this.#doesCounterWork ||= hasCounterRisen;
     const paidMs = Math.min(this.#earnedMs, tookMs);
     this.#earnedMs -= paidMs;
-    const fromMs = Math.max(this.#spentUntilMs, nowMs - SAVED_MS);
+    const fromMs = Math.max(this.#spentUntilMs, nowMs - ACCUMULATE_MS_MAX);
     this.#spentUntilMs = Math.min(fromMs + (tookMs - paidMs) / WAITING_SHARE, nowMs + SPENT_MS_MAX);
   }
 
@@ -76,10 +76,10 @@ export class WaitBudget {
    * ended. A fetch that did not touch the disk earns budget like a fast read.
    */
   onFetch(): ((nowMs: number) => void) | undefined {
-    if (!this.#doesCounterWork || ++this.#fetches % FETCHES_SAMPLED > 0) return undefined;
+    if (!this.#doesCounterWork || ++this.#fetches % FETCHES_PER_SAMPLE > 0) return undefined;
     const deviceReadsBefore = this.#countDeviceReads();
     return (nowMs) => {
-      if (this.#countDeviceReads() === deviceReadsBefore) this.#earn(FETCHES_SAMPLED, nowMs);
+      if (this.#countDeviceReads() === deviceReadsBefore) this.#earn(FETCHES_PER_SAMPLE, nowMs);
     };
   }
 
