@@ -1,3 +1,5 @@
+// The console's routing: converts between what the user is looking at and the URL's fragment.
+
 export const VIEWS = ['Overview', 'Keys', 'Requests', 'Backups'] as const;
 export type View = (typeof VIEWS)[number];
 

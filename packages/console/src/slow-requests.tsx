@@ -43,9 +43,10 @@ export function SlowRequests({ connection }: { readonly connection: Connection }
   );
 }
 
+/** One request. Each of its `hops` is a wait for another node, drawn as a bar on the request's timeline. */
 function Row({ request }: { readonly request: SlowRequest }): VNode {
   const { operation, namespace, level, outcome, requestId, traceId, tookMs, hops, atMs, count } = request;
-  const share = (ms: number): string => `${(100 * ms) / tookMs}%`;
+  const percentOfDuration = (ms: number): string => `${(100 * ms) / tookMs}%`;
   return (
     <tr>
       <td>
@@ -67,7 +68,7 @@ function Row({ request }: { readonly request: SlowRequest }): VNode {
           <div key={`${hop.round} ${hop.node}`} class="hint">
             {hop.node}, {durationText(hop.ms).replace(' ', '\u00a0')}
             <svg aria-hidden="true">
-              <rect x={share(hop.atMs)} width={share(hop.ms)} height="100%" rx="2" />
+              <rect x={percentOfDuration(hop.atMs)} width={percentOfDuration(hop.ms)} height="100%" rx="2" />
             </svg>
           </div>
         ))}

@@ -13,7 +13,10 @@ export interface Polled<Value> {
   readonly error: unknown;
   /** Polls immediately. Resolves when the response has arrived. */
   readonly refresh: () => Promise<void>;
-  /** Shortens the next pause to `pauseMs`. Several calls may share one request, but it starts after all of them. */
+  /**
+   * Shortens the current or next pause to at most `pauseMs`. A request that is already in flight does not count as
+   * the refresh. Several calls may be served by the same later request.
+   */
   readonly refreshSoon: (pauseMs: number) => void;
 }
 

@@ -1,4 +1,6 @@
-import type { Grant as SentGrant } from '@meridian/client/types';
+// Evaluates the user's grants in the browser, with the same permission checks as the server.
+
+import type { Grant as ApiGrant } from '@meridian/client/types';
 import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import { allows, allowsOnCluster, permissionsOf } from '@meridian/core/cluster/access/permissions';
 
@@ -7,11 +9,11 @@ export interface UserPermissions {
   /** Whether the verb is allowed on the key `start`, or on all keys with that prefix. */
   may(verb: Verb, namespace: string, start: string): boolean;
   mayOnCluster(verb: 'monitor' | 'admin'): boolean;
-  /** The common prefix of the keys that may be listed. */
+  /** The first granted key prefix that the user may list in the namespace. Empty if that is all keys, or none. */
   prefixIn(namespace: string): string;
 }
 
-export function userPermissionsOf(grants: readonly SentGrant[]): UserPermissions {
+export function userPermissionsOf(grants: readonly ApiGrant[]): UserPermissions {
   const permissions = permissionsOf(grants.map(({ prefix = '', ...rest }) => ({ prefix, ...rest }) as Grant));
   return {
     may: (verb, namespace, start) => allows(permissions, verb, namespace, start),

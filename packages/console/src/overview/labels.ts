@@ -45,7 +45,7 @@ export function placeLabels(labels: readonly WantedLabel[], drawing: DrawingSize
     const isFree = (position: Point): boolean =>
       position.y > 0 &&
       position.y + HEIGHT < drawing.height &&
-      !occupiedBoxes.some((box) => overlap(box, boxAt(position, width)));
+      !occupiedBoxes.some((box) => boxesOverlap(box, boxAt(position, width)));
     const chosenPosition = candidates.find(isFree) ?? (isImportant ? candidates[0] : undefined);
     if (!chosenPosition) continue;
     occupiedBoxes.push(boxAt(chosenPosition, width));
@@ -58,6 +58,6 @@ function boxAt({ x, y }: Point, width: number): Box {
   return { left: x - width / 2, right: x + width / 2, top: y, bottom: y + HEIGHT };
 }
 
-function overlap(one: Box, other: Box): boolean {
+function boxesOverlap(one: Box, other: Box): boolean {
   return one.left < other.right && other.left < one.right && one.top < other.bottom && other.top < one.bottom;
 }

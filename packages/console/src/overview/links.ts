@@ -1,5 +1,7 @@
 // Derives the state of the links between regions from the nodes' status reports. The *queried node* is the one
 // that the console is connected to. In *the demo*, a cluster with an emulated WAN, the user can cut links.
+// In a node's status, `reachable` says whether the queried node reaches it, and `unreachable` lists the stores that the
+// node itself cannot reach.
 
 import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
 
@@ -88,14 +90,16 @@ function troubledLinks(from: RegionStatus, to: RegionStatus): NonNullable<NodeSt
 
 /** The link's state as the nodes of both regions report it. Unreachable nodes are ignored, because their reports may be stale. */
 function stateBetween(one: RegionStatus, other: RegionStatus): Link['state'] {
-  const views = [cannotReach(one, other), cannotReach(other, one)].filter((isMissing) => isMissing !== undefined);
-  if (views.length === 0) return 'unknown';
-  return views.includes(true) ? 'cut' : 'up';
+  const cutReports = [cannotReach(one, other), cannotReach(other, one)].filter((isCut) => isCut !== undefined);
+  if (cutReports.length === 0) return 'unknown';
+  return cutReports.includes(true) ? 'cut' : 'up';
 }
 
 /** Whether no node of `one` reaches a store of `other`. `undefined` if no node of `one` has a current report. */
 function cannotReach(one: RegionStatus, other: RegionStatus): boolean | undefined {
-  const views = one.nodes.flatMap(({ reachable, unreachable }) => (reachable && unreachable ? [unreachable] : []));
-  if (views.length === 0) return undefined;
-  return views.every((unreachable) => other.nodes.every(({ store }) => unreachable.includes(store)));
+  const unreachableLists = one.nodes.flatMap(({ reachable, unreachable }) =>
+    reachable && unreachable ? [unreachable] : [],
+  );
+  if (unreachableLists.length === 0) return undefined;
+  return unreachableLists.every((unreachable) => other.nodes.every(({ store }) => unreachable.includes(store)));
 }

@@ -23,9 +23,9 @@ interface MapProps {
 
 const INITIAL_WIDTH = 900;
 /** The map's height-to-width ratio on a wide and on a narrow page. */
-const [SHAPE_WIDE, SHAPE_NARROW] = [0.44, 0.7];
+const [HEIGHT_RATIO_WIDE, HEIGHT_RATIO_NARROW] = [0.44, 0.7];
 const NARROW_WIDTH = 560;
-/** With more regions, only the links of this region and those that are cut or relaying are drawn. */
+/** With more regions, only the links of the region `here` and those that are cut, relayed or relaying are drawn. */
 const REGIONS_WITH_ALL_LINKS = 6;
 
 export function WorldMap({
@@ -53,7 +53,7 @@ export function WorldMap({
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
-  const view = viewOf(regions, width, width < NARROW_WIDTH ? SHAPE_NARROW : SHAPE_WIDE);
+  const view = viewOf(regions, width, width < NARROW_WIDTH ? HEIGHT_RATIO_NARROW : HEIGHT_RATIO_WIDE);
   const { scale, height, left, top } = view;
   const points = regions.map((region) => pointOf(region, view));
   const isCrowded = regions.length > REGIONS_WITH_ALL_LINKS;
@@ -106,13 +106,13 @@ function LinkLine({ link, points: [one, other], all, hasLabel, isRelay, onToggle
   const bend = bendOf(one, other, all);
   const middle = middleOf(one, bend, other);
   const curve = `M${one.x} ${one.y}Q${bend.x} ${bend.y} ${other.x} ${other.y}`;
-  const label = [labelOf(link), isRelay && 'relay'].filter(Boolean).join(', ');
-  const look = ['link', link.state, link.isFull && 'full', link.via && 'detoured', isRelay && 'relay'];
+  const label = [linkLabel(link), isRelay && 'relay'].filter(Boolean).join(', ');
+  const classNames = ['link', link.state, link.isFull && 'full', link.via && 'detoured', isRelay && 'relay'];
   const names = link.ends.map(({ name }) => name).join(' and ');
   const name = `${link.isCutByDemo ? 'Heal' : 'Cut'} the link between ${names}`;
   return (
     <MapPart
-      look={look.filter(Boolean).join(' ')}
+      look={classNames.filter(Boolean).join(' ')}
       title={`${names}: ${label}`}
       action={onToggle && { name, run: () => onToggle(link) }}
     >
@@ -129,7 +129,7 @@ function LinkLine({ link, points: [one, other], all, hasLabel, isRelay, onToggle
 
 const LABELS = { cut: 'cut', silent: 'no response', unknown: '?' } as const;
 
-function labelOf({ state, rttMs, isFull, via }: Link): string {
+function linkLabel({ state, rttMs, isFull, via }: Link): string {
   if (state !== 'up') return LABELS[state];
   const routeText = via ? `via ${via}` : rttMs === null ? '' : durationText(Math.round(rttMs));
   return isFull ? [routeText, 'full'].filter(Boolean).join(', ') : routeText;

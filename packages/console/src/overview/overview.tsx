@@ -18,8 +18,8 @@ import { Nodes } from './nodes.tsx';
 import { type Summary, summaryOf } from './summary.ts';
 import { isIsolated, linkToggled, regionToggled } from './wan-changes.ts';
 
-const EVERY_MS = 1_000;
-const HISTORY_EVERY_MS = 4_000;
+const STATUS_POLL_MS = 1_000;
+const HISTORY_POLL_MS = 4_000;
 
 interface Cluster {
   readonly health: Health;
@@ -38,14 +38,14 @@ interface OverviewProps {
 
 export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewProps): VNode {
   const loadCluster = useCallback(() => fetchCluster(connection, mayCut), [connection, mayCut]);
-  const { value: cluster, error, refresh } = usePolling(loadCluster, EVERY_MS);
+  const { value: cluster, error, refresh } = usePolling(loadCluster, STATUS_POLL_MS);
   const loadHistory = useCallback(() => connection.client().history(), [connection]);
-  const { value: history } = usePolling(loadHistory, HISTORY_EVERY_MS);
+  const { value: history } = usePolling(loadHistory, HISTORY_POLL_MS);
   const [failure, setFailure] = useState('');
   if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
   const links = linksOf(regions, health.region, wan);
-  const unstyled = (_look: string, text: string): string => text;
+  const unstyled = (_style: string, text: string): string => text;
   const warnings = [...attentionLines({ health, regions }, Date.now(), unstyled), ...accessLines(health, unstyled)];
   // Which kinds of request still work while some stores are unavailable.
   const abilities = error ? [] : abilitiesOf(regions, namespaces, health.region);
@@ -53,7 +53,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const summary: Summary = error
     ? { tone: 'bad', text: failureText(error), detail: 'Showing the last known state.' }
     : summaryOf(regions, links, health, warnings.length > 0);
-  const toggle = async (changeOf: (current: WanStatus) => WanChange): Promise<void> => {
+  const changeWan = async (changeOf: (current: WanStatus) => WanChange): Promise<void> => {
     setFailure('');
     const client = connection.client();
     try {
@@ -74,12 +74,14 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
           regions={regions}
           links={links}
           here={health.region}
-          onToggle={wan && (({ ends }) => void toggle((now) => linkToggled([ends[0].name, ends[1].name], now)))}
+          onToggle={
+            wan && (({ ends }) => void changeWan((current) => linkToggled([ends[0].name, ends[1].name], current)))
+          }
           isolation={
             wan && regions.length > 1
               ? {
                   isIsolated: (region) => isIsolated(region, wan),
-                  onToggle: (region) => void toggle((now) => regionToggled(region, now)),
+                  onToggle: (region) => void changeWan((current) => regionToggled(region, current)),
                 }
               : undefined
           }
@@ -159,12 +161,12 @@ async function fetchCluster(connection: Connection, mayCut: boolean): Promise<Cl
   const [health, regions, wan] = await Promise.all([
     client.health(),
     client.regions(),
-    mayCut ? client.wan().catch(unlessRejected) : undefined,
+    mayCut ? client.wan().catch(ignoreRejection) : undefined,
   ]);
   return { health, regions, wan };
 }
 
 /** Ignores a 403 or 404 response to the request for the WAN's state: only demo nodes have that route. */
-function unlessRejected(error: unknown): undefined {
+function ignoreRejection(error: unknown): undefined {
   if (!isRejected(error)) throw error;
 }

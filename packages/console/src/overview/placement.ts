@@ -1,10 +1,14 @@
+// Describes where a namespace is stored, for the overview's table of namespaces.
+
 import type { NamespaceInfo } from '@meridian/client/types';
 import { listText } from './summary.ts';
 
 /** Lists the regions of a namespace, with the replica count where it is more than one. */
 export function placementText({ placement = 'all' }: NamespaceInfo): string {
   if (placement === 'all') return 'all regions';
-  return listText(holdersOf(placement).map(([region, count]) => (count > 1 ? `${region} (${count})` : region)));
+  return listText(
+    regionsWithReplicas(placement).map(([region, count]) => (count > 1 ? `${region} (${count})` : region)),
+  );
 }
 
 /**
@@ -12,9 +16,11 @@ export function placementText({ placement = 'all' }: NamespaceInfo): string {
  * empty. A namespace that is moving away still has keys here.
  */
 export function isElsewhere({ placement = 'all' }: NamespaceInfo, here: string, keysHere: number): boolean {
-  return placement !== 'all' && keysHere === 0 && holdersOf(placement).every(([region]) => region !== here);
+  return placement !== 'all' && keysHere === 0 && regionsWithReplicas(placement).every(([region]) => region !== here);
 }
 
-function holdersOf(placement: Readonly<Record<string, number>>): readonly [region: string, replicas: number][] {
+function regionsWithReplicas(
+  placement: Readonly<Record<string, number>>,
+): readonly [region: string, replicas: number][] {
   return Object.entries(placement).filter(([, replicas]) => replicas > 0);
 }

@@ -29,17 +29,18 @@ const MARGIN = 22;
 const SPAN_MIN = 70;
 
 /**
- * The tightest viewport of this width that contains all places. `shape` is the height-to-width ratio, unless the places need more height.
+ * The tightest viewport of this width that contains all places. Its height is `heightRatio` times its width, unless
+ * the places need more height.
  */
-export function viewOf(places: readonly GeoPoint[], width: number, shape: number): Viewport {
+export function viewOf(places: readonly GeoPoint[], width: number, heightRatio: number): Viewport {
   const longitudes = places.map(({ longitude }) => longitude);
   const latitudes = places.map(({ latitude }) => latitude);
   const [west, east] = [Math.min(...longitudes) - MARGIN, Math.max(...longitudes) + MARGIN];
   const [south, north] = [Math.min(...latitudes) - MARGIN, Math.max(...latitudes) + MARGIN];
-  const span = Math.min(360, Math.max(SPAN_MIN, east - west, ((north - south) * STRETCH) / shape));
+  const span = Math.min(360, Math.max(SPAN_MIN, east - west, ((north - south) * STRETCH) / heightRatio));
   const scale = width / span;
   const heightOf = (degrees: number): number => degrees * STRETCH * scale;
-  const height = Math.ceil(Math.min(heightOf(NORTH - SOUTH), Math.max(width * shape, heightOf(north - south))));
+  const height = Math.ceil(Math.min(heightOf(NORTH - SOUTH), Math.max(width * heightRatio, heightOf(north - south))));
   const degreesHigh = height / scale / STRETCH;
   return {
     scale,

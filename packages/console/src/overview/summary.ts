@@ -28,23 +28,25 @@ export function summaryOf(
   const [slowestRegion] = regions
     .filter(({ name }) => name !== here)
     .toSorted((one, other) => lagOf(other) - lagOf(one));
-  const isLate = slowestRegion !== undefined && lagOf(slowestRegion) >= LAG_MS_MIN;
-  const detail = isLate
+  const isBehind = slowestRegion !== undefined && lagOf(slowestRegion) >= LAG_MS_MIN;
+  const detail = isBehind
     ? `Changes from ${here} have waited for ${durationText(lagOf(slowestRegion))} to reach ${slowestRegion.name}.`
     : `Seen from ${node} in ${here}.`;
   const outage = outageText(regions, links, here);
   if (outage) return { tone: 'bad', text: outage.text, detail: [outage.doubt, detail].join(' ').trim() };
   const down = regions.flatMap(({ nodes }) => nodes.filter(({ reachable }) => !reachable)).map(({ name }) => name);
   if (down.length > 0) return { tone: 'warn', text: notRespondingText(down), detail };
-  if (isLate) return { tone: 'warn', text: `All regions are connected, but ${slowestRegion.name} is behind.`, detail };
+  if (isBehind)
+    return { tone: 'warn', text: `All regions are connected, but ${slowestRegion.name} is behind.`, detail };
   const relayed = links.filter(isRelayed);
   if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
   return { tone: 'good', text: healthyText(regions, hasWarnings), detail };
 }
 
 /**
- * Describes cut links and unresponsive regions. From outside, a region that is down is
- * indistinguishable from one that is partitioned from all others. `doubt` is a sentence that names both possibilities.
+ * Describes cut links and unresponsive regions, or returns `undefined` if there are none. From outside, a region that
+ * is down looks the same as one that is partitioned from all others. `doubt` is a sentence that names both possible
+ * causes. It is empty if all regions respond.
  */
 function outageText(
   regions: readonly RegionStatus[],
@@ -85,7 +87,7 @@ function lagOf({ lagMs }: RegionStatus): number {
   return lagMs ?? 0;
 }
 
-/** Lists the regions that have no working link, then the other disconnected pairs. */
+/** Describes the `cut` links: first the regions whose links are all cut, then the other disconnected pairs. */
 function cutText(cut: readonly Link[], links: readonly Link[]): string {
   const linksAt = (name: string, candidateLinks: readonly Link[]) =>
     candidateLinks.filter(({ ends }) => ends.some((end) => end.name === name));
@@ -113,9 +115,11 @@ function cutText(cut: readonly Link[], links: readonly Link[]): string {
 
 const NAMES_MAX = 4;
 
-export function listText(names: readonly string[], comma = ', '): string {
-  if (names.length > NAMES_MAX) return `${names.slice(0, NAMES_MAX).join(comma)} and ${names.length - NAMES_MAX} more`;
-  return names.length < 2 || comma !== ', '
-    ? names.join(comma)
+/** Joins names as "a, b and c", and shortens a long list to "a, b, c, d and 3 more". */
+export function listText(names: readonly string[], separator = ', '): string {
+  if (names.length > NAMES_MAX)
+    return `${names.slice(0, NAMES_MAX).join(separator)} and ${names.length - NAMES_MAX} more`;
+  return names.length < 2 || separator !== ', '
+    ? names.join(separator)
     : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }

@@ -9,12 +9,12 @@ type Pair = readonly [string, string];
 
 /** Whether the demo has partitioned a region from all others. */
 export function isIsolated(region: string, { regions, split }: Faults): boolean {
-  return regions.every((other) => other === region || split.some((pair) => isSame(pair, [region, other])));
+  return regions.every((other) => other === region || split.some((pair) => isSamePair(pair, [region, other])));
 }
 
 /** Cuts a direct link like `meridian wan cut`, or heals it if it is cut or partitioned. */
 export function linkToggled(link: Pair, { split, cut = [] }: Faults): WanChange {
-  const isOther = (pair: Pair): boolean => !isSame(pair, link);
+  const isOther = (pair: Pair): boolean => !isSamePair(pair, link);
   if ([...split, ...cut].every(isOther)) return { cut: [link], everywhere: true };
   return healedExcept(split.filter(isOther), cut.filter(isOther));
 }
@@ -28,7 +28,7 @@ export function regionToggled(region: string, faults: Faults): WanChange {
   if (!isIsolated(region, faults)) return { split: others.map((other) => [region, other]), everywhere: true };
   const connected = others.filter((other) => !isIsolated(other, faults));
   const regionsToReconnect = connected.length > 0 ? connected : others;
-  const isFaultKept = (pair: Pair): boolean => !regionsToReconnect.some((other) => isSame(pair, [region, other]));
+  const isFaultKept = (pair: Pair): boolean => !regionsToReconnect.some((other) => isSamePair(pair, [region, other]));
   return healedExcept(faults.split.filter(isFaultKept), (faults.cut ?? []).filter(isFaultKept));
 }
 
@@ -37,6 +37,6 @@ function healedExcept(split: readonly Pair[], cut: readonly Pair[]): WanChange {
   return { heal: true, everywhere: true, ...(split.length > 0 ? { split } : {}), ...(cut.length > 0 ? { cut } : {}) };
 }
 
-function isSame(one: Pair, other: Pair): boolean {
+function isSamePair(one: Pair, other: Pair): boolean {
   return one.every((region) => other.includes(region));
 }

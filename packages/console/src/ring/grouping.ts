@@ -1,3 +1,5 @@
+// Orders the partitions and labels the stores in the console's drawing of a hash ring.
+
 import type { RegionRings } from '@meridian/client/types';
 
 type Store = Pick<RegionRings['regions'][number]['stores'][number], 'owned' | 'arriving' | 'leaving'>;
@@ -23,6 +25,7 @@ export function groupedPositions(stores: readonly Store[]): (partition: number) 
  */
 export function labelsOf(names: readonly string[]): readonly string[] {
   const numbers = names.map((name) => /(?<!\d)\d{1,2}$/.exec(name)?.[0] ?? '');
+  // A name without a number gives ''. Adding '' to the set makes such a name count as a duplicate.
   const areDistinct = new Set([...numbers, '']).size > names.length;
   return areDistinct ? numbers : names.map((_name, at) => String(at + 1));
 }

@@ -13,7 +13,7 @@ import { groupedPositions, labelsOf } from './grouping.ts';
 type Region = RegionRings['regions'][number];
 type Store = Region['stores'][number] & { readonly color: string; readonly label: string };
 
-interface Positions {
+interface RingProps {
   /** The number of partitions on the ring. */
   readonly count: number;
   /** The partition to highlight, if any. */
@@ -28,7 +28,7 @@ const HUE_STEP = 137.5;
 /** A smaller share of the ring has no room for a label. */
 const LABELLED_SHARE_MIN = 0.03;
 
-export function RegionRing({ region, ...positions }: Positions & { readonly region: Region }): VNode {
+export function RegionRing({ region, ...ringProps }: RingProps & { readonly region: Region }): VNode {
   const [chosenName, choose] = useState<string>();
   const labels = region.stores.length > 1 ? labelsOf(region.stores.map(({ name }) => name)) : [];
   const stores = region.stores.map((store, at) => ({
@@ -41,7 +41,7 @@ export function RegionRing({ region, ...positions }: Positions & { readonly regi
   return (
     <figure class={stores.length > STORES_IN_COLUMN ? 'ring crowded' : 'ring'} aria-label={`Ring of ${region.name}`}>
       <figcaption>{region.name}</figcaption>
-      <Circle stores={stores} chosen={chosen} {...positions} />
+      <Circle stores={stores} chosen={chosen} {...ringProps} />
       <div class="stores">
         {stores.map((store) => (
           <button
@@ -51,7 +51,7 @@ export function RegionRing({ region, ...positions }: Positions & { readonly regi
             aria-pressed={store === chosen}
             onClick={() => choose(store === chosen ? undefined : store.name)}
           >
-            <StoreShare store={store} heldMax={heldMax} {...positions} />
+            <StoreShare store={store} heldMax={heldMax} {...ringProps} />
           </button>
         ))}
       </div>
@@ -59,7 +59,7 @@ export function RegionRing({ region, ...positions }: Positions & { readonly regi
   );
 }
 
-interface CircleProps extends Positions {
+interface CircleProps extends RingProps {
   readonly stores: readonly Store[];
   readonly chosen: Store | undefined;
 }
@@ -126,7 +126,7 @@ function ArcMarks({ stores, count }: Pick<CircleProps, 'stores' | 'count'>): VNo
   return <>{marks}</>;
 }
 
-interface ShareProps extends Positions {
+interface ShareProps extends RingProps {
   readonly store: Store;
   /** The partition count of the region's largest store, whose bar is drawn at full width. */
   readonly heldMax: number;

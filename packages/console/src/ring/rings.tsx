@@ -5,9 +5,9 @@ import { failureText } from '../failure.ts';
 import { usePolling } from '../use-polling.ts';
 import { RegionRing } from './region-ring.tsx';
 
-const EVERY_MS = 3_000;
+const POLL_MS = 3_000;
 /** The faster polling interval during a layout change: a small cluster moves its keys within a few seconds. */
-const CHANGING_EVERY_MS = 1_000;
+const POLL_DURING_CHANGE_MS = 1_000;
 
 interface RingsProps {
   readonly connection: Connection;
@@ -20,7 +20,7 @@ interface RingsProps {
 /** Loads and draws the ring of each region. Needs the `monitor` permission. */
 export function Rings({ connection, namespace, partition, isChanging }: RingsProps): VNode {
   const loadRings = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
-  const { value, error } = usePolling(loadRings, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
+  const { value, error } = usePolling(loadRings, isChanging ? POLL_DURING_CHANGE_MS : POLL_MS);
   // Memoized, because the surrounding page renders more often, and the rings have thousands of arcs.
   const rings = useMemo(
     () =>

@@ -1,3 +1,5 @@
+// Lets long computations pause between steps, so that they do not block the event loop.
+
 /** A long computation as a generator. It yields between short steps, so that the caller can let other work run. */
 export type Coroutine<Result> = Generator<void, Result, void>;
 
@@ -8,7 +10,10 @@ export function runToCompletion<Result>(steps: Coroutine<Result>): Result {
   return step.value;
 }
 
-/** A loop pauses after this many items, or after `STEP_LENGTH` characters of text in total. Items and characters share one budget. */
+/**
+ * A loop pauses after `STEP_LENGTH` characters of text. Each item costs a further `STEP_LENGTH / STEP_ITEMS`, so the
+ * loop pauses after at most `STEP_ITEMS` items, even if their texts are empty.
+ */
 const STEP_ITEMS = 64;
 export const STEP_LENGTH = 64 * 1024;
 
@@ -53,6 +58,7 @@ export function isCoroutine<Result>(work: Result | Coroutine<Result>): work is C
   return typeof work === 'object' && work !== null && 'next' in work;
 }
 
+/** Runs `work` if it is a coroutine, and otherwise returns it as the finished result. */
 export function* stepsOf<Result>(work: Result | Coroutine<Result>): Coroutine<Result> {
   return isCoroutine(work) ? yield* work : work;
 }

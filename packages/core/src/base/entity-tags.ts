@@ -1,6 +1,8 @@
 /**
- * Entity tags (RFC 9110, 8.8.3). Each identifies one version of a value. The JSON envelope has the version's tag, and
- * the raw value has the same tag with a suffix, so that caches do not confuse the two forms.
+ * Builds and matches entity tags (ETags: RFC 9110, 8.8.3). Each identifies one version of a value. A value is served
+ * either inside a JSON response (the *envelope*), with the version's tag, or as raw bytes, with that tag plus `-raw`.
+ * The suffix keeps caches from confusing the two forms.
+ *
  * Proxies that compress a response change its tag. Some make it weak (`W/"v3.1"`: nginx, HAProxy, Cloudflare), others append the
  * coding (`"v3.1-gzip"`: Apache, Caddy, lighttpd; `"v3.1--gzip"`: Jetty). Few of them change it back in requests.
  * RFC 9110 requires a strong comparison for `If-Match`, because different contents may share a weak tag. Meridian never generates
@@ -36,18 +38,22 @@ export function tagsIn(header: string): string[] {
  */
 export function namesTag(header: string, tag: string): boolean {
   if (header.trim() === '*') return true;
-  return tagsIn(header).some((requested) => isTag(requested, tag) || isTag(requested.replace(CODING, ''), tag));
+  return tagsIn(header).some(
+    (requested) => denotesTag(requested, tag) || denotesTag(requested.replace(CODING, ''), tag),
+  );
 }
 
 /** Whether an `If-Match` header matches this version, by the tag of either its JSON envelope or its raw value. */
 export function namesVersion(header: string, versionTag: string): boolean {
-  return namesTag(header, versionTag) || tagsIn(header).some((requested) => isTag(versionTagOf(requested), versionTag));
+  return (
+    namesTag(header, versionTag) || tagsIn(header).some((requested) => denotesTag(versionTagOf(requested), versionTag))
+  );
 }
 
 /**
- * Whether a tag from a request denotes `tag`. A current tag starts with the latest write of each store, each followed
- * by `~`. Releases up to 0.4.0 issued only the part after the last `~`, so that part alone matches too.
+ * Whether a tag from a request denotes `tag`. A tag has the form `<write>~<write>~<rest>`, with the latest write of
+ * each store. Releases up to 0.4.0 issued only `<rest>`, so that part alone matches too.
  */
-function isTag(requested: string, tag: string): boolean {
+function denotesTag(requested: string, tag: string): boolean {
   return requested === tag || requested === tag.slice(tag.lastIndexOf('~') + 1);
 }

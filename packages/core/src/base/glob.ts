@@ -1,4 +1,5 @@
-// Redis glob patterns, with `*`, `?`, `[a-c]`, `[^a]` and `\`. Matching is bytewise, so patterns and names are binary strings.
+// Parses and matches Redis glob patterns, with `*`, `?`, `[a-c]`, `[^a]` and `\`. Matching is bytewise, so patterns and
+// names are binary strings: one character per byte.
 
 import { type Coroutine, Pace, STEP_LENGTH } from './coroutine.ts';
 
@@ -8,6 +9,7 @@ type Range = readonly [from: number, to: number];
 /** A literal character, a character class, or `*`. */
 type Part = string | { readonly ranges: readonly Range[]; readonly isNegated: boolean } | typeof ANY_TEXT;
 
+/** `?`: a class that excludes nothing. */
 const ANY_ONE: Part = { ranges: [], isNegated: true };
 const PART = /\*+|\?|\[(\^?)((?:\\.|[^\]])*)\]?|\\?(.)/gs;
 const CLASS_MEMBER = /\\(.)|(.)-(.)|(.)/gs;
@@ -58,23 +60,25 @@ export class Matcher {
     this.#byteMasks = new Int32Array(BYTES * words);
     this.#starMask = new Int32Array(words);
     this.#state = new Int32Array(words);
-    const negated = new Int32Array(words);
+    const negatedMask = new Int32Array(words);
     let bit = 0;
     for (const part of parts) {
       if (part === ANY_TEXT) setBit(this.#starMask, 0, bit);
       else if (typeof part === 'string') setBit(this.#byteMasks, part.charCodeAt(0) * words, ++bit);
       else {
         bit += 1;
-        if (part.isNegated) setBit(negated, 0, bit);
+        if (part.isNegated) setBit(negatedMask, 0, bit);
         for (const [from, to] of part.ranges)
           for (let byte = from; byte <= to; byte++) setBit(this.#byteMasks, byte * words, bit);
       }
     }
-    for (let at = 0; at < this.#byteMasks.length; at++) this.#byteMasks[at]! ^= negated[at % words]!;
+    // Inverts the bit of each negated class in the masks of all bytes.
+    for (let at = 0; at < this.#byteMasks.length; at++) this.#byteMasks[at]! ^= negatedMask[at % words]!;
   }
 
+  /** Returns the names that match. Pauses between names and within long ones, so that other work can run. */
   *matching(names: readonly string[]): Coroutine<readonly string[]> {
-    const found: string[] = [];
+    const matchingNames: string[] = [];
     const pace = new Pace();
     const stepLength = Math.ceil(STEP_LENGTH / this.#words);
     // Whether the pattern ends with `*`, so that a name matches as soon as a prefix of it does.
@@ -84,23 +88,23 @@ export class Matcher {
       let isUndecided = name.length >= this.#length;
       for (let at = 0; isUndecided && at < name.length; at += stepLength) {
         const end = Math.min(name.length, at + stepLength);
-        isUndecided = this.#read(name, at, end, isOpenEnded);
+        isUndecided = this.#advance(name, at, end, isOpenEnded);
         if (pace.isDue((end - at) * this.#words)) yield;
       }
-      if (hasBit(this.#state, this.#length)) found.push(name);
+      if (hasBit(this.#state, this.#length)) matchingNames.push(name);
       if (pace.isDue(0)) yield;
     }
-    return found;
+    return matchingNames;
   }
 
   matches(name: string): boolean {
     this.#state.fill(0)[0] = 1;
-    if (name.length >= this.#length) this.#read(name, 0, name.length, hasBit(this.#starMask, this.#length));
+    if (name.length >= this.#length) this.#advance(name, 0, name.length, hasBit(this.#starMask, this.#length));
     return hasBit(this.#state, this.#length);
   }
 
   /** Advances the state over a range of a name's bytes. Returns whether further bytes can change the result. */
-  #read(name: string, from: number, to: number, isOpenEnded: boolean): boolean {
+  #advance(name: string, from: number, to: number, isOpenEnded: boolean): boolean {
     const [state, byteMasks, starMask, words] = [this.#state, this.#byteMasks, this.#starMask, this.#words];
     for (let at = from; at < to; at++) {
       const row = (name.charCodeAt(at) % BYTES) * words;

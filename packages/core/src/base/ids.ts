@@ -1,3 +1,5 @@
+// The types of the cluster's names and ids, functions that build and split them, and the sort order of keys.
+
 import { unitAt } from './key-map.ts';
 
 /** Branded types, so that one kind of name cannot be passed as another. ARCHITECTURE.md explains the terms. */
@@ -50,6 +52,7 @@ export function namespaceIdOf(key: RecordKey): NamespaceId {
   return lastNamespace;
 }
 
+/** The key as the client knows it, without the namespace id. */
 export function plainKeyOf(key: RecordKey): string {
   return key.slice(key.indexOf(SEPARATOR) + 1);
 }

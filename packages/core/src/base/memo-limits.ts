@@ -8,8 +8,8 @@ export interface MemoLimits {
    */
   readonly collectionsFromBytes: number;
   /**
-   * The number of keys from which the encoding of a transaction attempt is cached. Each key of the attempt stores the
-   * names of all its keys, so encoding or decoding them each time would take quadratic time.
+   * The number of keys from which the encoding of a transaction attempt is cached. In a transaction on 100 keys, each
+   * of the 100 rows lists all 100 keys, so encoding or decoding that list for each row would take quadratic time.
    */
   readonly attemptsFromKeys: number;
   /** The fraction of its memory budget that each `Memo` (a cache of such results) uses. */

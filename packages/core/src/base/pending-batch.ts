@@ -7,18 +7,18 @@ export interface BatchRules<Batch> {
 
 /** Collects small items into one batch, which is sent shortly after the first item was added. */
 export class PendingBatch<Batch> {
-  readonly #rules: BatchRules<Batch>;
+  readonly #callbacks: BatchRules<Batch>;
   #batch: Batch | undefined;
 
-  constructor(rules: BatchRules<Batch>) {
-    this.#rules = rules;
+  constructor(callbacks: BatchRules<Batch>) {
+    this.#callbacks = callbacks;
   }
 
   /** Returns the batch to add to, starting a new batch if there is none. */
   open(): Batch {
     if (this.#batch !== undefined) return this.#batch;
-    this.#batch = this.#rules.create();
-    this.#rules.schedule(this.flush);
+    this.#batch = this.#callbacks.create();
+    this.#callbacks.schedule(this.flush);
     return this.#batch;
   }
 
@@ -26,6 +26,6 @@ export class PendingBatch<Batch> {
   readonly flush = (): void => {
     const batch = this.#batch;
     this.#batch = undefined;
-    if (batch !== undefined) this.#rules.send(batch);
+    if (batch !== undefined) this.#callbacks.send(batch);
   };
 }

@@ -1,3 +1,5 @@
+// Compares the copies of one key on its replicas, to show which replicas are up to date.
+
 /** How a replica's copy of a key compares with those of the other replicas that responded. */
 export type ReplicaState = 'current' | 'behind' | 'concurrent' | 'unreachable';
 
@@ -22,16 +24,16 @@ export function withStates<Replica extends { readonly copy: ComparedCopy | null 
 }
 
 function stateOf(copy: ComparedCopy, all: readonly ComparedCopy[]): ReplicaState {
-  const copiesWithUnseenWrites = all.filter((other) => !includes(copy, other));
+  const copiesWithUnseenWrites = all.filter((other) => !hasAllWritesOf(copy, other));
   // Each replica garbage-collects the record of a deleted or expired key at a different time. So a replica without a
   // record is not behind if no replica has a live value.
-  const isRemoved =
+  const isGarbageCollected =
     !copy.version && Object.keys(copy.clock).length === 0 && all.every(({ valueCount }) => valueCount === 0);
-  if (copiesWithUnseenWrites.length === 0 || isRemoved) return 'current';
-  return copiesWithUnseenWrites.some((other) => includes(other, copy)) ? 'behind' : 'concurrent';
+  if (copiesWithUnseenWrites.length === 0 || isGarbageCollected) return 'current';
+  return copiesWithUnseenWrites.some((other) => hasAllWritesOf(other, copy)) ? 'behind' : 'concurrent';
 }
 
-function includes(copy: ComparedCopy, other: ComparedCopy): boolean {
+function hasAllWritesOf(copy: ComparedCopy, other: ComparedCopy): boolean {
   const hasWrites = Object.entries(other.clock).every(([store, sequence]) => (copy.clock[store] ?? 0) >= sequence);
   return hasWrites && (copy.version ?? 0) >= (other.version ?? 0);
 }

@@ -117,6 +117,7 @@ export function oneOfOrLater<const Choices extends Kinds>(choices: Choices): Sha
   });
 }
 
+/** Returns `value` with the type of the shape. Throws `MalformedBytes` if it does not match. */
 export function ensure<Value>(of: Shape<Value>, value: unknown): Value {
   if (!of.check(value)) throw new MalformedBytes('the message does not match the protocol');
   return value;

@@ -1,4 +1,6 @@
-const MS_OF: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+// Parses the staleness bound of a read: how far out of date the returned value may be.
+
+const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
 /**
  * Describes what `stalenessOf` accepts, for error messages. A unit is required, since a bare number could mean seconds or
@@ -9,5 +11,5 @@ export const STALENESS = 'a time with its unit, such as 1500ms, 5s, 2m or 1h';
 /** Parses a duration such as `5s` into whole milliseconds. Returns `undefined` if the text is not a valid duration. */
 export function stalenessOf(text: string): number | undefined {
   const [, count, unit = ''] = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h)$/.exec(text) ?? [];
-  return count === undefined ? undefined : Math.round(Number(count) * (MS_OF[unit] as number));
+  return count === undefined ? undefined : Math.round(Number(count) * (MS_PER_UNIT[unit] as number));
 }

@@ -6,7 +6,7 @@
 export interface WriteId {
   /** Random, and the same for all writes of a client. */
   readonly client: string;
-  /** A slot number. A client's concurrent writes to one key use different slots. Reused once the call ends. */
+  /** A write slot. A client's concurrent writes to one key each take a different slot, which is reused afterwards. */
   readonly lane: number;
   /** Increases with each write of the client. */
   readonly sequence: number;
@@ -38,8 +38,8 @@ export interface Ticket {
 export const WRITE_ID = 'write-id';
 
 /**
- * A path prefix. A write that is resent under it only requests the result of the earlier attempt. No node of any
- * release applies it as a write.
+ * A path prefix. Resending a write to `/result-of/<its path>` only requests the result of the earlier attempt. No node
+ * of any release applies such a request as a write.
  */
 export const RESULT_OF = '/result-of';
 
@@ -55,7 +55,9 @@ const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
  */
 export const ACCEPT_TICKET = `${ACCEPT_START}0`;
 
-const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\d{1,9})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
+/** `<client>.<lane>.<sequence>.<nonce>`, then optionally the ticket's `.<timeMs>.<epoch>`, and `.r` for a retry. */
+const WRITE_ID_PATTERN =
+  /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\d{1,9})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
 
 export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry }: WriteId): string {
   const retryable = ticket ? `.${ticketText(ticket)}${isRetry ? '.r' : ''}` : '';
@@ -64,7 +66,7 @@ export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry 
 
 /** Parses the write id in an `Accept` header. Ids are scoped to the `principal`, so that no client can get another client's result. */
 export function writeIdIn(accept: string, principal: string, fingerprint?: number): WriteId | undefined {
-  const parts = ID.exec(accept);
+  const parts = WRITE_ID_PATTERN.exec(accept);
   if (!parts) return undefined;
   const { 1: client, 2: lane, 3: sequence, 4: nonce, 5: timeMs, 6: epoch, 7: retry } = parts;
   return {

@@ -18,6 +18,7 @@ export interface ClusterIdentity {
   readonly formerNames: readonly string[];
 }
 
+/** A store's saved identity, with further evidence of which cluster the store comes from. */
 export interface StoreOrigin extends ClusterIdentity {
   /** The store has never been part of a cluster, so it is compatible with any. */
   readonly isBlank: boolean;
@@ -28,6 +29,7 @@ export interface StoreOrigin extends ClusterIdentity {
 /** Symmetric: the order of the two stores does not matter. */
 export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: string): boolean {
   if (one.isBlank || other.isBlank) return true;
+  // For example, a disk snapshot says "a", while the cluster file says "b" and the other store lists "a" as former.
   const missedRename = (outdatedStore: StoreOrigin, renamed: StoreOrigin): boolean =>
     outdatedStore.name !== nameInFile && renamed.formerNames.includes(outdatedStore.name);
   const namesFit = one.name === other.name || missedRename(one, other) || missedRename(other, one);
@@ -38,7 +40,10 @@ export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: 
   return namesFit || one.storeIds.some((id) => other.storeIds.includes(id));
 }
 
-/** The identity that a store adopts after contact with another store of the same cluster. */
+/**
+ * The identity that a store adopts after contact with another store of the same cluster. It takes the other's id if it
+ * has none, and the name in the cluster file if the other store already has that name.
+ */
 export function adopted(ownOrigin: StoreOrigin, other: StoreOrigin, nameInFile: string): ClusterIdentity {
   if (other.isBlank) return ownOrigin;
   if (ownOrigin.isBlank) return other;

@@ -2,6 +2,9 @@
 // table for operators. The server's `node/store/health/live-facts.ts` supplies the facts.
 // To *vote* is to act as a Paxos acceptor. To be *ready* is to pass the readiness check of load balancers.
 // A store's *bootstrap* copies the other replicas' data into it. A *refill* repeats that for a store that lost rows.
+// After a start, a store must be *verified* before it writes, in case its disk was rolled back to an older snapshot.
+//
+// `NodeFacts` are the inputs, `RULES` maps them to named states, and `NodeStatus` derives what the node may do.
 
 /** What a node knows about itself. Reading a fact must have no side effects. */
 export interface NodeFacts {
@@ -38,8 +41,8 @@ export interface NodeFacts {
   /** The node is fetching the writes that it missed during an outage, so clients should use other nodes. */
   readonly isCatchingUp: boolean;
   /**
-   * The store is known to have lost no write made under its current id. After a start, its peers must
-   * confirm that, or it must take a new id.
+   * The store is known to have lost no write made under its current id. Either its peers have confirmed that since the
+   * start, or the store has taken a new id.
    */
   readonly isVerified: boolean;
   /** No peer has responded to verify the store, so the first write will give it a new id instead of waiting. */
@@ -330,8 +333,8 @@ class NodeStatus {
   }
 
   /**
-   * Whether the store counts toward a quorum read. It must also have met a peer: a store can become verified by taking
-   * a new id alone, but that does not show that its disk is up to date.
+   * Whether the store counts toward a quorum read. Besides `mayVote`, the node must have met a peer: an isolated store
+   * can become verified by taking a new id, but that does not show that its disk is up to date.
    * Two cases skip this check, and require only a completed bootstrap: a key's only replica, and the node's own store
    * in a listing.
    */
@@ -399,8 +402,8 @@ class NodeStatus {
   /**
    * Whether the node is ready and has all its data. A rolling replacement of machines waits for this before it removes
    * the next machine, which may have the only copy of what this store lacks. A refill keeps the store's existing data,
-   * so a running refill does not delay the replacement. Kubernetes also routes requests by this check, so an
-   * incomplete store fails it only if another store passes.
+   * so a running refill does not delay the replacement. Kubernetes also routes requests by this check. So that clients
+   * always have a node, a store that has lost rows fails the check only if another store passes it.
    */
   get isReadyWithData(): boolean {
     const facts = this.#facts;

@@ -57,63 +57,64 @@ class JsonHasher {
     const end = Math.min(this.#at + PAUSE_BYTES, bytes.length);
     while (this.#at < end) {
       const byte = bytes[this.#at] as number;
-      if (this.#isInString) this.#text(end);
-      else if (byte === MINUS || isDigit(byte)) this.#number();
+      if (this.#isInString) this.#hashStringContents(end);
+      else if (byte === MINUS || isDigit(byte)) this.#hashNumber();
       else {
         this.#at++;
-        if (byte > 0x20) this.#punctuation(byte);
+        if (byte > 0x20) this.#hashPunctuation(byte);
       }
     }
     return this.#at >= bytes.length;
   }
 
   /** Also handles the letters of `true`, `false` and `null`. */
-  #punctuation(byte: number): void {
+  #hashPunctuation(byte: number): void {
     if (byte === QUOTE) this.#isInString = true;
     else if ((byte === BRACE_OPEN || byte === BRACKET_OPEN) && this.#enclosingLevels.length < STACK_LENGTH_MAX) {
       this.#enclosingLevels.push(this.hash, this.#memberHashSum);
       this.hash = SEED;
       this.#memberHashSum = byte === BRACE_OPEN ? 0 : undefined;
     } else if (byte === BRACE_CLOSE || byte === BRACKET_CLOSE) {
-      const inner = (this.#memberHashSum ?? 0) + scrambled(this.hash);
+      const inner = (this.#memberHashSum ?? 0) + scramble(this.hash);
       this.#memberHashSum = this.#enclosingLevels.pop();
-      this.hash = mixed(scrambled(this.#enclosingLevels.pop() ?? SEED), inner);
+      this.hash = mix(scramble(this.#enclosingLevels.pop() ?? SEED), inner);
     } else if (byte === COMMA && this.#memberHashSum !== undefined) {
-      this.#memberHashSum = (this.#memberHashSum + scrambled(this.hash)) | 0;
+      this.#memberHashSum = (this.#memberHashSum + scramble(this.hash)) | 0;
       this.hash = SEED;
       return;
     }
-    if (byte !== BRACE_OPEN) this.hash = mixed(this.hash, byte);
+    if (byte !== BRACE_OPEN) this.hash = mix(this.hash, byte);
   }
 
-  #text(end: number): void {
+  #hashStringContents(end: number): void {
     const bytes = this.#bytes;
     let { hash } = this;
     let at = this.#at;
     for (; at < end; at++) {
       const byte = bytes[at] as number;
       if (byte === QUOTE || byte === BACKSLASH) break;
-      hash = mixed(hash, byte);
+      hash = mix(hash, byte);
     }
     this.hash = hash;
     this.#at = at;
     if (at === end) return;
-    if (bytes[at] === BACKSLASH) this.#escape();
+    if (bytes[at] === BACKSLASH) this.#hashEscape();
     else {
-      this.hash = mixed(hash, END);
+      this.hash = mix(hash, END);
       this.#isInString = false;
       this.#at++;
     }
   }
 
   /** Hashes the UTF-8 bytes of the escaped character. */
-  #escape(): void {
+  #hashEscape(): void {
     const kind = this.#bytes[this.#at + 1] ?? 0;
     if (kind !== 0x75) {
-      this.hash = mixed(this.hash, ESCAPED[kind] ?? kind);
+      this.hash = mix(this.hash, ESCAPED[kind] ?? kind);
       this.#at += 2;
       return;
     }
+    // A `\u` escape. A high surrogate (0xD800 to 0xDBFF) and a following low one form a single code point.
     let point = this.#unitAt(this.#at);
     this.#at += 6;
     const low = point >> 10 === 0x36 ? this.#unitAt(this.#at) : 0;
@@ -123,9 +124,9 @@ class JsonHasher {
     }
     const continuationBytes = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
     const lead = continuationBytes === 0 ? 0 : (0xff80 >> continuationBytes) & 0xff;
-    this.hash = mixed(this.hash, lead | (point >> (6 * continuationBytes)));
+    this.hash = mix(this.hash, lead | (point >> (6 * continuationBytes)));
     for (let left = continuationBytes - 1; left >= 0; left--)
-      this.hash = mixed(this.hash, 0x80 | ((point >> (6 * left)) & 0x3f));
+      this.hash = mix(this.hash, 0x80 | ((point >> (6 * left)) & 0x3f));
   }
 
   /** The code unit of the `\u` escape at this offset, or 0 if there is none. */
@@ -141,13 +142,13 @@ class JsonHasher {
   }
 
   /** Hashes the sign, the significant digits and the exponent. A double would miss a change in the last digits of a long id. */
-  #number(): void {
+  #hashNumber(): void {
     const bytes = this.#bytes;
     let at = this.#at;
-    let digits = bytes[at] === MINUS ? mixed(SEED, bytes[at++] as number) : SEED;
-    // `zeros` counts zeros that may turn out to be trailing. Those go into the exponent, so that 100 equals 1e2.
+    let digitsHash = bytes[at] === MINUS ? mix(SEED, bytes[at++] as number) : SEED;
     let isZero = true;
     let isFraction = false;
+    // Counts zeros that may turn out to be trailing. Those go into the exponent, so that 100 equals 1e2.
     let zeros = 0;
     let exponent = 0;
     for (let byte = bytes[at] ?? 0; isDigit(byte) || byte === DOT; byte = bytes[++at] ?? 0) {
@@ -155,17 +156,17 @@ class JsonHasher {
       if (byte === DOT) isFraction = true;
       else if (byte === ZERO) zeros += isZero ? 0 : 1;
       else {
-        for (; zeros > 0; zeros--) digits = mixed(digits, ZERO);
-        digits = mixed(digits, byte);
+        for (; zeros > 0; zeros--) digitsHash = mix(digitsHash, ZERO);
+        digitsHash = mix(digitsHash, byte);
         isZero = false;
       }
     }
     this.#at = at;
-    exponent += zeros + this.#exponent();
-    this.hash = mixed(this.hash, isZero ? ZERO : scrambled(mixed(scrambled(digits), exponent)));
+    exponent += zeros + this.#readExponent();
+    this.hash = mix(this.hash, isZero ? ZERO : scramble(mix(scramble(digitsHash), exponent)));
   }
 
-  #exponent(): number {
+  #readExponent(): number {
     const bytes = this.#bytes;
     if (((bytes[this.#at] ?? 0) | 0x20) !== 0x65) return 0;
     const sign = bytes[++this.#at] ?? 0;
@@ -181,12 +182,12 @@ function isDigit(byte: number): boolean {
 }
 
 /** A step of FNV-1a. */
-function mixed(hash: number, value: number): number {
+function mix(hash: number, value: number): number {
   return Math.imul(hash ^ value, 0x1000193);
 }
 
 /** The finalizer of MurmurHash3. Without it, two members that swap their values would often have the same sum. */
-function scrambled(hash: number): number {
+function scramble(hash: number): number {
   const once = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
   return twice ^ (twice >>> 16);

@@ -24,6 +24,10 @@ export function* parseLists(text: string, rowsMax: number): Coroutine<unknown> {
   return scan.result();
 }
 
+/**
+ * Parses each list in pieces, and the outline last. For `{"a":[["x",1]],"b":[]}`, the outline is `{"a":[0],"b":[1]}`.
+ * `result` replaces each index with the parsed list.
+ */
 class ListScan {
   rows = 0;
   readonly #text: string;
@@ -49,15 +53,15 @@ class ListScan {
     for (; at < end; at++) {
       const code = text.charCodeAt(at);
       if (code === QUOTE) this.#isInString = !this.#isInString;
-      else if (!this.#isInString) this.#outsideStrings(code, at);
+      else if (!this.#isInString) this.#scanOutsideString(code, at);
       else if (code === BACKSLASH) at++;
     }
-    const isMore = this.#at < text.length;
+    const hadTextLeft = this.#at < text.length;
     this.#at = at;
-    return isMore;
+    return hadTextLeft;
   }
 
-  #outsideStrings(code: number, at: number): void {
+  #scanOutsideString(code: number, at: number): void {
     if (code === LIST || code === OBJECT) this.#open(code, at);
     else if (code === LIST_END || code === OBJECT_END) {
       if (this.#depth-- === IN_LIST) this.#parseUpTo(at, at);
@@ -76,6 +80,7 @@ class ListScan {
     this.#unparsedFrom = at + 1;
   }
 
+  /** Adds the rows before the offset `end` to the current list. `next` is `end + 1` if a comma is at `end`. */
   #parseUpTo(end: number, next: number): void {
     const list = this.#lists.at(-1) as unknown[];
     const rows = JSON.parse(`[${this.#text.slice(this.#unparsedFrom, end)}]`) as unknown[];

@@ -21,17 +21,17 @@ const BRACE_OPEN = 0x7b;
 const BRACE_CLOSE = 0x7d;
 
 /** An offset beyond the end of any body. Passed as `pauseAt` where the scanner must not pause. */
-const NEVER = 2 ** 30;
+const NEVER_PAUSE = 2 ** 30;
 
 /** The bytes of `true`, `false` and `null`, keyed by their first byte. */
 const LITERALS = new Map(['true', 'false', 'null'].map((text) => [text.charCodeAt(0), asciiOf(text)]));
 
-const IS_SPACE = tableOf(asciiOf(' \n\r\t'));
+const IS_SPACE = byteLookupTable(asciiOf(' \n\r\t'));
 /** The bytes that need attention inside a JSON string: the quote, the backslash and control characters. */
-const IS_SPECIAL = tableOf([QUOTE, BACKSLASH, ...Array(0x20).keys()]);
+const IS_SPECIAL = byteLookupTable([QUOTE, BACKSLASH, ...Array(0x20).keys()]);
 /** Bytes that may follow a backslash, besides `u`. */
-const IS_ESCAPE = tableOf(asciiOf('"\\/bfnrt'));
-const IS_HEX = tableOf(asciiOf('0123456789abcdefABCDEF'));
+const IS_ESCAPE = byteLookupTable(asciiOf('"\\/bfnrt'));
+const IS_HEX = byteLookupTable(asciiOf('0123456789abcdefABCDEF'));
 
 /**
  * The stack of open arrays and objects: 1 for an object, 0 for an array. All scanners share it, because each needs it only while
@@ -138,7 +138,7 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
         }
       }
       if (isInText) {
-        at = this.#afterText(at, pauseAt);
+        at = this.#afterString(at, pauseAt);
         if (at < 0) return this.#pause(-at, true, depth);
         isInText = false;
       }
@@ -178,13 +178,13 @@ export class JsonScanner<Bytes extends Uint8Array = Uint8Array> {
   /** The offset after the name of a member and its colon. */
   #afterName(from: number): number {
     if (this.bytes[from] !== QUOTE) this.#fail('a member name was expected', from);
-    const at = afterSpace(this.bytes, this.#afterText(from + 1, NEVER));
+    const at = afterSpace(this.bytes, this.#afterString(from + 1, NEVER_PAUSE));
     if (this.bytes[at] !== COLON) this.#fail('a colon was expected', at);
     return at + 1;
   }
 
   /** The offset after a string's closing quote. If the scan reaches `pauseAt` first, returns the offset reached, negated. */
-  #afterText(from: number, pauseAt: number): number {
+  #afterString(from: number, pauseAt: number): number {
     const { bytes } = this;
     let at = from;
     for (;;) {
@@ -255,7 +255,7 @@ function asciiOf(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
-function tableOf(bytes: Iterable<number>): Uint8Array {
+function byteLookupTable(bytes: Iterable<number>): Uint8Array {
   const table = new Uint8Array(256);
   for (const byte of bytes) table[byte] = 1;
   return table;

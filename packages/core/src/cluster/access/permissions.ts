@@ -2,6 +2,7 @@
 
 import { type Grant, VERBS, type Verb } from './grants.ts';
 
+/** The keys that a grant covers: those that start with `prefix`, in the namespaces that `name` matches. */
 interface Scope {
   readonly name: string;
   /** Whether `name` is a prefix of namespace names, rather than one exact name. */

@@ -2,7 +2,10 @@
 
 import type { Rate } from './rate-limits.ts';
 
-/** How much of its rate limit each client has used at one node, in milliseconds: each request costs `1000 / perSecond`. */
+/**
+ * How much of its rate limit each client has used at one node. Usage is measured as the time that a bucket needs to
+ * refill: at 50 requests per second, each request costs 20 ms.
+ */
 export type RateUsage = readonly (readonly [client: string, ms: number])[];
 
 /**
@@ -40,9 +43,9 @@ export class RateBuckets {
   }
 
   /**
-   * Charges `count` requests to the client's rate limit. If some of them were charged a moment ago, before the total was known, pass their
-   * number as `prepaidCount`. A client whose whole burst is available may even exceed `burst`, and then waits longer
-   * for its next request.
+   * Charges `count` requests to the client's rate limit. `prepaidCount` of them were charged a moment ago, before the
+   * total was known, and are not charged again. A `count` above `burst` is allowed if the bucket is full. The client
+   * then waits longer for its next request.
    *
    * @returns 0 if the requests are allowed. Otherwise nothing is charged, and the result is the milliseconds to wait
    */

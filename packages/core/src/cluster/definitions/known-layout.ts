@@ -4,15 +4,15 @@ import { type LayoutDefinition, type RetiredStore, type RunningLayout, retiremen
 
 /**
  * The cluster's layout as this node knows it, in two versions: the latest that it has received, and the latest on its own disk.
- * The two may disagree about whether a store is retired (declared lost). A restart reverts the node to
- * the version on disk, so the more cautious result is used:
+ * A store that was retired (declared lost) is *away* until it *returns* with a new store id. The two versions may
+ * disagree about this. A restart reverts the node to the version on disk, so the more cautious result is used:
  * - Tombstone removal waits for a store until both versions mark it as retired.
  * - A store that has returned is treated as retired until both versions mark it as returned.
  */
 export class KnownLayout {
   /**
-   * Kept outside `latest`. Setting the id does not raise the layout's version, and `learn` replaces `latest` only
-   * with a higher version, so `latest` may never get the id.
+   * The cluster's id, once it is agreed. It is not read from `latest`, which may never get it: setting the id does not
+   * raise the layout's version, and `learn` replaces `latest` only with a higher version.
    */
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
@@ -30,8 +30,8 @@ export class KnownLayout {
   }
 
   /**
-   * The number of the current phase, counted over all online layout changes. It is 0 until the first
-   * such change, while the node still takes its layout from its cluster file.
+   * The number of the current phase, counted over all *online* layout changes: those that move data in phases while the
+   * cluster runs. Until the first of them, `running` is unset, the epoch is 0, and the cluster file gives the layout.
    */
   get epoch(): number {
     return this.#latest?.running?.epoch ?? 0;
@@ -59,6 +59,7 @@ export class KnownLayout {
     return this.#saved?.running;
   }
 
+  /** Records a definition that this node has received. It becomes `latest` if its version is higher. */
   learn(definition: LayoutDefinition | undefined): void {
     this.clusterId ??= definition?.clusterId;
     if (definition && definition.version > (this.#latest?.version ?? 0)) this.#latest = definition;

@@ -36,11 +36,11 @@ export interface LayoutDefinition {
    */
   readonly running?: RunningLayout | undefined;
   /**
-   * If a majority of the catalog's replicas lose their data, an operator must accept that loss. Each loss is stamped
-   * with a version number when it is detected (`Loss.mark`). Losses with a stamp below this value have been accepted.
+   * If a majority of the catalog's replicas lose their data, an operator must agree to continue without it (*accept*
+   * the loss). Each loss gets a number when it is detected (`Loss.mark`). Those below this value have been accepted.
    */
   readonly lossesAcceptedBelow?: number | undefined;
-  /** See `ClusterIdentity.id`. Setting it does not change `version`. */
+  /** The cluster's permanent id, once the nodes have agreed on one. Setting it does not change `version`. */
   readonly clusterId?: string | undefined;
 }
 
@@ -105,6 +105,7 @@ export function isSameLayout(one: Pick<Layout, 'regions'>, { regions }: LayoutDe
   return layoutFingerprint(one) === layoutFingerprint({ regions });
 }
 
+/** Records that a store is retired. `ids` are its known store ids. Those from an earlier retirement stay listed. */
 export function withRetired(
   definition: LayoutDefinition,
   store: StoreName,
@@ -113,7 +114,7 @@ export function withRetired(
 ): LayoutDefinition {
   const version = definition.version + 1;
   const earlierEntry = definition.retired.find((entry) => entry.store === store);
-  const entry = { store, since: version, ids: [...new Set([...idsOf(earlierEntry), ...ids])], retiredAtMs };
+  const entry = { store, since: version, ids: [...new Set([...knownStoreIds(earlierEntry), ...ids])], retiredAtMs };
   return { ...definition, version, retired: [...definition.retired.filter((other) => other !== earlierEntry), entry] };
 }
 
@@ -121,12 +122,12 @@ export function withRetired(
 export function withReturned(definition: LayoutDefinition, id: StoreId): LayoutDefinition | undefined {
   const entry = definition.retired.find(({ store }) => store === storeNameOf(id));
   if (!entry || entry.returnedAs === id) return undefined;
-  const returned = { ...entry, ids: idsOf(entry), returnedAs: id };
+  const returned = { ...entry, ids: knownStoreIds(entry), returnedAs: id };
   const retired = definition.retired.map((other) => (other === entry ? returned : other));
   return { ...definition, version: definition.version + 1, retired };
 }
 
-function idsOf(entry: RetiredStore | undefined): readonly StoreId[] {
+function knownStoreIds(entry: RetiredStore | undefined): readonly StoreId[] {
   return [...(entry?.ids ?? []), ...(entry?.returnedAs === undefined ? [] : [entry.returnedAs])];
 }
 
@@ -134,8 +135,8 @@ function idsOf(entry: RetiredStore | undefined): readonly StoreId[] {
  * Checks whether `id` is barred from the cluster because its store was retired (declared lost). Returns that store's entry, or `undefined`
  * if the id may be used.
  *
- * While the store is away, every id with its name is barred, because it may have taken an id that no other node has seen. Once it is back,
- * only its recorded earlier ids are barred.
+ * Until the retired store `us-1` comes back, every id `us-1.*` is barred, because the store may have taken an id that
+ * no other node has seen. Afterwards, only the ids in its entry's `ids` are barred.
  */
 export function retirementOf(definition: LayoutDefinition | undefined, id: StoreId): RetiredStore | undefined {
   if (!definition || definition.retired.length === 0) return undefined;

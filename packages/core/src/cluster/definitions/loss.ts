@@ -1,3 +1,5 @@
+// Describes data losses that affect a majority of a key's replicas, and merges the nodes' reports of them.
+
 import type { NamespaceId, StoreId, StoreName } from '../../base/ids.ts';
 import { quorumOf, type Replica } from '../placement/by-distance.ts';
 
@@ -5,9 +7,11 @@ import { quorumOf, type Replica } from '../placement/by-distance.ts';
  * Records that acknowledged writes may be gone, because a majority of their replicas lost their data at the same time.
  * The affected strong keys are unavailable until an operator *accepts* the loss, and so agrees to continue without
  * those writes.
- * The lost writes had version numbers, which must not be issued again. So accepting raises each namespace's
- * `versionBase`, the lower bound on new versions of its keys. A base above `mark` also shows that the loss is accepted,
- * so no node can know of the acceptance and still use the old base.
+ *
+ * If versions 8 and 9 of a key were lost, the next write must not get version 8 again. So accepting raises each
+ * namespace's `versionBase`, the lower bound on new versions of its keys. The raised base is also the record of the
+ * acceptance: a loss counts as accepted once the base is above its `mark`. So no node can know of the acceptance and
+ * still use the old base.
  */
 export interface Loss {
   /** The stores that lost their data. */
@@ -16,7 +20,10 @@ export interface Loss {
   readonly namespaces: readonly NamespaceId[];
   /** An upper bound on the `versionBase` of these namespaces when the loss was detected. */
   readonly mark: number;
-  /** Identifies how keys were assigned to stores then. If that has changed, it is unknown which keys they held. */
+  /**
+   * Identifies the assignment of keys to stores when the loss was detected. If the assignment has changed since, it is
+   * unknown which keys `stores` held.
+   */
   readonly placedBy: number;
   /**
    * The ids of the lost disks, which are fenced (barred from the cluster) once the loss is accepted. If such a disk
@@ -31,11 +38,12 @@ export function areMajorityOf(stores: readonly StoreName[], replicas: readonly R
   return replicas.filter(({ store }) => stores.includes(store)).length >= quorumOf(replicas.length);
 }
 
+/** The `mark` of each loss that was caused by rolling disks back to a snapshot. */
 export function rollbackMarks(losses: readonly Loss[]): readonly number[] {
   return losses.filter(({ isRollback }) => isRollback).map(({ mark }) => mark);
 }
 
-/** Adds the losses that are not already covered, and drops the known losses that they cover. Returns `known` itself if nothing is added. */
+/** Adds the `reported` losses to the `known` ones, and drops redundant ones. Returns `known` itself if none is new. */
 export function withLosses(known: readonly Loss[], reported: readonly Loss[]): readonly Loss[] {
   let merged = known;
   for (const loss of reported)
@@ -47,7 +55,8 @@ export function withLosses(known: readonly Loss[], reported: readonly Loss[]): r
 /** Whether `one` makes `other` redundant: it is as recent, and includes all of its stores, namespaces and disks. */
 function covers(one: Loss, other: Loss): boolean {
   if (one.mark < other.mark || one.placedBy !== other.placedBy) return false;
-  // Release 0.6.0 forwards a rollback as a plain loss with the same mark. Otherwise neither kind covers the other.
+  // A rollback and a plain loss do not cover each other, with one exception: a rollback covers a plain loss with the
+  // same mark, because nodes of release 0.6.0 forward a rollback without `isRollback`.
   if (!one.isRollback !== !other.isRollback && !(one.isRollback && one.mark === other.mark)) return false;
   if (other.shutOut?.some((id) => !one.shutOut?.includes(id))) return false;
   const namespaces = new Set(one.namespaces);

@@ -1,3 +1,13 @@
+// Computes how a namespace's definition changes when the namespace is reconfigured, dropped or restored, or reaches the
+// end of its retention. A *definition* is the catalog's entry for one namespace name.
+//
+// - A *generation* numbers the successive namespaces of that name.
+// - `kept` lists the dropped namespaces that can still be restored. Stores keep and replicate their data for as long as
+//   they are listed, and consensus orders all changes to the list. No store deletes the data by its own clock, because
+//   a restore must find either all of the data or no namespace to restore.
+// - The *version base* is a lower bound on the new versions of a namespace's strong keys. It is raised so that versions
+//   never go back after a restore or a data loss.
+
 import { MeridianError } from '../../base/errors.ts';
 import type { NamespaceId } from '../../base/ids.ts';
 import {
@@ -17,16 +27,6 @@ import {
 } from './namespace-definition.ts';
 
 /**
- * Computes how a namespace's definition changes when the namespace is reconfigured, dropped or
- * restored, or reaches the end of its retention.
- * A restore must find either all of a dropped namespace's data, or no namespace to restore. So no store
- * deletes that data based on its own clock. Stores keep and replicate the data for as long as the
- * definition lists it in `kept`, and consensus orders all changes to the definition.
- * A *generation* numbers the successive namespaces of one name. A namespace's *version base* is a lower bound on the
- * new versions of its strong keys. It is raised so that versions never go back after a restore or a data loss.
- */
-
-/**
  * The maximum number of dropped namespaces per name that are kept for restoring. Older ones are
  * removed, so that a definition stays small.
  */
@@ -40,7 +40,7 @@ const VERSIONS_PER_MS = 1_000;
 const BASE_STEP = 1_000_000_000;
 /** All settings, in the order in which a change adds them to a definition. The stored JSON keeps that order. */
 const SETTINGS_IN_ORDER = settingsStartingWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
-/** The settings that can simply be overwritten. `changes` is set for those that are fixed, or need data to move. */
+/** The settings that can simply be overwritten. The others have `changes: 'never'` or `changes: 'by-moving'`. */
 const REPLACEABLE = SETTINGS_IN_ORDER.filter(({ changes }) => changes === undefined);
 
 /** A backup's metadata about the namespace that it contains. */
@@ -58,8 +58,9 @@ export function versionByClock(nowMs: number): number {
 }
 
 /**
- * A number above all versions that keys under this namespace name have had, because lock holders use versions as fencing
- * tokens. It is derived from the clock, because the cluster that knew the newest versions may be gone.
+ * A number above all versions that keys under this namespace name have had. Versions must not go back, because lock
+ * holders use them as fencing tokens. The number is derived from the clock, because the cluster that knew the newest
+ * versions may be gone.
  */
 function nextVersionBase(others: readonly Pick<BackedUpNamespace, 'versionBase'>[], nowMs: number): number {
   const highest = Math.max(...others.map(({ versionBase = 0 }) => versionBase));

@@ -47,6 +47,7 @@ export function shareRegion(replicas: readonly Replica[]): boolean {
   return replicas.some(({ region }, at) => replicas.findIndex((other) => other.region === region) < at);
 }
 
+/** The distinct regions of the members. */
 export function regionsOf<Region>(members: readonly { readonly region: Region }[]): Region[] {
   return [...new Set(members.map(({ region }) => region))];
 }

@@ -11,6 +11,7 @@ import { haveSameStores, majorityOf, majorityOfBoth, type Quorum } from './quoru
  * Finds the replicas of partitions while the cluster moves from one layout to another, or a namespace to another placement. The
  * phase of the change decides whether the old replicas, the new ones or both get writes and form quorums (`PHASE_RULES`). An
  * instance describes one phase. A *side* selects the old layout (`before`), the new one (`after`) or `both`.
+ * In `PHASE_RULES`, `stored` is the side that gets every write, and `deciding` the side that serves and forms quorums.
  * The parameter `placed` is a namespace's placement, with its previous placement (`movingFrom`) if that is changing.
  */
 export class ChangingPlacement {
@@ -83,7 +84,7 @@ export class ChangingPlacement {
 
   /** Whether the store was added by this change. That stays true if the change is cancelled. */
   isNew(store: StoreName): boolean {
-    return !has(this.#everyStore[this.#originalSide], store);
+    return !includesStore(this.#everyStore[this.#originalSide], store);
   }
 
   /** Whether the change gives the store a partition that it did not hold before. It may lack some of those rows until the change ends. */
@@ -113,7 +114,7 @@ export class ChangingPlacement {
   }
 
   #hosts(side: Side, store: StoreName, placed: Placed, partition: Partition): boolean {
-    return has(this.#replicasOn(side, placed, partition), store);
+    return includesStore(this.#replicasOn(side, placed, partition), store);
   }
 
   #replicasOn(side: Side, { placement, movingFrom = placement }: Placed, partition: Partition): readonly Replica[] {
@@ -135,7 +136,9 @@ export class ChangingPlacement {
     }
     let union = unions.get(after);
     if (!union) {
-      union = haveSameStores(before, after) ? after : [...before, ...after.filter(({ store }) => !has(before, store))];
+      union = haveSameStores(before, after)
+        ? after
+        : [...before, ...after.filter(({ store }) => !includesStore(before, store))];
       if (union !== after) this.#quorums.set(union, majorityOfBoth(before, after));
       unions.set(after, union);
     }
@@ -148,6 +151,6 @@ export function storesOf(table: PlacementTable): readonly Replica[] {
   return table.allStores().map(({ name, region }) => ({ store: name, region }));
 }
 
-function has(replicas: readonly Replica[], store: StoreName): boolean {
+function includesStore(replicas: readonly Replica[], store: StoreName): boolean {
   return replicas.some((replica) => replica.store === store);
 }

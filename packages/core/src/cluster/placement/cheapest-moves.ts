@@ -1,3 +1,6 @@
+// Finds the cheapest way to even out the stores' shares of a hash ring. The ring has one *token* per partition, and
+// each token is owned by one store. Stores and tokens are identified by their indexes.
+
 import { PARTITIONS } from './partition.ts';
 
 /** The transfer of one ring token to the store with the index `to`. */
@@ -14,9 +17,11 @@ const NO_TOKEN = -1;
  * store with too many tokens, to a store with too few. The path may lead through other stores, each of which receives one
  * token and gives up another: if A has too many and C too few, A may give one to B, and B a different one to C.
  * The cost of a move is the old owner's affinity (rendezvous hash score) to the token, minus the new owner's.
- * The caller applies the moves of a path, and then requests the next path.
- * A single move can have a negative cost, but no cycle of moves does. So applying the moves never shortens any store's path, and
- * only stores whose path was broken need a new search. Searching all paths again each time would take seconds for 1,000 stores.
+ *
+ * The caller applies the moves of a path, and then requests the next path. Searching all paths again each time would
+ * take seconds for 1,000 stores. So only *broken* paths are searched again: those on which a token has changed its
+ * owner, or whose first store is no longer a source. The other paths are still the cheapest, because applying a
+ * cheapest path never makes another path cheaper. (A single move can have a negative cost, but no cycle of moves does.)
  */
 export class CheapestMoves {
   readonly #affinity: readonly Float64Array[];

@@ -1,4 +1,7 @@
-/** The smallest string, in UTF-8 byte order, above all strings that start with `prefix`. `undefined` if there is none. */
+/**
+ * The exclusive end of a prefix scan, such as `ac` for `ab`: the smallest string, in UTF-8 byte order, above all
+ * strings that start with `prefix`. `undefined` if there is none.
+ */
 export function endOfPrefix(prefix: string): string | undefined {
   // Splits by code points, not by UTF-16 units.
   const points = Array.from(prefix);

@@ -19,7 +19,10 @@ export function countMachines({ stores, nodes = [] }: HostedStores): number {
   return new Set(machines).size;
 }
 
-/** Whether two replicas of a key can share a machine while another machine has none. The ring separates replicas only by zone. */
+/**
+ * Whether two replicas of a key can share a machine while another machine has none. That can happen because the hash
+ * ring spreads replicas over zones, and knows nothing of machines.
+ */
 export function mayColocateReplicas(region: HostedStores, replicas: number): boolean {
   const zones = new Set(region.stores.map(({ zone }) => zone)).size;
   const machines = countMachines(region);

@@ -1,5 +1,8 @@
-// Validates and copies namespace settings, and converts them between their stored and API forms. All
-// of it is driven by the table `SETTINGS`.
+// Validates and copies namespace settings, and converts them between their stored and API forms. For example, the
+// stored `ledgerKeepSeconds: 60` is `ledger: { keepSeconds: 60 }` in the API: its `apiName` is `ledger`, and its
+// `apiField` is `keepSeconds`. The table `SETTINGS` declares these for each setting, along with its `presence`: whether
+// a setting that was never set is stored anyway (`always`), appears only in API responses (`in-answers`), or is omitted
+// (`if-set`).
 
 import { MeridianError } from '../../base/errors.ts';
 import {
@@ -21,7 +24,7 @@ type ApiValue<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name] exten
   : GivenValue<Name>;
 
 /**
- * A front end that needs something for each setting keeps a `Record` keyed by these names, so that the
+ * The settings' names in the API. Code that must handle every setting uses a `Record` keyed by these names, so that the
  * compiler catches a missing setting.
  */
 export type ApiName = ApiNameOf<NamespaceSettingName>;
@@ -49,7 +52,6 @@ function valuesByName(settings: readonly NamedSetting[], value: (setting: NamedS
 
 /** The settings of a definition in which none was set explicitly. */
 export const DEFAULT_SETTINGS = valuesByName(
-  // Only settings with this presence are stored even if they were never set.
   ALL_SETTINGS.filter(({ presence }) => presence === 'always'),
   ({ byDefault }) => byDefault,
 ) as StoredSettings;
@@ -68,7 +70,10 @@ export function changeLike(model: StoredSettings): NamespaceChange {
   return { ...settingsOf(model), partitionBy: model.partitionBy ?? 'key' };
 }
 
-/** The stored form of each of `settings` that the change specifies. A setting that the change unsets is present as `undefined`. */
+/**
+ * The stored form of each of `settings` that the change specifies. A setting's `unsetBy` value, such as `null` for a
+ * quota, removes the setting. The result then has it as `undefined`.
+ */
 export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
   const specified = settings.filter(({ name }) => change[name] !== undefined);
   return valuesByName(specified, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
@@ -114,8 +119,7 @@ type ShownSettings = ApiSettings & Required<Pick<ApiSettings, AlwaysShown>>;
 
 /** The settings of a namespace as the API shows them. */
 export function shownSettings(settings: StoredSettings): ShownSettings {
-  // The presence `in-answers` means that API responses show the setting's default if it was never set.
-  const shown = ({ name, presence, byDefault }: NamedSetting): unknown =>
+  const shownValue = ({ name, presence, byDefault }: NamedSetting): unknown =>
     presence === 'in-answers' ? (settings[name] ?? byDefault) : settings[name];
-  return toApi(valuesByName(ALL_SETTINGS, shown)) as ShownSettings;
+  return toApi(valuesByName(ALL_SETTINGS, shownValue)) as ShownSettings;
 }

@@ -1,3 +1,6 @@
+// Maps keys to partitions. A namespace's `partitionBy` selects what is hashed: the whole `key`, only its hash `tag`
+// (the `7` in `cart:{7}:items`), or only the `namespace`. `undefined` means `key`.
+
 import { decidingPrefixOf, hashedPartOf, type PartitionBy } from '../../base/hash-tag.ts';
 import { compareKeys, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
 import { endOfPrefix } from './key-range.ts';
@@ -22,8 +25,9 @@ const BITS_BELOW_PARTITION = 54n;
 
 /** The partition of a key: the top 10 bits of a hash of its namespace and of the part of the key that `partitionBy` selects. */
 export function partitionOf(hash: Hash64, key: RecordKey, partitionBy: PartitionBy | undefined): Partition {
-  const isWhole = partitionBy === undefined || partitionBy === 'key' || (partitionBy === 'tag' && !key.includes('{'));
-  const hashed = isWhole ? key : recordKey(namespaceIdOf(key), hashedPartOf(plainKeyOf(key), partitionBy));
+  const hashesWholeKey =
+    partitionBy === undefined || partitionBy === 'key' || (partitionBy === 'tag' && !key.includes('{'));
+  const hashed = hashesWholeKey ? key : recordKey(namespaceIdOf(key), hashedPartOf(plainKeyOf(key), partitionBy));
   return Number(hash(hashed) >> BITS_BELOW_PARTITION) as Partition;
 }
 

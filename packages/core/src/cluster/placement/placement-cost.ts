@@ -4,7 +4,7 @@ import { quorumOf } from './by-distance.ts';
 import type { Placement } from './layout.ts';
 
 /** The largest number of regions in which a replica and its nearest neighbour form a majority. */
-const QUICK_REGIONS = 3;
+const FAST_REGION_COUNT = 3;
 /** A latency gain below this, averaged over the regions, is not worth moving data for. */
 const GAIN_MS_MIN = 5;
 
@@ -41,7 +41,7 @@ export interface PlacementCost {
 
 /** Whether the replicas span so many regions that fewer could be faster. */
 export function isWide(placement: Placement, regions: readonly Region[]): boolean {
-  return replicaCountsOf(placement, regions).size > QUICK_REGIONS;
+  return replicaCountsOf(placement, regions).size > FAST_REGION_COUNT;
 }
 
 /** The latency of a strong namespace without local reads, from each region of the cluster. */
@@ -52,10 +52,12 @@ export function costOf(placement: Placement, regions: readonly Region[], rttMs: 
 }
 
 /**
- * The three-region placement with the lowest first-write latency, summed over all regions of the cluster. It
- * chooses among the regions that `placement` has, because data may be barred from the others. A placement whose
- * cost is known from more regions ranks first. Among roughly equally fast placements, it picks the best for the
- * slowest region, so that measurement noise does not change the result.
+ * Suggests the fastest placement in three regions. Only the regions that `placement` has are considered, because data
+ * may be barred from the others. The candidates are ranked by:
+ * 1. the fewest regions from which the latency is unknown;
+ * 2. the lowest `firstWriteMs`, summed over all regions of the cluster;
+ * 3. among roughly equal sums, the best latency for the slowest region, so that measurement noise does not decide.
+ *
  * Returns `undefined` if too few round-trip times are known, or if `placement` is known to be about as fast.
  */
 export function quickestOfThree(
@@ -64,8 +66,8 @@ export function quickestOfThree(
   rttMs: RoundTrips,
 ): PlacementCost | undefined {
   const currentRank = rankOf(costOf(placement, regions, rttMs));
-  const ranked = choices([...replicaCountsOf(placement, regions).keys()], QUICK_REGIONS)
-    .filter((names) => choices(names, 2).every(([one = '', other = '']) => rttMs(one, other) !== undefined))
+  const ranked = combinations([...replicaCountsOf(placement, regions).keys()], FAST_REGION_COUNT)
+    .filter((names) => combinations(names, 2).every(([one = '', other = '']) => rttMs(one, other) !== undefined))
     .map((names) => costOf(Object.fromEntries(names.map((name) => [name, 1])), regions, rttMs))
     .map((cost) => ({ cost, ...rankOf(cost) }))
     .sort((one, other) => one.unknown - other.unknown || one.totalMs - other.totalMs);
@@ -139,15 +141,16 @@ function latencyAt(proposer: string, replicaCounts: ReplicaCounts, rttMs: (to: s
   return { readMs, firstWriteMs: (replicaCounts.get(proposer) ?? 0) >= required - 1 ? readMs : 2 * readMs };
 }
 
+/** How many regions can be lost, the largest first, while a majority remains. `counts` are replicas per region. */
 function lossesSurvivedBy(counts: readonly number[]): number {
   const largestFirst = [...counts].sort((one, other) => other - one);
   return largestFirst.findIndex((_count, at) => sum(largestFirst.slice(at + 1)) < quorumOf(sum(counts)));
 }
 
 /** All ways to choose `count` of the names, each in the given order. */
-function choices(names: readonly string[], count: number): readonly (readonly string[])[] {
+function combinations(names: readonly string[], count: number): readonly (readonly string[])[] {
   if (count === 0) return [[]];
-  return names.flatMap((name, at) => choices(names.slice(at + 1), count - 1).map((rest) => [name, ...rest]));
+  return names.flatMap((name, at) => combinations(names.slice(at + 1), count - 1).map((rest) => [name, ...rest]));
 }
 
 function sum(numbers: readonly number[]): number {

@@ -27,8 +27,8 @@ export class PlacementTable {
   readonly #stores: readonly LayoutStore[];
   readonly #zones: ReadonlyMap<StoreName, string>;
   /** Interns lists of replicas, keyed by the names of their stores. Many partitions have the same list. */
-  readonly #lists = new Map<string, readonly Replica[]>();
-  readonly #replicasEverywhere = emptyPartitions();
+  readonly #internedLists = new Map<string, readonly Replica[]>();
+  readonly #replicasForPlacementAll = emptyReplicaCache();
   readonly #replicasByPlacement = new WeakMap<Exclude<Placement, 'all'>, ReplicasByPartition>();
   /** Keyed by the number of replicas in each region. Each namespace has its own placement object, but most of these are equal. */
   readonly #replicasByCounts = new Map<string, ReplicasByPartition>();
@@ -77,7 +77,7 @@ export class PlacementTable {
    * are the same array object, so that callers can cache results by list.
    */
   replicas(placement: Placement, partition: Partition): readonly Replica[] {
-    const cached = this.#replicasFor(placement);
+    const cached = this.#cacheFor(placement);
     const replicas = cached[partition] ?? this.#findReplicas(placement, partition);
     cached[partition] = replicas;
     return replicas;
@@ -122,12 +122,12 @@ export class PlacementTable {
     return this.#zones.get(store);
   }
 
-  #replicasFor(placement: Placement): ReplicasByPartition {
-    if (placement === 'all') return this.#replicasEverywhere;
+  #cacheFor(placement: Placement): ReplicasByPartition {
+    if (placement === 'all') return this.#replicasForPlacementAll;
     let cached = this.#replicasByPlacement.get(placement);
     if (!cached) {
       const counts = [...this.#rings.keys()].map((region) => replicasIn(placement, region)).join();
-      cached = this.#replicasByCounts.get(counts) ?? emptyPartitions();
+      cached = this.#replicasByCounts.get(counts) ?? emptyReplicaCache();
       this.#replicasByCounts.set(counts, cached);
       this.#replicasByPlacement.set(placement, cached);
     }
@@ -141,13 +141,13 @@ export class PlacementTable {
       chooseStores(ring, partition, replicasIn(placement, region), zoneOf).map((store) => ({ store, region })),
     );
     const name = replicas.map(({ store }) => store).join(' ');
-    const cached = this.#lists.get(name) ?? replicas;
-    this.#lists.set(name, cached);
+    const cached = this.#internedLists.get(name) ?? replicas;
+    this.#internedLists.set(name, cached);
     return cached;
   }
 }
 
-function emptyPartitions(): ReplicasByPartition {
+function emptyReplicaCache(): ReplicasByPartition {
   return new Array<readonly Replica[] | undefined>(PARTITIONS).fill(undefined);
 }
 

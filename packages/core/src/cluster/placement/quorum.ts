@@ -51,6 +51,7 @@ export function haveSameStores(one: readonly Replica[], other: readonly Replica[
   return one.length === other.length && one.every(({ store }) => other.some((replica) => replica.store === store));
 }
 
+/** Whether these stores, which must be replicas of the key, form a quorum. */
 export function isEnough({ required, layouts }: Quorum, stores: Stores): boolean {
   if (!layouts) return stores.size >= required;
   return layouts.every(

@@ -16,6 +16,7 @@ const ROUNDS_MAX = 16;
 /** Each round corrects only half of a store's deviation, so that no more partitions move than necessary. */
 const STEP = 0.5;
 
+/** A region with one trial set of corrections, and how balanced its stores would be. */
 interface Attempt {
   readonly region: LayoutRegion;
   /** For each store, the bytes that it holds divided by its fair share by capacity. 1 is perfectly balanced. */
@@ -38,7 +39,7 @@ export function* evenedRegions(
   hash: Hash64,
 ): Coroutine<readonly LayoutRegion[]> {
   const currentRegions = table.layout.regions;
-  let lastAttempts = attemptsOf(currentRegions, yield* balanceOf(table, groups));
+  let lastAttempts = evaluateAttempts(currentRegions, yield* balanceOf(table, groups));
   const bestAttempts = new Map<RegionName, Attempt>(lastAttempts.map((attempt) => [attempt.region.name, attempt]));
   for (
     let round = 0;
@@ -47,13 +48,13 @@ export function* evenedRegions(
   ) {
     const regions = lastAttempts.map((attempt) => {
       const bestAttempt = bestAttempts.get(attempt.region.name);
-      return bestAttempt && bestAttempt.off <= EVEN_WITHIN ? bestAttempt.region : corrected(attempt);
+      return bestAttempt && bestAttempt.off <= EVEN_WITHIN ? bestAttempt.region : withAdjustedCorrections(attempt);
     });
     const trialTable = yield* table.continuedBy(
       { ...table.layout, regions: continuedLayout(currentRegions, regions) },
       hash,
     );
-    lastAttempts = attemptsOf(regions, yield* balanceOf(trialTable, groups));
+    lastAttempts = evaluateAttempts(regions, yield* balanceOf(trialTable, groups));
     for (const attempt of lastAttempts)
       if (attempt.off < (bestAttempts.get(attempt.region.name)?.off ?? 0))
         bestAttempts.set(attempt.region.name, attempt);
@@ -64,7 +65,7 @@ export function* evenedRegions(
   );
 }
 
-function attemptsOf(
+function evaluateAttempts(
   regions: readonly LayoutRegion[],
   balances: ReadonlyMap<RegionName, RegionBalance>,
 ): readonly Attempt[] {
@@ -83,7 +84,7 @@ function fullnessOf({ stores }: LayoutRegion, balance?: RegionBalance): readonly
   );
 }
 
-function corrected({ region, fullness }: Attempt): LayoutRegion {
+function withAdjustedCorrections({ region, fullness }: Attempt): LayoutRegion {
   const stores = region.stores.map((store, at) => {
     const correction = (store.correction ?? 1) / Math.max(0.1, fullness[at]!) ** STEP;
     return { ...store, correction: Math.round(correction * 1_000) / 1_000 };

@@ -96,15 +96,15 @@ export function* planLayout(
     changes.push(...partitionChanges(before, after, group, isLost));
     yield;
   }
-  const problem = problemOfReplicas(before, after, groups) ?? problemOfOnlyCopies(changes);
+  const problem = findTooFewStores(before, after, groups) ?? findLostOnlyCopies(changes);
   if (problem !== undefined) return { problem };
   const isSame = layoutFingerprint(before.layout) === layoutFingerprint(after.layout);
   const [balanceBefore, balanceAfter] = [yield* balanceOf(before, groups), yield* balanceOf(after, groups)];
   const names = new Set([...balanceBefore.keys(), ...balanceAfter.keys()]);
   const plan = {
-    moves: movesOf(changes),
-    refill: refillOf(isSame ? [] : changes),
-    thinner: reducedRedundancyOf(changes),
+    moves: computeMoves(changes),
+    refill: estimateTraffic(isSame ? [] : changes),
+    thinner: findReducedRedundancy(changes),
     regions: [...names].map((name) => ({ name, before: balanceBefore.get(name), after: balanceAfter.get(name) })),
     zones: zoneLosses(after, groups),
     spread: namespaces
@@ -116,8 +116,9 @@ export function* planLayout(
 }
 
 /**
- * Whether the change would break the namespace's atomic multi-key operations. With `hasLooseKeys` (an eventual
- * namespace in several partitions), these work only while each store of a region holds all keys.
+ * Whether the change would break the namespace's atomic multi-key operations. In an eventual namespace that spans
+ * several partitions, these work only while each store of a region holds all keys. For example, they work with two
+ * replicas on two stores, and break when a third store is added.
  */
 function breaksMultiKeyOperations(
   before: PlacementTable,
@@ -165,7 +166,7 @@ function partitionChanges(
  * Finds a namespace that needs more replicas in a region than the region would have stores left, and describes the
  * problem. Removing a region entirely passes this check, because the other regions keep their replicas.
  */
-function problemOfReplicas(
+function findTooFewStores(
   before: PlacementTable,
   after: PlacementTable,
   groups: readonly PlacementGroup[],
@@ -175,13 +176,13 @@ function problemOfReplicas(
     for (const [region, wantedReplicas] of Object.entries(placement)) {
       const stores = after.storesOf(region as RegionName).length;
       if (stores === 0 || stores >= wantedReplicas || stores >= before.storesOf(region as RegionName).length) continue;
-      return `${listOf(names)} must have ${wantedReplicas} replicas in ${region}, and only ${stores} of its stores would be left.`;
+      return `${formatNames(names)} must have ${wantedReplicas} replicas in ${region}, and only ${stores} of its stores would be left.`;
     }
   }
   return undefined;
 }
 
-function problemOfOnlyCopies(changes: readonly PartitionChange[]): string | undefined {
+function findLostOnlyCopies(changes: readonly PartitionChange[]): string | undefined {
   const partitionsLeftWithoutReplica = changes.filter(({ before, after }) => before.length > 0 && after.length === 0);
   if (partitionsLeftWithoutReplica.length === 0) return undefined;
   const names = [...new Set(partitionsLeftWithoutReplica.flatMap(({ group }) => group.names))];
@@ -189,20 +190,19 @@ function problemOfOnlyCopies(changes: readonly PartitionChange[]): string | unde
     partitionsLeftWithoutReplica.flatMap(({ before }) => before.map(({ store, region }) => [store, region] as const)),
   );
   const regions = [...new Set(holders.values())];
-  return `The only copy of keys in ${listOf(names)} is on stores that the new layout leaves out: ${listOf([...holders.keys()])} in ${listOf(regions)}.`;
+  return `The only copy of keys in ${formatNames(names)} is on stores that the new layout leaves out: ${formatNames([...holders.keys()])} in ${formatNames(regions)}.`;
 }
 
-function movesOf(changes: readonly PartitionChange[]): readonly Move[] {
+function computeMoves(changes: readonly PartitionChange[]): readonly Move[] {
   const moves = new Map<string, { from: Replica; to: Replica; partitions: Set<number>; size: Size }>();
   for (const { group, partition, before, after } of changes)
     for (const to of after) {
       if (before.length === 0 || before.some(({ store }) => store === to.store)) continue;
       const sameRegionReplicas = before.filter(({ region }) => region === to.region);
-      const from = pick(sameRegionReplicas.length > 0 ? sameRegionReplicas : before, partition);
+      const from = chooseSource(sameRegionReplicas.length > 0 ? sameRegionReplicas : before, partition);
       const link = `${from.store} ${to.store}`;
       const move = moves.get(link) ?? { from, to, partitions: new Set(), size: ZERO_SIZE };
       move.partitions.add(partition);
-      // `group.partition` is the estimated size of one partition.
       move.size = plus(move.size, group.partition);
       moves.set(link, move);
     }
@@ -212,11 +212,11 @@ function movesOf(changes: readonly PartitionChange[]): readonly Move[] {
 }
 
 /** Chooses the source of a partition's move, so that the load is spread over all replicas that have it. */
-function pick(sources: readonly Replica[], partition: number): Replica {
+function chooseSource(sources: readonly Replica[], partition: number): Replica {
   return sources[partition % sources.length]!;
 }
 
-function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
+function estimateTraffic(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
   const received = new Map<StoreName, Size>();
   for (const { group, before, after } of changes)
     for (const { store } of after)
@@ -235,9 +235,9 @@ function refillOf(changes: readonly PartitionChange[]): LayoutPlan['refill'] {
   };
 }
 
-function reducedRedundancyOf(changes: readonly PartitionChange[]): readonly ReducedRedundancy[] {
-  const thinner = changes.filter(({ before, after }) => after.length < before.length);
-  const similarChanges = Map.groupBy(thinner, ({ group, before, after }) =>
+function findReducedRedundancy(changes: readonly PartitionChange[]): readonly ReducedRedundancy[] {
+  const reductions = changes.filter(({ before, after }) => after.length < before.length);
+  const similarChanges = Map.groupBy(reductions, ({ group, before, after }) =>
     JSON.stringify([group.placement, before.length, after.length]),
   );
   return [...similarChanges.values()]
@@ -255,7 +255,7 @@ function reducedRedundancyOf(changes: readonly PartitionChange[]): readonly Redu
 
 const NAMES_LISTED = 5;
 
-function listOf(names: readonly string[]): string {
+function formatNames(names: readonly string[]): string {
   const rest = names.length - NAMES_LISTED;
   return rest > 0 ? `${names.slice(0, NAMES_LISTED).join(', ')} and ${rest} more` : names.join(', ');
 }

@@ -11,6 +11,7 @@ export interface Size {
   readonly bytes: number;
 }
 
+/** A namespace with its size in one store, the *measured store*. */
 export interface MeasuredNamespace {
   readonly name: string;
   readonly placement: Placement;

@@ -51,18 +51,18 @@ export function problemsOfHistory(before: readonly PlacedRegion[], after: readon
   return after.flatMap((region) => {
     const currentRegion = before.find(({ name }) => name === region.name);
     return currentRegion
-      ? problemsOfRegion(periodsOf(currentRegion), periodsOf(region), newVersion)
-      : problemsOfNewRegion(region);
+      ? findChangedRegionProblems(periodsOf(currentRegion), periodsOf(region), newVersion)
+      : findNewRegionProblems(region);
   });
 }
 
-function problemsOfNewRegion(region: PlacedRegion): readonly string[] {
+function findNewRegionProblems(region: PlacedRegion): readonly string[] {
   const periods = periodsOf(region);
   if (periods.every(({ joined, left }) => joined === periods[0]?.joined && left === Infinity)) return [];
   return [`The region ${region.name} is new: give all its stores the same "joined", and no "formerStores".`];
 }
 
-function problemsOfRegion(
+function findChangedRegionProblems(
   before: readonly MembershipPeriod[],
   after: readonly MembershipPeriod[],
   newVersion: number,
@@ -72,19 +72,21 @@ function problemsOfRegion(
   const missingProblems = missingPeriods.map((old) => {
     const left = old.left === Infinity ? newVersion : old.left;
     const entry = `{ name: ${old.name}, capacity: ${old.capacity}, joined: ${old.joined}, left: ${left} }`;
-    const isPresent =
+    const isStillMember =
       old.left === Infinity && after.some(({ name, left: end }) => name === old.name && end === Infinity);
-    return isPresent
+    return isStillMember
       ? `The store ${old.name} has another "capacity" or "joined": add ${entry} to "formerStores", and give it "joined: ${newVersion}".`
       : `The store ${old.name} is missing: add ${entry} to "formerStores".`;
   });
-  const isNew = (period: MembershipPeriod) =>
+  const isNewWithWrongVersion = (period: MembershipPeriod) =>
     period.joined !== newVersion &&
     !before.some((old) => isSamePeriod(old, period, newVersion)) &&
     !missingPeriods.some(({ name }) => name === period.name);
   return [
     ...missingProblems,
-    ...after.filter(isNew).map(({ name }) => `The store ${name} is new: give it "joined: ${newVersion}".`),
+    ...after
+      .filter(isNewWithWrongVersion)
+      .map(({ name }) => `The store ${name} is new: give it "joined: ${newVersion}".`),
   ];
 }
 

@@ -1,3 +1,6 @@
+// Works out, for the plan of a layout change, which namespaces would suffer if one zone failed. A *zone* is a failure
+// domain within a region.
+
 import type { RegionName } from '../../../base/ids.ts';
 import { quorumOf, type Replica } from '../by-distance.ts';
 import type { PlacementTable } from '../placement-table.ts';
@@ -25,14 +28,16 @@ export function zoneLosses(table: PlacementTable, groups: readonly PlacementGrou
         replicas.filter((replica) => replica.region !== region || table.zoneOf(replica.store) !== zone).length;
       const lacksMajority = (replicas: readonly Replica[]): boolean =>
         replicas.length > 0 && survivorCount(replicas) < quorumOf(replicas.length);
-      const namesWith = (happens: (replicas: readonly Replica[]) => boolean): readonly string[] =>
-        groups.flatMap(({ names }, at) => (replicaListsByGroup[at]?.some(happens) ? names : []));
+      const affectedNamespaces = (isAffected: (replicas: readonly Replica[]) => boolean): readonly string[] =>
+        groups.flatMap(({ names }, at) => (replicaListsByGroup[at]?.some(isAffected) ? names : []));
       return {
         region,
         zone,
-        slower: namesWith((replicas) => lacksMajority(replicas.filter((replica) => replica.region === region))),
-        withoutMajority: namesWith(lacksMajority),
-        withoutReplica: namesWith((replicas) => replicas.length > 0 && survivorCount(replicas) === 0),
+        slower: affectedNamespaces((replicas) =>
+          lacksMajority(replicas.filter((replica) => replica.region === region)),
+        ),
+        withoutMajority: affectedNamespaces(lacksMajority),
+        withoutReplica: affectedNamespaces((replicas) => replicas.length > 0 && survivorCount(replicas) === 0),
       };
     }),
   );
