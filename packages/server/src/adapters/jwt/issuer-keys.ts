@@ -22,7 +22,7 @@ const WAIT_MS = 2_000;
  * The interval between attempts while loading fails. Also the minimum interval between reloads for
  * tokens that match no key, since anybody can send such tokens.
  */
-const PAUSE_MS = 10_000;
+const RETRY_INTERVAL_MS = 10_000;
 
 /** Thrown when the issuer's keys cannot be loaded, so the issuer may still have a key that matches the token. */
 export class KeysUnavailableError extends Error {
@@ -39,9 +39,9 @@ export class IssuerKeys {
   #find: FindKey | undefined;
   #keySetJson = '';
   #loadedAtMs = 0;
-  #renewedAtMs = Number.NEGATIVE_INFINITY;
+  #lastUnmatchedReloadAtMs = Number.NEGATIVE_INFINITY;
   #loading: Promise<void> | undefined;
-  #problem: string | undefined;
+  #lastLoadError: string | undefined;
   #cancelTimer: CancelTimer = () => {};
   readonly #stopping = new AbortController();
 
@@ -54,7 +54,7 @@ export class IssuerKeys {
 
   /** Whether the last attempt to load the keys failed. */
   get hasFailed(): boolean {
-    return this.#problem !== undefined;
+    return this.#lastLoadError !== undefined;
   }
 
   reload(): void {
@@ -83,10 +83,10 @@ export class IssuerKeys {
   async renew(): Promise<boolean> {
     const nowMs = this.#options.clock.monotonicMs();
     const isLoading = this.#loading !== undefined;
-    const isDue = isLoading || nowMs - this.#renewedAtMs >= PAUSE_MS;
-    if (!isLoading && isDue) this.#renewedAtMs = nowMs;
+    const isDue = isLoading || nowMs - this.#lastUnmatchedReloadAtMs >= RETRY_INTERVAL_MS;
+    if (!isLoading && isDue) this.#lastUnmatchedReloadAtMs = nowMs;
     if (isDue) await this.#loadWithin(WAIT_MS);
-    if (this.#loading !== undefined || this.#problem !== undefined) throw new KeysUnavailableError();
+    if (this.#loading !== undefined || this.#lastLoadError !== undefined) throw new KeysUnavailableError();
     return isDue;
   }
 
@@ -114,8 +114,8 @@ export class IssuerKeys {
       this.#installKeys(await load(this.#stopping.signal));
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
-      nextMs = Math.min(refreshMs, PAUSE_MS);
-      this.#fail((error as Error).message);
+      nextMs = Math.min(refreshMs, RETRY_INTERVAL_MS);
+      this.#onLoadFailure((error as Error).message);
     }
     if (!this.#stopping.signal.aborted) this.#cancelTimer = clock.timer(nextMs, () => void this.#load());
   }
@@ -128,15 +128,15 @@ export class IssuerKeys {
       this.#onChange();
     }
     this.#loadedAtMs = clock.monotonicMs();
-    if (this.#problem !== undefined)
+    if (this.#lastLoadError !== undefined)
       log.info({ event: 'jwt.keys_recovered', issuer }, 'the signing keys of a JWT issuer can be loaded again');
-    this.#problem = undefined;
+    this.#lastLoadError = undefined;
   }
 
   /** Logs each failure reason only once, although loading is retried repeatedly. */
-  #fail(reason: string): void {
+  #onLoadFailure(reason: string): void {
     const { issuer, log, clock } = this.#options;
-    if (reason !== this.#problem) {
+    if (reason !== this.#lastLoadError) {
       const keptForHours = Math.round((this.#loadedAtMs + KEYS_KEPT_MS - clock.monotonicMs()) / 3_600_000);
       if (this.#find)
         log.warn(
@@ -149,7 +149,7 @@ export class IssuerKeys {
           'cannot load the signing keys of a JWT issuer; its tokens are rejected until loading succeeds',
         );
     }
-    this.#problem = reason;
+    this.#lastLoadError = reason;
     if (!this.#find || clock.monotonicMs() - this.#loadedAtMs < KEYS_KEPT_MS) return;
     this.#find = undefined;
     this.#keySetJson = '';

@@ -1,3 +1,5 @@
+// Verifies the JWTs with which clients authenticate, against the public keys of the configured issuers.
+
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import { decodeJwt, errors, type JWTPayload, type JWTVerifyOptions, jwtVerify } from 'jose';
 import type { Clock } from '../../ports/clock.ts';
@@ -32,15 +34,15 @@ export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System
     verify: async (token, nowMs) => {
       try {
         const unverifiedClaims = decodeJwt(token);
-        const ofIssuer = issuers.filter(({ rule }) => rule.issuer === unverifiedClaims.iss);
-        if (ofIssuer.length === 0) return { problem: 'unknown issuer' };
+        const issuersWithName = issuers.filter(({ rule }) => rule.issuer === unverifiedClaims.iss);
+        if (issuersWithName.length === 0) return { problem: 'unknown issuer' };
         const audiences = audiencesOf(unverifiedClaims);
-        const matchingIssuer = ofIssuer.find(({ rule }) => audiences.includes(rule.audience));
+        const matchingIssuer = issuersWithName.find(({ rule }) => audiences.includes(rule.audience));
         return matchingIssuer
           ? await verifyWith(matchingIssuer.rule, matchingIssuer.keys, token, nowMs)
           : { problem: 'other audience' };
       } catch (error) {
-        return error instanceof KeysUnavailableError ? UNCHECKED : { problem: problemOf(error) };
+        return error instanceof KeysUnavailableError ? UNCHECKED : { problem: describeRejection(error) };
       }
     },
     unavailable: () => [...new Set(issuers.filter(({ keys }) => keys.hasFailed).map(({ rule }) => rule.issuer))],
@@ -107,7 +109,7 @@ async function verifiedClaims(token: string, keys: IssuerKeys, options: JWTVerif
 }
 
 /** Maps an error to a fixed description, because the messages of `jose` may contain parts of the token. */
-function problemOf(error: unknown): string {
+function describeRejection(error: unknown): string {
   if (error instanceof errors.JWTExpired) return 'expired';
   if (error instanceof errors.JWTClaimValidationFailed)
     return error.reason === 'missing'

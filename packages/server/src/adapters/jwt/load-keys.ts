@@ -28,7 +28,7 @@ async function download(url: string, signal: AbortSignal): Promise<string> {
       await response.body?.cancel();
       throw new Error(`the response has the status ${response.status}`);
     }
-    return await textOf(response);
+    return await readLimitedText(response);
   } catch (error) {
     // `fetch` reports only "fetch failed", and puts the reason in `cause`.
     const { message, cause } = error as Error & { readonly cause?: NodeJS.ErrnoException };
@@ -36,7 +36,7 @@ async function download(url: string, signal: AbortSignal): Promise<string> {
   }
 }
 
-async function textOf({ body }: Response): Promise<string> {
+async function readLimitedText({ body }: Response): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   for await (const part of body ?? []) {

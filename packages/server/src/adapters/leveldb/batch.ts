@@ -25,18 +25,18 @@ type SubmitBatch = (
 ) => Promise<void>;
 
 /**
- * An atomic write to LevelDB. With each row that it changes, it also updates the index by sequence, the index of dead (deleted or expired)
- * rows, and the count of records.
+ * An atomic write to LevelDB, built while a memtable is flushed or a store is copied. With each row that it changes, it
+ * also updates the index by sequence, the index of dead (deleted or expired) rows, and the count of records.
  */
 export class Batch {
   readonly #batch: LevelBatch;
   readonly #onNewKey: (key: RecordKey) => void;
   readonly #submit: SubmitBatch;
   readonly #withChecksums: boolean;
-  /** The new *head*: the entry with the store's id and sequence, and how much of the commit log LevelDB contains. */
+  /** The new *head*: the entry with the store's id and sequence, and how much of the write-ahead log is flushed. */
   #head: Head | undefined;
   /** The number of records that the database will have after this batch. */
-  #records: number;
+  #recordCount: number;
   #replacedRows = 0;
   #rowBuffer = Buffer.alloc(4 * 1024);
   #bytes = 0;
@@ -52,7 +52,7 @@ export class Batch {
     this.#withChecksums = withChecksums;
     this.#onNewKey = onNewKey;
     this.#batch = batch;
-    this.#records = records;
+    this.#recordCount = records;
     this.#submit = submit;
   }
 
@@ -78,7 +78,7 @@ export class Batch {
     if (record && replaces === 0) this.#onNewKey(key);
     if (record) this.#put(key, sequence, record);
     else if (replaces > 0) this.#batch.del(KIND.record + key);
-    this.#records += (record ? 1 : 0) - (replaces > 0 ? 1 : 0);
+    this.#recordCount += (record ? 1 : 0) - (replaces > 0 ? 1 : 0);
     this.#rows += 1;
   }
 
@@ -97,10 +97,13 @@ export class Batch {
     this.#batch.put(ORIGIN_KEY, jsonBytes(origin));
   }
 
-  /** Writes the changes of the store's metadata, and records that LevelDB has all log entries up to `logNumber`. */
+  /**
+   * Writes the changes of the store's metadata: its replication `positions` (how far it has received each other store's
+   * writes) and its named metadata entries (`notes`). Also records that LevelDB has all log entries up to `logNumber`.
+   */
   changeState(before: StoreState, after: StoreState, log: Pick<Head, 'logNumber' | 'logSalt' | 'logBytes'>): void {
     const { id, sequence, positions, notes } = after;
-    // `isSound` tells later startups that the store need not be inspected for faults from LevelDB's snapshot bug.
+    // Under earlier releases, a LevelDB bug could resurrect old rows. `isSound` lets startup skip the check for that.
     this.#head = { id, sequence, ...log, isSound: true };
     if (positions !== before.positions) {
       for (const [origin, position] of positions)
@@ -118,13 +121,13 @@ export class Batch {
    * @throws the error of LevelDB, which then rejects further batches until it is reopened
    */
   async write(): Promise<void> {
-    this.#batch.put(COUNT_KEY, Buffer.from(String(this.#records)));
+    this.#batch.put(COUNT_KEY, Buffer.from(String(this.#recordCount)));
     const write = (format: number): Promise<void> => {
       // The format version may have been raised while this batch was being built.
       if (this.#head) this.#batch.put(HEAD_KEY, jsonBytes({ format, ...this.#head }));
       return this.#batch.write({ sync: true });
     };
-    await this.#submit(write, this.#head, this.#records, this.#replacedRows);
+    await this.#submit(write, this.#head, this.#recordCount, this.#replacedRows);
   }
 
   /** Frees the batch without writing it. */

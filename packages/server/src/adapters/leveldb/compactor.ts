@@ -36,8 +36,8 @@ export class Compactor {
   readonly #tables: VerifiedTables;
   readonly #limits: CompactionLimits;
   readonly #database: CompactedDatabase;
-  #bytes = 0;
-  /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
+  #tableBytes = 0;
+  /** The number of rows replaced or removed since the last full compaction. LevelDB may have dropped some already. */
   #staleRows = 0;
   /**
    * Whether the files may hold replaced or removed rows from before LevelDB was opened. `#staleRows` does not count
@@ -62,9 +62,9 @@ export class Compactor {
 
   /** Updates the estimates from the current size of the files. */
   async measure(): Promise<void> {
-    this.#bytes = await this.#level.bytesIn(FIRST_KEY, LAST_KEY);
+    this.#tableBytes = await this.#level.bytesIn(FIRST_KEY, LAST_KEY);
     const { bufferBytes, fileBytes, largeFileBytes = fileBytes } = this.#limits;
-    this.bytesToCompact = 2 * bufferBytes + Math.min(this.#bytes, COMPACTED_FILES_MAX * largeFileBytes);
+    this.bytesToCompact = 2 * bufferBytes + Math.min(this.#tableBytes, COMPACTED_FILES_MAX * largeFileBytes);
   }
 
   bytesIn({ first, last }: LevelKeyRange): Promise<number> {
@@ -93,7 +93,7 @@ export class Compactor {
   /** Estimates the disk space that `eraseRemoved` needs: it may rewrite all live rows before LevelDB deletes any old file. */
   get bytesToErase(): number {
     const liveFraction = (this.#database.records() + 1) / (this.#database.records() + this.#staleRows + 1);
-    return 2 * this.#limits.bufferBytes + this.#bytes * liveFraction;
+    return 2 * this.#limits.bufferBytes + this.#tableBytes * liveFraction;
   }
 
   /** An upper bound on the fraction of rows on disk that are garbage, because they were replaced or removed. */
@@ -113,7 +113,8 @@ export class Compactor {
       await beforePiece?.();
       await this.#rewriteTables(piece);
     }
-    // The manifest records the key at which the last compaction of each level ended. That must not be a removed key.
+    // The manifest records the key at which each level's last compaction ended, and could thus retain a removed key.
+    // So end with a compaction of the sentinel `LAST_KEY`.
     const writeLastKey = () => this.#database.write(() => this.#level.put(LAST_KEY, NOTHING, { sync: true }));
     await writeLastKey();
     await this.#level.compact(LAST_KEY, LAST_KEY);
@@ -124,8 +125,8 @@ export class Compactor {
   }
 
   async #rewriteTables({ first, last }: LevelKeyRange): Promise<void> {
-    // LevelDB rewrites an SSTable of the deepest level only if a table in a higher level overlaps it. So
-    // delete an impossible key in each table's range.
+    // LevelDB rewrites an SSTable of the deepest level only if a table in a higher level overlaps it. To create that
+    // overlap without changing any data, write a tombstone for a nonexistent key in each table's range.
     await this.#database.write(async () => {
       // Refreshes the cached list of SSTables.
       this.#tables.list();

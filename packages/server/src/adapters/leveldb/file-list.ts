@@ -34,31 +34,33 @@ export async function readFileList(path: string): Promise<FileList> {
   if (name === undefined) throw corrupt('CURRENT');
   const bytes = (await readIfReadable(join(path, name))) ?? Buffer.alloc(0);
   const { changes: manifestEdits, end } = intactChanges(bytes);
-  const list = listOf(manifestEdits);
-  if (!list || !isSafeToTruncate(path, bytes, end, list)) throw corrupt(name);
-  // Detect a manifest that has lost a record, because LevelDB would open without an error and delete the SSTables that are not listed. The
-  // sign is that the log file named in the manifest is gone, while a later one exists. That cannot happen otherwise: LevelDB deletes a log
-  // file only after it has synced a manifest record that names a later one.
-  const logs = (await logsIn(path)).map((log) => Number.parseInt(log, 10));
-  const { logNumber } = list;
+  const manifest = applyManifestEdits(manifestEdits);
+  if (!manifest || !isSafeToTruncate(path, bytes, end, manifest)) throw corrupt(name);
+  // Suppose that the manifest names log 7, but only log 9 exists. LevelDB deletes log 7 only after syncing a manifest
+  // record that names a later log, so that record has been lost. LevelDB would open without an error, and delete the
+  // SSTables that the manifest no longer lists.
+  const logs = (await listLogFiles(path)).map((log) => Number.parseInt(log, 10));
+  const { logNumber } = manifest;
   if (logNumber > 0 && !logs.includes(logNumber) && logs.some((log) => log > logNumber)) throw corrupt(name);
-  return list;
+  return manifest;
 }
 
 /**
- * Whether a manifest can be truncated after its intact records, which make up `list`, without losing data. A
- * power loss can tear the last record. Also, after a record write has failed, LevelDB may append further records,
- * but deletes no more files. In that case all files in `list` must still exist.
+ * Whether the manifest file can be truncated at `end`, its first invalid record, without losing data. `manifest` is
+ * parsed from the records before `end`. Two cases are safe:
+ * - No intact record follows, as when a power loss has torn the last record.
+ * - Intact records follow, but all files in `manifest` still exist. This happens after a failed record write: LevelDB
+ *   may append further records, but deletes no more files.
  */
-function isSafeToTruncate(path: string, bytes: Buffer, end: number, list: FileList | undefined): boolean {
+function isSafeToTruncate(path: string, bytes: Buffer, end: number, manifest: FileList | undefined): boolean {
   if (!hasIntactRecordAfter(bytes, end)) return true;
-  if (!list) return false;
-  const log = `${String(list.logNumber).padStart(6, '0')}.log`;
-  return [log, ...[...list.tables.keys()].map(tableName)].every((name) => existsSync(join(path, name)));
+  if (!manifest) return false;
+  const log = `${String(manifest.logNumber).padStart(6, '0')}.log`;
+  return [log, ...[...manifest.tables.keys()].map(tableName)].every((name) => existsSync(join(path, name)));
 }
 
 /** Applies the manifest's records in order. Returns `undefined` if none of them names a log file. */
-function listOf(manifestEdits: readonly Buffer[]): FileList | undefined {
+function applyManifestEdits(manifestEdits: readonly Buffer[]): FileList | undefined {
   const tables = new Map<number, number>();
   const spans = new Map<number, TableSpan>();
   const levels = new Map<number, number>();
@@ -97,20 +99,21 @@ export async function cutTornFileList(path: string): Promise<boolean> {
   const file = join(path, current.trimEnd());
   const bytes = await readFile(file);
   const { changes: manifestEdits, end } = intactChanges(bytes);
-  if (end === bytes.length || !isSafeToTruncate(path, bytes, end, listOf(manifestEdits))) return false;
+  if (end === bytes.length || !isSafeToTruncate(path, bytes, end, applyManifestEdits(manifestEdits))) return false;
   await truncate(file, end);
   return true;
 }
 
 /**
- * Truncates LevelDB's own logs before it opens, so that a partial flush of Meridian's memtable does not appear
- * complete. LevelDB skips a corrupt batch in its own logs, or a whole
- * log that it cannot open, and still applies later batches, including the batch that marks the flush as
- * complete. So only the oldest live log is kept, up to any corruption.
- * This loses nothing, because Meridian's write-ahead log has whatever is not in SSTables yet.
+ * Before LevelDB opens, truncates its oldest live log at any corruption, and empties its later logs.
+ *
+ * Suppose that Meridian flushed a memtable in three batches, and the third marks the flush as complete. LevelDB's
+ * recovery skips a corrupt batch, or a whole log that it cannot open. It could thus skip the second batch and apply the
+ * third, and the flush would look complete although rows are missing.
+ * Truncating loses nothing, because Meridian's own write-ahead log has whatever is not in SSTables yet.
  */
 export async function cutCorruptLogs(path: string, { logNumber }: FileList): Promise<void> {
-  const [oldestLog, ...laterLogs] = (await logsIn(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
+  const [oldestLog, ...laterLogs] = (await listLogFiles(path)).filter((name) => Number.parseInt(name, 10) >= logNumber);
   if (oldestLog === undefined) return;
   for (const name of laterLogs) await truncate(join(path, name));
   const bytes = await readIfReadable(join(path, oldestLog));
@@ -119,7 +122,7 @@ export async function cutCorruptLogs(path: string, { logNumber }: FileList): Pro
 }
 
 /** Lists LevelDB's own log files, the oldest first. */
-async function logsIn(path: string): Promise<readonly string[]> {
+async function listLogFiles(path: string): Promise<readonly string[]> {
   const names = (await readdir(path)).filter((name) => /^\d+\.log$/.test(name));
   return names.sort((one, other) => Number.parseInt(one, 10) - Number.parseInt(other, 10));
 }

@@ -22,8 +22,8 @@ const SHRUNK_BYTES_MIN = 512;
 const ENTRY_BYTES = 24;
 
 /**
- * Counts the bytes that commits have removed, per namespace. LevelDB compacts only where new data
- * arrives, so it might otherwise keep a purged namespace forever.
+ * Tells the embedded store which key ranges to compact, by counting the bytes that commits have removed, per namespace.
+ * LevelDB compacts only where new data arrives, so it might otherwise keep a purged namespace forever.
  */
 export class Garbage {
   readonly #ranges = new Map<string, GarbageRange>();
@@ -38,6 +38,7 @@ export class Garbage {
   add({ rows, removed }: CommitChanges): boolean {
     let hasGarbage = removed.length > 0;
     for (const { key, replaced } of removed) this.#addRow(key, key.length + (replaced?.record.length ?? 0));
+    // A removal also deletes the row's entry in the index by sequence. That index is tracked as one more range.
     if (hasGarbage) {
       const { gte: first, lt: last } = rangeOf(KIND.index);
       this.#addRange(KIND.index, {
@@ -70,11 +71,14 @@ export class Garbage {
     if (compareKeys(addedRange.last, trackedRange.last) > 0) trackedRange.last = addedRange.last;
   }
 
-  /** Returns the ranges that are worth compacting, and stops tracking them. `bytesIn` returns a range's size on disk. */
-  async takeDue(bytesIn: (range: LevelKeyRange) => Promise<number>): Promise<readonly LevelKeyRange[]> {
+  /**
+   * Returns the ranges that are worth compacting, and stops tracking them. `measureRange` returns a range's size on
+   * disk.
+   */
+  async takeDue(measureRange: (range: LevelKeyRange) => Promise<number>): Promise<readonly LevelKeyRange[]> {
     const due: LevelKeyRange[] = [];
     for (const [name, range] of [...this.#ranges]) {
-      if (range.bytes < BYTES_MIN || range.bytes < SHARE_MIN * (await bytesIn(range))) continue;
+      if (range.bytes < BYTES_MIN || range.bytes < SHARE_MIN * (await measureRange(range))) continue;
       this.#ranges.delete(name);
       due.push(range);
     }

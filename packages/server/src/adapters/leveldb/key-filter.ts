@@ -9,39 +9,42 @@ const KEY_PAGE = { keys: 512, restMs: 10 };
 /** Scans the index that maps sequence numbers to keys. Yields its values, which contain the keys, in pages. */
 type IndexScan = (atOnce: number) => AsyncIterable<readonly string[]>;
 
-/** Keeps a Bloom filter of all keys in a database, and replaces it with a larger one when it is full. */
+/**
+ * Keeps a Bloom filter of all keys in a database, so that reads of absent keys skip LevelDB. When the filter is full, a
+ * larger one is built in the background.
+ */
 export class KeyFilter {
   /** The complete filter, and the replacement that is being built from LevelDB. */
-  #keys: StoredKeys | undefined;
-  #nextKeys: StoredKeys | undefined;
-  #renewing: Promise<void> | undefined;
+  #filter: StoredKeys | undefined;
+  #nextFilter: StoredKeys | undefined;
+  #rebuilding: Promise<void> | undefined;
   /** Whether a caller waits for the build, which then runs without pauses. */
   #isFilterAwaited = false;
 
   /** Starts with an empty filter. Only for a database that was never written, which needs no scan. */
   startEmpty(): void {
-    this.#keys = new StoredKeys(0);
+    this.#filter = new StoredKeys(0);
   }
 
   readonly add = (key: RecordKey): void => {
-    this.#keys?.add(key);
-    this.#nextKeys?.add(key);
+    this.#filter?.add(key);
+    this.#nextFilter?.add(key);
   };
 
   /** Always `true` until the first filter is complete. */
   mayHold(key: RecordKey): boolean {
-    return this.#keys?.mayHold(key) !== false;
+    return this.#filter?.mayHold(key) !== false;
   }
 
   renewIfNeeded(records: number, scanIndex: IndexScan): void {
-    if (!this.#nextKeys && (this.#keys?.isFull ?? true))
-      this.#renewing = this.#renew(records, scanIndex).catch(() => undefined);
+    if (!this.#nextFilter && (this.#filter?.isFull ?? true))
+      this.#rebuilding = this.#rebuild(records, scanIndex).catch(() => undefined);
   }
 
   /** Waits for a running build of a new filter, and lets it run without pauses, so that its cursor is closed soon. */
   async finishRenewal(): Promise<void> {
     this.#isFilterAwaited = true;
-    await this.#renewing;
+    await this.#rebuilding;
     this.#isFilterAwaited = false;
   }
 
@@ -51,16 +54,16 @@ export class KeyFilter {
    * LevelDB fails or is closed in the meantime, the filter is never used.
    * The keys come from the index by sequence. A scan of the records would also read and verify all their values.
    */
-  async #renew(records: number, scanIndex: IndexScan): Promise<void> {
+  async #rebuild(records: number, scanIndex: IndexScan): Promise<void> {
     const filter = new StoredKeys(2 * records);
-    this.#nextKeys = filter;
+    this.#nextFilter = filter;
     let keysLeft = records;
     for await (const entries of scanIndex(KEY_PAGE.keys)) {
       for (const entry of entries) filter.add(entry, keyStartIn(entry));
       keysLeft -= entries.length;
       if (keysLeft > 0 && !this.#isFilterAwaited) await sleep(KEY_PAGE.restMs);
     }
-    // A filter that lacks a key would hide its row.
-    if (keysLeft <= 0) [this.#keys, this.#nextKeys] = [filter, undefined];
+    // Use the new filter only if the scan has seen all keys, because a filter that lacks a key would hide its row.
+    if (keysLeft <= 0) [this.#filter, this.#nextFilter] = [filter, undefined];
   }
 }

@@ -34,8 +34,8 @@ const BYTES_READ = 128 * 1024;
  * The only code that calls LevelDB. Version 1.20 returns old values and removed rows if a compaction has
  * kept two versions of a key for a snapshot (docs/decisions/leveldb.md). So this class enforces one
  * rule: **no write reaches a table while an older snapshot is open.**
- * A write stays in LevelDB's memtable until the next write or manual compaction starts. Writes and
- * compactions run one at a time, and each first waits for the open snapshots. No snapshot is exposed to
+ * Only the next write or a manual compaction can move a write from LevelDB's memtable to a table. So writes and
+ * compactions run one at a time, and each first waits until the open snapshots are closed. No snapshot is exposed to
  * callers, and none stays open for longer than LevelDB itself uses it.
  */
 export class LevelHandle {
@@ -101,13 +101,13 @@ export class LevelHandle {
     return {
       put: (key, value) => void batch.put(key, value as Buffer),
       del: (key) => void (typeof key === 'string' ? batch.del(key) : batch.del(key, { keyEncoding: 'buffer' })),
-      write: (options) => this.#change(() => batch.write(options)),
+      write: (options) => this.#runAfterSnapshotsClose(() => batch.write(options)),
       drop: () => batch.close(),
     };
   }
 
   put(key: string, value: Buffer, options = { sync: false }): Promise<void> {
-    return this.#change(() => this.#level.put(key, value, options));
+    return this.#runAfterSnapshotsClose(() => this.#level.put(key, value, options));
   }
 
   /**
@@ -117,10 +117,10 @@ export class LevelHandle {
    * flush during a manual compaction can crash LevelDB 1.20.
    */
   compact(first: string, last: string): Promise<void> {
-    return this.#change(() => this.#level.compactRange(first, last));
+    return this.#runAfterSnapshotsClose(() => this.#level.compactRange(first, last));
   }
 
-  #change(change: () => Promise<void>): Promise<void> {
+  #runAfterSnapshotsClose(change: () => Promise<void>): Promise<void> {
     return this.#writesAndCompactions.run(async () => {
       // A lookup that starts during this wait sees all earlier writes, so it need not be awaited.
       if (this.#lookups.size > 0) await Promise.allSettled(this.#lookups);

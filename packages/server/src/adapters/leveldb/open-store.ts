@@ -3,6 +3,10 @@
 // - repair: a store that a release up to 0.5.0 has written is checked for the effects of a LevelDB bug, and corrected;
 // - migration: a store that an earlier release kept in LMDB is copied to LevelDB. The LMDB files stay until the
 //   migration is *final*, so that the operator can roll back.
+//
+// The store's directory contains:
+//   leveldb/        the data directory, with the two segment files of Meridian's write-ahead log
+//   leveldb/rows/   LevelDB's own files
 
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -58,12 +62,12 @@ const MEBIBYTE = 1024 * 1024;
  * The subdirectory for LevelDB and the write-ahead log. A subdirectory is needed because earlier
  * releases keep files with the same names directly in the store's directory.
  */
-const DIRECTORY = 'leveldb';
+const DATA_DIRECTORY_NAME = 'leveldb';
 /**
  * The name prefix of a directory that keeps outdated LevelDB data. The last sequence in that data completes the name. The data
  * becomes outdated if the operator rolls back to an earlier release, and that release writes to its own LMDB files.
  */
-const OUTDATED_PREFIX = `${DIRECTORY}-until-`;
+const OUTDATED_PREFIX = `${DATA_DIRECTORY_NAME}-until-`;
 
 /** Scales LevelDB's buffers and files to the size of the disk. Larger ones save compaction work, but need more free space. */
 function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
@@ -124,7 +128,7 @@ function withPinnedPaths(directory: PinnedDirectory, options: EmbeddedStoreOptio
     ...options,
     directory,
     path: directory.path,
-    folder: join(directory.path, DIRECTORY),
+    folder: join(directory.path, DATA_DIRECTORY_NAME),
     onError: (error) => options.onError?.(directory.errorWithConfiguredPath(error)),
     onMovedAside: (folder) => options.onMovedAside?.(directory.withConfiguredPath(folder)),
     onSalvaging: (reason) => options.onSalvaging?.(directory.withConfiguredPath(reason)),
@@ -184,7 +188,7 @@ async function salvageCorrupt(corruption: CorruptStoreError, options: OpenOption
     });
     options.onSalvaged?.(replaced);
   } catch (error) {
-    throw failedOpening(`${corruption.message}, and the undamaged rows cannot be copied`, error);
+    throw toOpenError(`${corruption.message}, and the undamaged rows cannot be copied`, error);
   }
 }
 
@@ -198,7 +202,7 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
   // A report that names no file may be a false alarm, caused by the LevelDB bug that the repair corrects.
   if (reportedFiles?.length === 0 && (await needsOnlyRepair(directory, options.onInspecting)))
     await removeReport(directory);
-  else if (reportedFiles) throw corruptionIn(directory, reportedFiles);
+  else if (reportedFiles) throw corruptStoreError(directory, reportedFiles);
   const monitor = new TableMonitor(join(directory, ROWS_DIRECTORY), space, options.monitorLimits);
   try {
     return await openLocked(options, space, lock, monitor);
@@ -210,11 +214,11 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
     // next startup still detects the corruption.
     const mayBeCompacted = !(error instanceof CorruptStoreError) && monitor.found.some(({ blocks }) => blocks);
     if (mayBeCompacted) await writeReport(directory, monitor.found).catch(() => undefined);
-    throw corruptionIn(directory, monitor.found, cause);
+    throw corruptStoreError(directory, monitor.found, cause);
   }
 }
 
-function corruptionIn(directory: string, files: readonly CorruptFile[], cause?: unknown): CorruptStoreError {
+function corruptStoreError(directory: string, files: readonly CorruptFile[], cause?: unknown): CorruptStoreError {
   const names = files.map(({ name }) => name).join(', ');
   const why = names ? `these files are damaged or missing: ${names}` : 'LevelDB has found damage in its files';
   return new CorruptStoreError(files, `the store cannot be opened: ${join(directory, ROWS_DIRECTORY)}: ${why}`, cause);
@@ -249,7 +253,7 @@ async function openLocked(
     if (!currentMetadata && !isNew) {
       await database.close();
       await monitor.forget();
-      await clear(storedMetadata, options);
+      await emptyDataDirectory(storedMetadata, options);
       ({ database, isNew } = await openDatabase(directory, limits, monitor));
     }
     const opened = currentMetadata
@@ -262,10 +266,10 @@ async function openLocked(
       await LegacyLmdbStore.flagAsCopy(path);
     }
     // Salvage and migration replace these files, so they are watched only from here on.
-    const neverReplaced = [ROWS_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DIRECTORY, name));
-    await options.directory.watch(neverReplaced, [join(DIRECTORY, ROWS_DIRECTORY, 'CURRENT')]);
+    const neverReplaced = [ROWS_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DATA_DIRECTORY_NAME, name));
+    await options.directory.watch(neverReplaced, [join(DATA_DIRECTORY_NAME, ROWS_DIRECTORY, 'CURRENT')]);
     const reopen = () => reopenDatabase(join(directory, ROWS_DIRECTORY), limits, monitor);
-    const removeDiagnosticLog = () => removeLogOf(join(directory, ROWS_DIRECTORY));
+    const removeDiagnosticLog = () => removeOldDiagnosticLog(join(directory, ROWS_DIRECTORY));
     return new EmbeddedStore({
       ...options,
       ...opened,
@@ -279,10 +283,10 @@ async function openLocked(
     });
   } catch (error) {
     await database.close();
-    // If the store was new, delete what was made of it, because the operator may roll back to an earlier release that needs the space.
+    // Delete a partly created store, because the operator may roll back to an earlier release that needs the space.
     // Delete LevelDB's directory first, because its metadata refers to the write-ahead log.
     if (isNew)
-      await removeRows(directory)
+      await removeLevelDbFiles(directory)
         .then(() => removeEmptyLog(directory))
         .catch(() => undefined);
     throw error;
@@ -302,18 +306,18 @@ async function openRepaired(
   space: DiskSpace,
   monitor: TableMonitor,
 ): Promise<Database> {
-  const rows = join(directory, ROWS_DIRECTORY);
+  const levelDbPath = join(directory, ROWS_DIRECTORY);
   let database: Database | undefined;
   try {
-    const inspection = await inspectTables(rows, onInspecting);
-    database = await reopenDatabase(rows, limits, monitor);
+    const inspection = await inspectTables(levelDbPath, onInspecting);
+    database = await reopenDatabase(levelDbPath, limits, monitor);
     await repairStore(database, inspection, (bytes) => space.hasRoomToOpenAfter(bytes));
     onRepaired?.(inspection.faults, inspection.records);
     return database;
   } catch (error) {
     await database?.close();
     if (error instanceof CorruptStoreError) throw error;
-    throw failedOpening(`the store at ${path} cannot be repaired now, and the next start tries again`, error);
+    throw toOpenError(`the store at ${path} cannot be repaired now, and the next start tries again`, error);
   }
 }
 
@@ -330,10 +334,12 @@ function ensureConfiguredStore(id: StoreId | undefined, { path, storeName }: Ope
 }
 
 /**
- * Keeps a store that was migrated from LMDB from being mistaken for a restored copy. The node detects a copy by
- * a change in a file's creation time (`Store.birth`), and a migration creates new files.
- * So a migrated store continues to report the creation time of its LMDB file (`origin.formerBirth`). It reports the
- * real time, `birth`, only if that differs from the time saved at the migration: the new files have then been copied.
+ * Returns the file creation time that the store reports (`Store.birth`). If that time changes between startups, the
+ * node concludes that it runs on a restored copy. A migration from LMDB creates new files, but must not look like a
+ * copy.
+ * Example: the LMDB file was created in January (`origin.formerBirth`), and the migration created the log in March
+ * (`origin.birth`). While the log's creation time (`birth`) is still March, January is reported. Any other time means
+ * that the log was copied, and is reported as it is.
  */
 function reportedCreationTime(birth: string | undefined, origin: Origin | undefined): string | undefined {
   return origin && birth === origin.birth ? origin.formerBirth : birth;
@@ -361,11 +367,11 @@ async function openLmdbStoreAt(
  * The directory may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That
  * store is moved aside, not deleted, because in a single-region cluster it may be the only copy of some writes.
  */
-async function clear(
+async function emptyDataDirectory(
   storedMetadata: StoredMetadata | undefined,
   { path, folder: directory, onMovedAside }: OpenOptions,
 ): Promise<void> {
-  if (!storedMetadata) return removeRows(directory);
+  if (!storedMetadata) return removeLevelDbFiles(directory);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
   const asideDirectory = unusedName(join(path, OUTDATED_PREFIX + storedMetadata.state.sequence));
   await rename(directory, asideDirectory);
@@ -374,7 +380,7 @@ async function clear(
 }
 
 /** Deletes LevelDB's directory. It is renamed first, because an interrupted deletion would leave a directory that LevelDB cannot open. */
-async function removeRows(directory: string): Promise<void> {
+async function removeLevelDbFiles(directory: string): Promise<void> {
   const trash = join(directory, 'removed');
   await rm(trash, { recursive: true, force: true });
   await rename(join(directory, ROWS_DIRECTORY), trash);
@@ -382,9 +388,9 @@ async function removeRows(directory: string): Promise<void> {
 }
 
 /** Durably deletes `LOG.old`, the diagnostic log that LevelDB wrote before it was last opened. */
-async function removeLogOf(rows: string): Promise<void> {
-  await rm(join(rows, 'LOG.old'), { force: true });
-  await syncDirectories(rows, join(rows, 'CURRENT'));
+async function removeOldDiagnosticLog(levelDbPath: string): Promise<void> {
+  await rm(join(levelDbPath, 'LOG.old'), { force: true });
+  await syncDirectories(levelDbPath, join(levelDbPath, 'CURRENT'));
 }
 
 /**
@@ -397,18 +403,21 @@ async function openDatabase(
   monitor: TableMonitor,
 ): Promise<{ readonly database: Database; readonly isNew: boolean }> {
   try {
-    const rows = join(directory, ROWS_DIRECTORY);
-    const files = await readdir(rows).catch((error: NodeJS.ErrnoException) => {
+    const levelDbPath = join(directory, ROWS_DIRECTORY);
+    const files = await readdir(levelDbPath).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return [];
       throw error;
     });
     const isNew = !files.some((file) => file === 'CURRENT' || /\.(ldb|log)$/.test(file));
-    if (isNew) await makeDatabase(rows, limits);
-    const list = await readFileList(rows);
-    const corrupt = await monitor.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
-    if (corrupt.length > 0) throw corruptionIn(directory, corrupt);
-    await cutCorruptLogs(rows, list);
-    return { database: await Database.open(rows, limits, false, { held: monitor, spans: liveSpans(list) }), isNew };
+    if (isNew) await makeDatabase(levelDbPath, limits);
+    const manifest = await readFileList(levelDbPath);
+    const corrupt = await monitor.checkAtStart(manifest.tables, (number) => holdsState(manifest.spans.get(number)));
+    if (corrupt.length > 0) throw corruptStoreError(directory, corrupt);
+    await cutCorruptLogs(levelDbPath, manifest);
+    return {
+      database: await Database.open(levelDbPath, limits, false, { held: monitor, spans: liveSpans(manifest) }),
+      isNew,
+    };
   } catch (error) {
     if (error instanceof CorruptStoreError) throw error;
     throw new StoreOpenError('UNREADABLE', `the store at ${directory} cannot be opened: ${messageOf(error)}`, error);
@@ -419,21 +428,21 @@ async function openDatabase(
  * Reopens LevelDB while the store is running. A missing directory does not count as corruption, because it may reappear.
  * @throws CorruptStoreError, or the error of LevelDB
  */
-async function reopenDatabase(rows: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
-  const list = existsSync(join(rows, 'CURRENT')) ? await readFileList(rows) : undefined;
-  if (list) await cutCorruptLogs(rows, list);
-  return Database.open(rows, limits, false, { held: monitor, spans: list && liveSpans(list) });
+async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
+  const manifest = existsSync(join(levelDbPath, 'CURRENT')) ? await readFileList(levelDbPath) : undefined;
+  if (manifest) await cutCorruptLogs(levelDbPath, manifest);
+  return Database.open(levelDbPath, limits, false, { held: monitor, spans: manifest && liveSpans(manifest) });
 }
 
 /**
  * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync its
  * first manifest, so a power loss could otherwise leave a directory that LevelDB can never open.
  */
-async function makeDatabase(rows: string, limits: DatabaseLimits): Promise<void> {
-  const unfinished = `${rows}-new`;
-  for (const path of [unfinished, rows]) await rm(path, { recursive: true, force: true });
+async function makeDatabase(levelDbPath: string, limits: DatabaseLimits): Promise<void> {
+  const unfinished = `${levelDbPath}-new`;
+  for (const path of [unfinished, levelDbPath]) await rm(path, { recursive: true, force: true });
   await (await Database.open(unfinished, limits, true)).close();
-  await rename(unfinished, rows);
+  await rename(unfinished, levelDbPath);
 }
 
 /** @throws StoreOpenError UNREADABLE, UNKNOWN_FORMAT */
@@ -449,7 +458,7 @@ async function readState(database: Database, path: string): Promise<StoredMetada
   }
 }
 
-interface Opened {
+interface OpenedStore {
   readonly log: CommitLog;
   readonly state: StoreState;
   readonly isNew: boolean;
@@ -470,7 +479,7 @@ async function createOrMigrate(
     limits = FLUSH_LIMITS,
     onProgress = () => undefined,
   }: OpenOptions,
-): Promise<Opened> {
+): Promise<OpenedStore> {
   const log = await CommitLog.create(directory, limits.segmentBytes, random.uint32());
   const hasRoomFor: RoomCheck = (bytes) => space.hasRoomToOpenAfter(bytes);
   try {
@@ -484,9 +493,9 @@ async function createOrMigrate(
       return { log, state, isNew: true, origin: undefined };
     }
     const birth = await creationTimeOf(join(directory, SEGMENT_FILES[0]));
-    // LevelDB data that was moved aside after a rollback may hold writes that peers have seen, but that the
-    // LMDB store lacks. In that case, report the creation time of the new files. The node interprets the
-    // changed time as a restored backup, and asks all peers for lost writes.
+    // After a migration and a rollback, the LMDB store lacks the writes that were made to LevelDB in between, although
+    // peers may have seen them. So the second migration reports the creation time of the new files. The node then
+    // behaves as after a restore from a backup, and asks all peers for the missing writes.
     const wasRolledBack = (await readdir(path)).some((name) => name.startsWith(OUTDATED_PREFIX));
     const formerBirth = wasRolledBack ? birth : lmdbStore.birth;
     const origin = { mark: lmdbStore.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };
@@ -500,7 +509,7 @@ async function createOrMigrate(
     return { log, state, isNew: false, origin };
   } catch (error) {
     await log.close();
-    throw failedOpening(
+    throw toOpenError(
       lmdbStore
         ? `the store at ${path} cannot be migrated from LMDB to LevelDB`
         : `failed to create a new store in the directory ${path}`,
@@ -515,7 +524,7 @@ async function recover(
   { head, state, origin }: StoredMetadata,
   space: DiskSpace,
   { path, folder: directory }: OpenOptions,
-): Promise<Opened> {
+): Promise<OpenedStore> {
   const { log, entries } = await CommitLog.open(directory, head.logNumber, head.logSalt, head.logBytes);
   if (entries.length === 0) return { log, state, isNew: false, origin };
   const rows = rowsOf(entries, state);
@@ -524,7 +533,7 @@ async function recover(
     return { log, state: rows.after, isNew: false, origin };
   } catch (error) {
     await log.close();
-    throw failedOpening(
+    throw toOpenError(
       `the store at ${path} cannot be opened: failed to replay the commit log into LevelDB; acknowledged writes remain in the commit log; check the disk`,
       error,
     );
@@ -535,7 +544,7 @@ function checkpointOf({ number, salt, bytesMin }: CommitLog): LogCheckpoint {
   return { logNumber: number, logSalt: salt, logBytes: bytesMin };
 }
 
-function failedOpening(why: string, error: unknown): StoreOpenError {
+function toOpenError(why: string, error: unknown): StoreOpenError {
   if (error instanceof StoreOpenError && error.problem === 'OTHER_STORE') return error;
   const problem = FULL_CODES.has((error as { code?: unknown }).code) ? 'NO_SPACE' : 'NOT_WRITABLE';
   return new StoreOpenError(problem, `${why} (${messageOf(error)})`, error);

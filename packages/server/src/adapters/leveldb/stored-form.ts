@@ -54,8 +54,9 @@ export const NEWEST_FORMAT = 10;
 export const CHECKSUM_FORMAT = 6;
 
 /**
- * The format of a store that requires the protocol `version`. A higher number locks out earlier releases: 6 locks out 0.4.0, 7
- * locks out 0.5.0, 8 locks out 0.6.0, 9 locks out 0.7.0, and 10 locks out 0.8.0. Formats 6 to 10 differ only in their number.
+ * Returns the format number for a store whose cluster requires `version` of the protocol between nodes. A release
+ * rejects formats that it does not know, so raising the number prevents rollback: 6 locks out 0.4.0, 7 locks out 0.5.0,
+ * 8 locks out 0.6.0, 9 locks out 0.7.0, and 10 locks out 0.8.0. Formats 6 to 10 differ only in their number.
  */
 export function formatFor(version: number): number {
   if (version >= 17) return 10;
@@ -83,9 +84,9 @@ export interface Head {
   /** The minimum length of each log segment. A shorter file is corrupt. */
   readonly logBytes: number;
   /**
-   * Set if the store is free of the faults that LevelDB's snapshot bug causes: it was repaired, or only ever written
-   * through `LevelHandle`, which avoids the bug. Releases up to 0.5.0 drop this flag with their first flush, so the
-   * store is inspected again after a rollback.
+   * Under releases up to 0.5.0, a bug in LevelDB's snapshots could resurrect old rows. This flag lets startup skip the
+   * check for such rows: the store was repaired, or only ever written through `LevelHandle`, which avoids the bug.
+   * Those releases drop the flag with their first flush, so the store is checked again after a rollback.
    */
   readonly isSound?: true;
 }
@@ -102,9 +103,9 @@ export interface Origin {
   /** The modification times of the old store's log files at the migration. They reveal later writes even if that store cannot be opened. */
   readonly lastWrite: string | undefined;
   /**
-   * File creation times, by which the node detects that it runs on a copy of its disk. `formerBirth` is the
-   * time of the old LMDB file, which the node has recorded. `birth` is the time of the first log segment that
-   * the migration created. See `reportedCreationTime` in `open-store.ts`.
+   * File creation times: `formerBirth` of the old LMDB file, and `birth` of the first log segment that the migration
+   * created. A node takes a changed creation time to mean that it runs on a copy of its disk. So the store keeps
+   * reporting `formerBirth` for as long as the segment's creation time is `birth`.
    */
   readonly formerBirth: string | undefined;
   readonly birth: string | undefined;

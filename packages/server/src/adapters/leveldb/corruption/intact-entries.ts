@@ -1,4 +1,5 @@
-// Reads the intact entries of possibly corrupt SSTables in key order, without using LevelDB.
+// Reads the intact entries of possibly corrupt SSTables in key order, without using LevelDB. Salvaging a
+// corrupt store uses this, and so does the inspection at startup. A *span* is a range of keys.
 
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -70,11 +71,11 @@ export async function* newestEntries<Table extends ReadableTable>(
   };
   try {
     for (const newestSoFar: NewestEntry<Table>[] = []; ; ) {
-      const cursor = firstOf(cursors);
+      const cursor = cursorWithLowestKey(cursors);
       const table = unopened.at(-1);
       if (table && (!cursor || table.span.first <= entryAt(cursor).key)) {
         unopened.pop();
-        const newCursor = { table, pages: pagesOf(table, span, onRead), entries: [], at: 0 };
+        const newCursor = { table, pages: readIntactPages(table, span, onRead), entries: [], at: 0 };
         cursors.add(newCursor);
         await nextPage(newCursor);
         continue;
@@ -99,7 +100,7 @@ function entryAt({ entries, at }: Cursor): TableEntry {
 }
 
 /** Returns the cursor with the lowest key. If several have that key, it returns the one with the newest entry. */
-function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined {
+function cursorWithLowestKey<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined {
   let first: One | undefined;
   for (const cursor of cursors) {
     const { key, version } = entryAt(cursor);
@@ -110,7 +111,7 @@ function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined
 }
 
 /** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
-async function* pagesOf(
+async function* readIntactPages(
   { path, bytes, damaged: corruptSpans }: ReadableTable,
   span: TableSpan,
   onRead: ((bytes: number) => void) | undefined,
@@ -126,7 +127,6 @@ async function* pagesOf(
     const blocks = index.blocks.filter((block) => overlap(block, span) && isIntact(block));
     for await (const read of readBlocks(file, blocks)) {
       for (const { stored } of read) {
-        // `stored` holds the block's bytes, and is `undefined` if the block is corrupt.
         if (!stored) throw new CorruptReadError(basename(path));
         onRead?.(stored.length);
         const entries = entriesIn(stored).filter(({ key }) => isIn(span, key));

@@ -14,9 +14,9 @@ import { type Salvaged, type SalvageOptions, salvage } from './salvage.ts';
 export const ACCEPT_FILE = 'accept-loss';
 
 /** Suffixes for the name of the LevelDB directory: a salvage in progress, a finished salvage, and the corrupt original. */
-const UNFINISHED = '-salvaging';
-const FINISHED = '-salvaged';
-const CORRUPT = '-damaged';
+const UNFINISHED_SUFFIX = '-salvaging';
+const FINISHED_SUFFIX = '-salvaged';
+const CORRUPT_SUFFIX = '-damaged';
 
 /** The result of a replacement: the names of the corrupt files, and the number of records in the new store. */
 export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
@@ -32,13 +32,13 @@ export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
  */
 export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Promise<Replaced> {
   const { from } = options;
-  const to = from + UNFINISHED;
+  const to = from + UNFINISHED_SUFFIX;
   const { files, records, copiedTables } = await salvage({ ...options, to }).catch(async (error: unknown) => {
     await rm(to, { recursive: true, force: true });
     throw error;
   });
-  await renameDurably(to, from + FINISHED);
-  const directory = unusedName(from + CORRUPT);
+  await renameDurably(to, from + FINISHED_SUFFIX);
+  const directory = unusedName(from + CORRUPT_SUFFIX);
   await finishReplacing(from, directory);
   if (options.hasOtherStores) for (const name of copiedTables) await rm(join(directory, ROWS_DIRECTORY, name));
   return { files, records, folder: directory };
@@ -47,11 +47,11 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Pro
 /** If a finished salvage exists, moves the corrupt `directory` to `asideDirectory`, and the salvage into its place. */
 export async function finishReplacing(
   directory: string,
-  asideDirectory = unusedName(directory + CORRUPT),
+  asideDirectory = unusedName(directory + CORRUPT_SUFFIX),
 ): Promise<void> {
-  if (!existsSync(directory + FINISHED)) return;
+  if (!existsSync(directory + FINISHED_SUFFIX)) return;
   if (existsSync(directory)) await renameDurably(directory, asideDirectory);
-  await renameDurably(directory + FINISHED, directory);
+  await renameDurably(directory + FINISHED_SUFFIX, directory);
 }
 
 async function renameDurably(from: string, to: string): Promise<void> {
@@ -64,12 +64,13 @@ export function isLossAccepted(path: string): boolean {
 }
 
 /**
- * Accepts the loss of corrupt data: lost keys count as absent from then on. Also deletes the
- * operator's `ACCEPT_FILE`, so that later corruption needs a new decision.
+ * Accepts the loss of corrupt data: empties the list of lost key ranges in the store's metadata, so that missing keys
+ * count as absent from then on. Also deletes the operator's `ACCEPT_FILE`, so that later corruption needs a new
+ * decision.
  */
 export async function acceptLoss(path: string, store: Store): Promise<void> {
-  const salvaged = salvageIn(store.metadataEntry(SALVAGE_METADATA));
-  if (salvaged) await store.setMetadataEntry(SALVAGE_METADATA, JSON.stringify({ ...salvaged, lost: [] }));
+  const salvageMetadata = salvageIn(store.metadataEntry(SALVAGE_METADATA));
+  if (salvageMetadata) await store.setMetadataEntry(SALVAGE_METADATA, JSON.stringify({ ...salvageMetadata, lost: [] }));
   await rm(join(path, ACCEPT_FILE));
   await syncDirectories(path, join(path, ACCEPT_FILE));
 }

@@ -1,4 +1,6 @@
-// Salvages a corrupt store: copies its intact data into a new store, and records which key ranges may be lost.
+// Salvages a corrupt store at startup: copies its intact data into a new store, and records which key ranges (*spans*)
+// may have lost rows, so that other replicas can repair them. A store's *head* is the LevelDB entry with its id, its
+// format version, and how much of its write-ahead log has been flushed.
 
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -104,11 +106,12 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
 }
 
 /**
- * Chooses the new store's format version if the *head*, the LevelDB entry with the old store's id and format, is lost.
- * The format must still allow rollback to the previous release, unless the operator has finished the upgrade. A
- * metadata entry records the protocol version that the last finished upgrade requires (`needed`). If that entry is lost
- * too, the node finds out from its peers, which reject the previous release after a finished upgrade. A cluster's only
- * store has no peers, so it assumes that the upgrade was finished, and uses the newest format.
+ * Chooses the new store's format version if the old store's head is unreadable. A newer format locks out older
+ * releases, so it must not be used while the operator may still roll back an upgrade.
+ * - Normally, a metadata entry gives the protocol version that the last finished upgrade requires (`needed`).
+ * - If that entry is missing too, a store with peers takes the format for the lowest protocol version. If an upgrade
+ *   was finished, the node learns that from its peers, which already reject the previous release.
+ * - A cluster's only store has nobody to ask. It assumes that the upgrade was finished, and takes the newest format.
  */
 function formatWithoutHead({ notes }: RecoveredState, { hasOtherStores }: SalvageOptions): number {
   const { needed } = JSON.parse(notes.get(PROTOCOL_METADATA) ?? '{}') as { readonly needed?: number };
@@ -128,7 +131,7 @@ interface RecoveredState extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly corruptLogs: readonly string[];
 }
 
-const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
+const RECORDS_SPAN: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
 
 /** Reads a corrupt store, and tracks which keys may be lost. */
 class CorruptStoreReader {
@@ -140,8 +143,7 @@ class CorruptStoreReader {
 
   constructor(surveyResult: CorruptionSurvey) {
     this.#survey = surveyResult;
-    // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a corrupt
-    // range, it is unknown which commits are missing, so every key counts as possibly lost.
+    // If the head is in a corrupt range, it is unknown which commits are missing, so every key counts as possibly lost.
     this.#mayHaveLostAnyKey = surveyResult.lost.some((span) => isIn(span, HEAD_KEY));
   }
 
@@ -170,37 +172,40 @@ class CorruptStoreReader {
     if (head && !isKnownFormat(head.format)) throw new UnknownFormat(`format ${head.format}`);
     const origin = (parsed(ORIGIN_KEY) || undefined) as Origin | undefined;
     this.#recordsExpected = values.has(COUNT_KEY) ? Number(values.get(COUNT_KEY)) : undefined;
-    const { entries, corruptLogs } = await commitsAfter(head, directory);
+    const { entries, corruptLogs } = await readUnflushedCommits(head, directory);
     if (!head || corruptLogs.length > 0) this.#mayHaveLostAnyKey = true;
     const notes = new Map<string, string>();
-    for (const [key, value] of values) if (key.startsWith(KIND.note)) notes.set(textOf(key), value.toString('utf8'));
+    for (const [key, value] of values)
+      if (key.startsWith(KIND.note)) notes.set(decodeKeyWithoutPrefix(key), value.toString('utf8'));
     for (const { state } of entries) for (const [name, text] of state?.notes ?? []) notes.set(name, text);
     const sequence = Math.max(head?.sequence ?? 0, entries.at(-1)?.sequence ?? 0) as Sequence;
-    // The next startup must not prefer an old LMDB store in the same directory to the salvaged store. It
-    // would do so if `origin`, the record of the migration from LMDB, is missing. In that case declare the
-    // migration final, so that the LMDB store is ignored.
+    // An earlier release's LMDB store may still be in the directory. Without `origin`, which records its migration, the
+    // next startup would prefer that LMDB store to the salvaged one. Declaring the migration final prevents this.
     const isFinal = values.has(FINAL_KEY) || !origin;
     return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, corruptLogs };
   }
 
   async *rows(): AsyncGenerator<{ readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }> {
     let count = 0;
-    for await (const { key, value } of this.#entries(RECORDS)) {
+    for await (const { key, value } of this.#entries(RECORDS_SPAN)) {
       count += 1;
-      const row = intactRowOf(textOf(key) as RecordKey, value);
+      const row = intactRowOf(decodeKeyWithoutPrefix(key) as RecordKey, value);
       if (row) yield row;
-      // A corrupt row in an intact block was copied by a compaction, which may have dropped other rows of the corrupt block.
+      // The row's own checksum is wrong although its block's is valid. So a compaction has copied it from a corrupt
+      // block, and may have dropped that block's other rows.
       else this.#mayHaveLostAnyKey = this.hasSkippedEntries = true;
     }
-    // If the number of records read differs from the stored count, the difference needs an explanation: a known corrupt range
-    // of records, with a manifest that can be trusted. Without that explanation, any key may be lost.
-    const isExplained = this.#survey.hasFileList && this.#survey.lost.some((span) => overlap(span, RECORDS));
+    // Suppose that the stored count is 100 records, but 90 were read. A known corrupt range of records explains the
+    // difference, if the manifest can be trusted. Otherwise the missing 10 could be any keys.
+    const isExplained = this.#survey.hasFileList && this.#survey.lost.some((span) => overlap(span, RECORDS_SPAN));
     if (count !== this.#recordsExpected && !isExplained) this.#mayHaveLostAnyKey = true;
   }
 
   /** Returns the merged key ranges in which records may be lost. Call it only after `rows` has been read to its end. */
   lostRecords(): readonly KeySpan[] {
-    const spans = this.#mayHaveLostAnyKey ? [ALL_KEYS] : this.#survey.lost.filter((span) => overlap(span, RECORDS));
+    const spans = this.#mayHaveLostAnyKey
+      ? [ALL_KEYS]
+      : this.#survey.lost.filter((span) => overlap(span, RECORDS_SPAN));
     const mergedSpans: TableSpan[] = [];
     for (const span of spans.toSorted((one, other) => (one.first < other.first ? -1 : 1))) {
       const previousSpan = mergedSpans.at(-1);
@@ -208,12 +213,12 @@ class CorruptStoreReader {
       else if (span.last > previousSpan.last)
         mergedSpans[mergedSpans.length - 1] = { first: previousSpan.first, last: span.last };
     }
-    return mergedSpans.map(recordKeysIn);
+    return mergedSpans.map(toRecordKeySpan);
   }
 }
 
 /** Decodes a LevelDB key as UTF-8, and drops the first character, which identifies the kind of key. */
-function textOf(key: string): string {
+function decodeKeyWithoutPrefix(key: string): string {
   return Buffer.from(key, 'latin1').toString('utf8', 1);
 }
 
@@ -223,14 +228,17 @@ const LAST_CHARACTER = '\u{10ffff}';
  * Converts a range of LevelDB keys to a range of record keys. An SSTable's index may shorten a key in the middle of a UTF-8 character; the
  * range is then widened to whole characters.
  */
-function recordKeysIn({ first, last }: TableSpan): KeySpan {
-  const from = first < RECORDS.first ? '' : textOf(first).replace(/\ufffd.*/s, '');
-  const upTo = last > RECORDS.last ? LAST_CHARACTER : textOf(last).replace(/\ufffd.*/s, LAST_CHARACTER.repeat(2));
+function toRecordKeySpan({ first, last }: TableSpan): KeySpan {
+  const from = first < RECORDS_SPAN.first ? '' : decodeKeyWithoutPrefix(first).replace(/\ufffd.*/s, '');
+  const upTo =
+    last > RECORDS_SPAN.last
+      ? LAST_CHARACTER
+      : decodeKeyWithoutPrefix(last).replace(/\ufffd.*/s, LAST_CHARACTER.repeat(2));
   return { from: from as RecordKey, to: `${upTo}\0` as RecordKey };
 }
 
 /** Reads the commits of the write-ahead log that were not flushed yet. Of a corrupt log, it reads the intact ones. */
-async function commitsAfter(
+async function readUnflushedCommits(
   head: Head | undefined,
   directory: string,
 ): Promise<Pick<RecoveredState, 'entries' | 'corruptLogs'>> {

@@ -1,5 +1,4 @@
-// Finds out how much of a corrupt store can be salvaged, by verifying all of its SSTables. `FileList` is the parsed
-// form of LevelDB's manifest, and a *span* is a range of keys.
+// Finds out how much of a corrupt store can be salvaged, by verifying all of its SSTables. A *span* is a range of keys.
 
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -26,29 +25,30 @@ export interface CorruptionSurvey {
  */
 export async function survey(path: string, knownCorruptFiles: readonly CorruptFile[]): Promise<CorruptionSurvey> {
   const names = new Set(knownCorruptFiles.map(({ name }) => name));
-  const list = await readFileList(path).catch((error: unknown) => {
+  const manifest = await readFileList(path).catch((error: unknown) => {
     if (!(error instanceof CorruptStoreError)) throw error;
     for (const { name } of error.files) names.add(name);
     return undefined;
   });
   const numbersOnDisk = (await readdir(path)).filter(isTable).map((name) => Number.parseInt(name, 10));
   // Distrust a manifest that names a missing SSTable: it may have lost the record of the compaction that replaced that file.
-  const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => numbersOnDisk.includes(number));
-  const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : numbersOnDisk)]);
+  const hasFileList =
+    manifest !== undefined && [...manifest.tables.keys()].every((number) => numbersOnDisk.includes(number));
+  const numbers = new Set([...(manifest?.tables.keys() ?? []), ...(hasFileList ? [] : numbersOnDisk)]);
   const tables: ReadableTable[] = [];
   const lost: TableSpan[] = [];
   for (const number of numbers) {
-    const { table, damaged: corrupt } = await surveyTable(path, number, list);
+    const { table, damaged: corrupt } = await surveyTable(path, number, manifest);
     if (table) tables.push(table);
     if (!corrupt) continue;
     names.add(corrupt.name);
-    lost.push(...spansOf(corrupt, list));
+    lost.push(...corruptSpansOf(corrupt, manifest));
   }
   // A corrupt table that is no longer live may have been compacted, which copies its corruption into other tables.
   const isCompacted = ({ name }: CorruptFile) => !hasFileList || !numbers.has(Number.parseInt(name, 10));
   const compactedFiles = knownCorruptFiles.filter((file) => isTable(file.name) && isCompacted(file));
-  lost.push(...compactedFiles.flatMap((file) => spansOf(file, list)));
-  const distrusted = compactedFiles.flatMap((file) => (file.blocks ? spansOf(file, list) : []));
+  lost.push(...compactedFiles.flatMap((file) => corruptSpansOf(file, manifest)));
+  const distrusted = compactedFiles.flatMap((file) => (file.blocks ? corruptSpansOf(file, manifest) : []));
   return { tables, corruptNames: [...names], lost, distrusted, hasFileList };
 }
 
@@ -59,14 +59,14 @@ function isTable(name: string): boolean {
 async function surveyTable(
   directory: string,
   number: number,
-  list: FileList | undefined,
+  manifest: FileList | undefined,
 ): Promise<{ readonly table?: ReadableTable; readonly damaged: CorruptFile | undefined }> {
   const name = tableName(number);
   const path = join(directory, name);
   const file = await open(path).catch((error: unknown) => (isUnreadable(error) ? undefined : Promise.reject(error)));
   if (!file) return { damaged: { name } };
   try {
-    const bytes = list?.tables.get(number) ?? (await file.stat()).size;
+    const bytes = manifest?.tables.get(number) ?? (await file.stat()).size;
     const index = await readIndex(file, bytes);
     if (!index) return { damaged: { name } };
     const corrupt = await checkTable(name, file, bytes);
@@ -80,8 +80,8 @@ async function surveyTable(
 }
 
 /** Returns the key ranges that an SSTable's corrupt blocks may have held, or the table's whole range if the blocks are unknown. */
-function spansOf({ name, blocks }: CorruptFile, list: FileList | undefined): readonly TableSpan[] {
-  const tableSpan = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
+function corruptSpansOf({ name, blocks }: CorruptFile, manifest: FileList | undefined): readonly TableSpan[] {
+  const tableSpan = manifest?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
   // The index has no lower bound for a table's first block, whose `first` is therefore ''.
   return blocks?.map(({ first, last }) => ({ first: first === '' ? tableSpan.first : first, last })) ?? [tableSpan];
 }

@@ -14,8 +14,8 @@ import { type CorruptFile, checkTable } from './corrupt-file.ts';
 export type TableSizes = ReadonlyMap<number, number>;
 
 /**
- * The SSTables that are *held*, which means kept open: live tables, and tables that a compaction has replaced but that
- * are not verified yet.
+ * The SSTables that the scrubber keeps open: live tables, and tables that a compaction has replaced but that are not
+ * verified yet.
  */
 export interface HeldTables {
   heldSizes(): TableSizes;
@@ -52,29 +52,32 @@ const MONITOR_LIMITS: MonitorLimits = {
 };
 
 /**
- * Every read verifies its own blocks, so the scrubber only has to find corruption in data that is never read. It scans a
- * store at this average rate, but at least once a week. A store of up to `SMALL_BYTES` is verified every
- * `againAfterMs`.
+ * Sets how often each table is verified again: about every 3 hours in a store of 1 GB, and at least once a week. A
+ * store of up to `SMALL_BYTES` is verified every `againAfterMs`. This low rate is enough, because every read verifies
+ * its own blocks, so the scrubber only has to find corruption in data that is never read.
  */
 const AVERAGE_BYTES_PER_SECOND = 100_000;
 const PASS_MS_MAX = 7 * 24 * 3_600_000;
 const SMALL_BYTES = 16 * 1024 * 1024;
 /** Listing takes time per SSTable, so it is done less often if there are more tables than this. */
 const LISTED_TABLES = 500;
-/** How long a table counts as fresh. Over a longer period, compactions could write more than a small page cache holds. */
-const FRESH_MS = 60_000;
+/**
+ * How long a table is assumed to stay in the page cache after it was written or verified. Over a longer period,
+ * compactions could write more than a small page cache holds.
+ */
+const IN_PAGE_CACHE_MS = 60_000;
 
 /** At most this many SSTables are kept open, which covers 32 GiB. */
-const HELD_MAX = 4_096;
+const OPEN_TABLES_MAX = 4_096;
 /**
  * Open SSTables take at most this fraction of the process's open-file limit. LevelDB takes up to a fifth, and connections need the rest.
  */
-const HELD_SHARE_MAX = 1 / 3;
+const OPEN_TABLES_SHARE_MAX = 1 / 3;
 /**
  * SSTables are kept open only while this much disk space is free, in addition to the store's reserve. An open file
  * keeps its space after a compaction has deleted it, so on a nearly full disk LevelDB would run out of space.
  */
-const HELD_ROOM_BYTES = 1024 * 1024 * 1024;
+const FREE_BYTES_TO_KEEP_OPEN = 1024 * 1024 * 1024;
 
 /** The `checkedAtMs` of a table that has not been verified since startup. */
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -99,7 +102,8 @@ export interface MonitoredDatabase {
  * A scrubber: it verifies the checksums of LevelDB's SSTables at startup, continuously in the
  * background, and once more after a compaction has replaced them.
  * The last check is needed because a compaction hides corruption: it copies a corrupt block to a new file with a valid checksum,
- * or drops the block, and deletes the old file. So up to `HELD_MAX` files are kept open, and closed only after that check.
+ * or drops the block, and deletes the old file. So up to `OPEN_TABLES_MAX` files are kept open, and closed only after
+ * that check.
  */
 export class TableMonitor implements HeldTables {
   readonly #directory: string;
@@ -107,13 +111,13 @@ export class TableMonitor implements HeldTables {
   readonly #limits: MonitorLimits;
   readonly #tables = new Map<number, Table>();
   readonly #corruptFiles = new Map<string, CorruptFile>();
-  /** Serializes the operations that open or close the held files. */
+  /** Serializes the operations that open or close the files that are kept open. */
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
   #database: MonitoredDatabase | undefined;
   #startedAtMs = 0;
-  #heldCount = 0;
-  #heldMax = HELD_MAX;
+  #openCount = 0;
+  #openMax = OPEN_TABLES_MAX;
   #loops: Promise<unknown> | undefined;
 
   constructor(directory: string, space: Pick<DiskSpace, 'hasRoomFor'>, limits: Partial<MonitorLimits> = {}) {
@@ -138,7 +142,7 @@ export class TableMonitor implements HeldTables {
   isFresh(number: number, nowMs: number): boolean {
     const table = this.#tables.get(number);
     // An unknown table was written since the last listing.
-    return !table || nowMs - table.checkedAtMs < FRESH_MS;
+    return !table || nowMs - table.checkedAtMs < IN_PAGE_CACHE_MS;
   }
 
   /**
@@ -148,9 +152,9 @@ export class TableMonitor implements HeldTables {
    */
   async checkAtStart(sizes: TableSizes, isReadOnOpening: (number: number) => boolean): Promise<readonly CorruptFile[]> {
     const { openFilesMax } = await openFileStats();
-    if (openFilesMax !== null) this.#heldMax = Math.min(HELD_MAX, HELD_SHARE_MAX * openFilesMax);
-    this.#add(sizes);
-    await this.#hold(sizes);
+    if (openFilesMax !== null) this.#openMax = Math.min(OPEN_TABLES_MAX, OPEN_TABLES_SHARE_MAX * openFilesMax);
+    this.#trackNewTables(sizes);
+    await this.#openOrCloseLiveTables(sizes);
     let bytesLeft = this.#limits.startBytes;
     for (const table of this.#tables.values()) {
       if (bytesLeft > 0 || isReadOnOpening(table.number) || !(await this.#hasExpectedLength(table)))
@@ -175,7 +179,7 @@ export class TableMonitor implements HeldTables {
   start(database: MonitoredDatabase): void {
     this.#database = database;
     this.#startedAtMs = performance.now();
-    this.#loops = Promise.all([this.#repeat(() => this.checkReplaced()), this.#repeat(() => this.#checkDue())]);
+    this.#loops = Promise.all([this.#repeat(() => this.checkReplaced()), this.#repeat(() => this.#verifyDueTables())]);
   }
 
   async #repeat(work: () => Promise<void>): Promise<void> {
@@ -207,38 +211,38 @@ export class TableMonitor implements HeldTables {
     return this.#updates.run(async () => {
       const sizes = this.#database?.tables();
       if (!sizes || this.#stopped.signal.aborted) return;
-      this.#add(sizes);
-      await this.#hold(sizes);
+      this.#trackNewTables(sizes);
+      await this.#openOrCloseLiveTables(sizes);
       for (const table of [...this.#tables.values()]) if (!sizes.has(table.number)) await this.#release(table, true);
     });
   }
 
   /** Opens the live SSTables if the disk has space to spare, and closes them otherwise. */
-  async #hold(liveSizes: TableSizes): Promise<void> {
-    const hasRoom = this.#hasRoomToHold();
+  async #openOrCloseLiveTables(liveSizes: TableSizes): Promise<void> {
+    const hasRoom = this.#hasRoomToKeepOpen();
     for (const table of [...this.#tables.values()].filter(({ number }) => liveSizes.has(number))) {
       const { held } = table;
       if (held && !hasRoom) {
         table.held = undefined;
-        this.#heldCount -= 1;
+        this.#openCount -= 1;
         await held.close();
-      } else if (!held && hasRoom && this.#heldCount < this.#heldMax) {
+      } else if (!held && hasRoom && this.#openCount < this.#openMax) {
         table.held = await open(this.#pathOf(table.number)).catch(() => undefined);
-        if (table.held) this.#heldCount += 1;
+        if (table.held) this.#openCount += 1;
       }
     }
   }
 
-  #hasRoomToHold(): boolean {
+  #hasRoomToKeepOpen(): boolean {
     try {
-      return this.#space.hasRoomFor(HELD_ROOM_BYTES);
+      return this.#space.hasRoomFor(FREE_BYTES_TO_KEEP_OPEN);
     } catch {
       // The directory is gone, which the next commit reports.
       return false;
     }
   }
 
-  #add(sizes: TableSizes): void {
+  #trackNewTables(sizes: TableSizes): void {
     const added = [...sizes].filter(([number]) => !this.#tables.has(number)).sort(([one], [other]) => other - one);
     for (const [number, bytes] of added) {
       // A file that LevelDB has just written counts as just verified. Otherwise, under heavy writes, the scrubber would be busy with new
@@ -254,13 +258,13 @@ export class TableMonitor implements HeldTables {
       if (held && isReplaced) this.#recordCorruption(await checkTable(tableName(number), held, bytes));
     } finally {
       this.#tables.delete(number);
-      if (held) this.#heldCount -= 1;
+      if (held) this.#openCount -= 1;
       await held?.close();
     }
   }
 
   /** Verifies, at a limited rate, the tables that were never verified or whose last verification is too old. */
-  async #checkDue(): Promise<void> {
+  async #verifyDueTables(): Promise<void> {
     const { firstAfterMs, againAfterMs, bytesPerSecond } = this.#limits;
     let totalBytes = 0;
     for (const { bytes } of this.#tables.values()) totalBytes += bytes;

@@ -10,30 +10,32 @@ const ABSENT_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR']);
 
 export type OnReplaced = (reason: string) => void;
 
-interface Watched {
+interface WatchedPath {
   readonly path: string;
   /** While a file is open, no other file can get its inode number. If there is no handle, the file only has to exist. */
   readonly handle?: FileHandle;
 }
 
 /**
- * Pins the directory that a store has opened, regardless of what is later mounted or moved to its path.
- * LevelDB creates and deletes files by name, in a thread that cannot be paused, and it deletes every
- * table that it does not recognize. No periodic check could keep it out of another store's directory. So
- * on Linux all files are accessed through an open directory descriptor.
- * This class also checks periodically that the directory and its files are still at the configured path. It recognizes
- * them by inode. A file with a unique id would need disk space, and a copy of the directory would contain the same id.
+ * Ties a running store to the directory that it has opened, whatever is later mounted or moved to that path.
+ *
+ * Suppose that an operator mounts another store's disk at the path. LevelDB deletes every table that it does not
+ * recognize, by name, in a thread that cannot be paused. It could destroy the other store before a periodic check
+ * noticed. So on Linux, all files are accessed through an open descriptor of the original directory.
+ *
+ * The class also checks periodically that the directory and its files are still at the configured path, by comparing
+ * inodes. (A marker file with a unique id would need disk space, and a copy of the directory would have the same id.)
  */
 export class PinnedDirectory {
   /** A path that resolves to this directory until `close`. On a system without `/proc`, it is the configured path. */
   readonly path: string;
-  readonly #configured: string;
-  readonly #watched: Watched[];
+  readonly #configuredPath: string;
+  readonly #watched: WatchedPath[];
   #onReplaced: OnReplaced | undefined;
 
   private constructor(configured: string, path: string, handle: FileHandle, onReplaced: OnReplaced | undefined) {
     this.path = path;
-    this.#configured = configured;
+    this.#configuredPath = configured;
     this.#watched = [{ path: configured, handle }];
     this.#onReplaced = onReplaced;
     void this.#keepChecking();
@@ -47,17 +49,20 @@ export class PinnedDirectory {
     return new PinnedDirectory(path, isUsable ? pinned : path, handle, onReplaced);
   }
 
-  /** Also watches entries that the store never replaces (`fixed`), or replaces atomically (`rewritten`). The names are relative. */
-  async watch(fixed: readonly string[], rewritten: readonly string[]): Promise<void> {
-    for (const name of fixed)
-      this.#watched.push({ path: join(this.#configured, name), handle: await open(join(this.path, name), 'r') });
-    for (const name of rewritten) this.#watched.push({ path: join(this.#configured, name) });
+  /**
+   * Adds files or subdirectories to the periodic check, by relative name. Those in `neverReplaced` must keep their
+   * inode. Those in `atomicallyReplaced` only have to exist.
+   */
+  async watch(neverReplaced: readonly string[], atomicallyReplaced: readonly string[]): Promise<void> {
+    for (const name of neverReplaced)
+      this.#watched.push({ path: join(this.#configuredPath, name), handle: await open(join(this.path, name), 'r') });
+    for (const name of atomicallyReplaced) this.#watched.push({ path: join(this.#configuredPath, name) });
   }
 
   /** Checks the watched paths immediately. Never rejects. */
   async check(): Promise<void> {
     for (const watched of this.#watched) {
-      const change = this.#onReplaced && (await changeOf(watched));
+      const change = this.#onReplaced && (await detectChange(watched));
       if (!change) continue;
       this.#onReplaced?.(`${watched.path} was ${change}`);
       this.#onReplaced = undefined;
@@ -73,7 +78,7 @@ export class PinnedDirectory {
 
   /** Replaces the pinned path in a message with the configured path, which the operator recognizes. */
   withConfiguredPath(text: string): string {
-    return text.replaceAll(this.path, () => this.#configured);
+    return text.replaceAll(this.path, () => this.#configuredPath);
   }
 
   /** Applies `withConfiguredPath` to an error's message, in place. */
@@ -88,7 +93,7 @@ export class PinnedDirectory {
   }
 }
 
-async function changeOf({ path, handle }: Watched): Promise<string | undefined> {
+async function detectChange({ path, handle }: WatchedPath): Promise<string | undefined> {
   try {
     return (await (handle ? resolvesTo(path, handle) : stat(path))) ? undefined : 'replaced';
   } catch (error) {

@@ -12,7 +12,7 @@ import { StoreOpenError } from '../../../ports/store.ts';
  */
 export async function makeDirectory(path: string): Promise<string | undefined> {
   try {
-    const topmostCreated = await makeAll(path);
+    const topmostCreated = await makeWithParents(path);
     if (!(await stat(path)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' });
     await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
     return topmostCreated;
@@ -33,10 +33,10 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
  * Creates a directory and its parents one by one. Node's recursive `mkdir` loops forever where no
  * directory can be created, such as under `/proc`.
  */
-async function makeAll(path: string): Promise<string | undefined> {
+async function makeWithParents(path: string): Promise<string | undefined> {
   if (await make(path, 'ENOENT')) return path;
   if (await pathExists(path)) return undefined;
-  const topmostCreated = await makeAll(dirname(path));
+  const topmostCreated = await makeWithParents(dirname(path));
   return (await make(path)) ? (topmostCreated ?? path) : topmostCreated;
 }
 
@@ -90,14 +90,14 @@ export function unusedName(name: string): string {
 }
 
 /** A delay longer than the resolution of file timestamps, which is a few milliseconds. */
-const STEP_MS = 20;
+const TIMESTAMP_STEP_MS = 20;
 
 /**
  * Makes a new file's change time differ from its creation time, by touching it after a short delay. Some file systems report the change
  * time as the creation time, so `creationTimeOf` trusts a creation time only if the two differ.
  */
 export async function touchAfterCreation(file: string): Promise<void> {
-  await sleep(STEP_MS);
+  await sleep(TIMESTAMP_STEP_MS);
   const now = new Date();
   await utimes(file, now, now);
 }

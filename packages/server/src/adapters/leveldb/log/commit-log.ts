@@ -56,16 +56,16 @@ export class CommitLog {
   /** The minimum length of a segment file. A shorter file has lost data. */
   readonly bytesMin: number;
   readonly #segments: readonly [Segment, Segment];
-  #active: 0 | 1 = 0;
-  #number: number;
+  #activeIndex: 0 | 1 = 0;
+  #lastEntryNumber: number;
   /** Whether an entry whose append failed may still be on disk after the last good entry. Recovery must not replay it. */
-  #hasDoubtfulTail = false;
+  #mayHaveFailedEntry = false;
 
   private constructor(segments: readonly [Segment, Segment], number: number, salt: number, bytesMin: number) {
     this.salt = salt;
     this.bytesMin = bytesMin;
     this.#segments = segments;
-    this.#number = number;
+    this.#lastEntryNumber = number;
   }
 
   /**
@@ -112,8 +112,8 @@ export class CommitLog {
         // remove them. If the log is opened for writing, `eraseTail` below syncs each file that it changes.
         if (isReadOnly) await handle.sync();
         if (size < (bytesMin ?? 0))
-          throw corrupt([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
-        const { entries, end } = entriesIn(
+          throw corruptionError([file], path, `${file} has ${size} bytes of the ${bytesMin} it should have`);
+        const { entries, end } = readUnflushedEntries(
           new SegmentReader(handle.fd, size, salt),
           lastFlushedNumber,
           join(path, file),
@@ -124,7 +124,7 @@ export class CommitLog {
       const entries = entriesOfAllSegments.sort((left, right) => left.number - right.number);
       entries.forEach(({ number }, at) => {
         if (number !== lastFlushedNumber + at + 1)
-          throw corrupt(SEGMENT_FILES, path, `its log lacks commit ${lastFlushedNumber + at + 1}`);
+          throw corruptionError(SEGMENT_FILES, path, `its log lacks commit ${lastFlushedNumber + at + 1}`);
       });
       if (!isReadOnly) for (const [handle, end] of tailsToErase) await eraseTail(handle, end);
       const last = entries.at(-1)?.number ?? lastFlushedNumber;
@@ -134,18 +134,18 @@ export class CommitLog {
       for (const { handle } of segments) await handle.close();
       if (error instanceof StoreOpenError) throw error;
       const why = `its log cannot be read and written (${messageOf(error)})`;
-      throw isUnreadable(error) ? corrupt(SEGMENT_FILES, path, why) : unreadable(path, why, error);
+      throw isUnreadable(error) ? corruptionError(SEGMENT_FILES, path, why) : unreadableError(path, why, error);
     }
   }
 
   /** The number of the last durable entry. */
   get number(): number {
-    return this.#number;
+    return this.#lastEntryNumber;
   }
 
   /** The number of bytes used in the active segment. */
   get used(): number {
-    return (this.#segments[this.#active] as Segment).end;
+    return (this.#segments[this.#activeIndex] as Segment).end;
   }
 
   get bytesOnDisk(): number {
@@ -154,7 +154,7 @@ export class CommitLog {
 
   /** Whether recovery might replay a commit whose append has failed, because the entry could not be erased. */
   get hasDoubtfulTail(): boolean {
-    return this.#hasDoubtfulTail;
+    return this.#mayHaveFailedEntry;
   }
 
   /**
@@ -163,7 +163,7 @@ export class CommitLog {
    * @throws the error of the file system
    */
   async append(entry: Buffer): Promise<void> {
-    const segment = this.#segments[this.#active] as Segment;
+    const segment = this.#segments[this.#activeIndex] as Segment;
     const { handle, end } = segment;
     try {
       if (entry.length <= INLINE_BYTES_MAX) writeAllSync(handle.fd, entry, end);
@@ -173,8 +173,8 @@ export class CommitLog {
       await this.#eraseFailedEntry(segment);
       throw error;
     }
-    this.#hasDoubtfulTail = false;
-    this.#number += 1;
+    this.#mayHaveFailedEntry = false;
+    this.#lastEntryNumber += 1;
     segment.end += entry.length;
     segment.bytes = Math.max(segment.bytes, segment.end);
     if (end === 0 || (end % INLINE_BYTES_MAX) + entry.length >= INLINE_BYTES_MAX) this.#readAhead(segment);
@@ -195,9 +195,9 @@ export class CommitLog {
     try {
       writeAllSync(segment.handle.fd, Buffer.alloc(SECTOR_BYTES), segment.end);
       await syncData(segment.handle.fd);
-      this.#hasDoubtfulTail = false;
+      this.#mayHaveFailedEntry = false;
     } catch {
-      this.#hasDoubtfulTail = true;
+      this.#mayHaveFailedEntry = true;
     }
   }
 
@@ -207,22 +207,22 @@ export class CommitLog {
    * @throws if the entry still cannot be erased
    */
   async settle(): Promise<void> {
-    if (!this.#hasDoubtfulTail) return;
-    await this.#eraseFailedEntry(this.#segments[this.#active] as Segment);
-    if (this.#hasDoubtfulTail)
+    if (!this.#mayHaveFailedEntry) return;
+    await this.#eraseFailedEntry(this.#segments[this.#activeIndex] as Segment);
+    if (this.#mayHaveFailedEntry)
       throw new Error('a failed commit could not be erased from the commit log; check the disk');
   }
 
   /** Continues the log at the start of the other segment. That segment must have been flushed, and no failed entry may be left. */
   rotate(): void {
-    invariant(!this.#hasDoubtfulTail, 'the log rotates only after a failed entry has been erased');
-    this.#active = this.#active === 0 ? 1 : 0;
-    (this.#segments[this.#active] as Segment).end = 0;
+    invariant(!this.#mayHaveFailedEntry, 'the log rotates only after a failed entry has been erased');
+    this.#activeIndex = this.#activeIndex === 0 ? 1 : 0;
+    (this.#segments[this.#activeIndex] as Segment).end = 0;
   }
 
   /** Truncates the inactive segment to its usual size, if large commits have made it more than twice as long. */
   async trim(segmentBytes: number): Promise<void> {
-    const inactiveSegment = this.#segments[this.#active === 0 ? 1 : 0] as Segment;
+    const inactiveSegment = this.#segments[this.#activeIndex === 0 ? 1 : 0] as Segment;
     const bytes = Math.max(segmentBytes, this.bytesMin);
     if (inactiveSegment.bytes <= bytes * 2) return;
     await inactiveSegment.handle.truncate(bytes);
@@ -231,7 +231,7 @@ export class CommitLog {
 
   /** Overwrites the inactive segment with zeros. All of its commits must have been flushed to LevelDB. */
   async clear(): Promise<void> {
-    const { handle, bytes } = this.#segments[this.#active === 0 ? 1 : 0] as Segment;
+    const { handle, bytes } = this.#segments[this.#activeIndex === 0 ? 1 : 0] as Segment;
     await fillWithZeros(handle, bytes);
   }
 
@@ -260,7 +260,7 @@ async function openSegment(path: string, file: string): Promise<FileHandle> {
  * entry is harmless: it may be an append torn by a crash, which was never acknowledged. But if an intact newer
  * entry follows, the corrupt entry had been acknowledged, so this function throws.
  */
-function entriesIn(segment: SegmentReader, lastFlushedNumber: number, file: string): EntriesOfSegment {
+function readUnflushedEntries(segment: SegmentReader, lastFlushedNumber: number, file: string): EntriesOfSegment {
   const entries: LogEntry[] = [];
   let at = 0;
   let last = 0;
@@ -270,12 +270,12 @@ function entriesIn(segment: SegmentReader, lastFlushedNumber: number, file: stri
     last = entry.number;
     at += toSectors(entry.bytes.length);
   }
-  // If the entries at the start of the segment were all flushed, there is nothing to replay, because a segment is flushed as a
-  // whole. The caller zeroes the sector at `end`, so return no `end`, in case the file does hold newer entries further on.
+  // A segment is flushed as a whole. So if its first entries were flushed, it has nothing to replay. The rest of the
+  // file is not examined, so return no `end`: the caller would zero that sector, and might destroy a newer entry.
   if (at > 0 && last <= lastFlushedNumber) return { entries, end: undefined };
   for (const laterEntry of segment.entriesFrom(at)) {
     if (laterEntry.number > Math.max(last, lastFlushedNumber))
-      throw corrupt([basename(file)], file, `a commit before ${laterEntry.number} is damaged`);
+      throw corruptionError([basename(file)], file, `a commit before ${laterEntry.number} is damaged`);
   }
   return { entries, end: at };
 }
@@ -297,14 +297,14 @@ async function eraseTail(handle: FileHandle, at: number): Promise<void> {
   await handle.sync();
 }
 
-function unreadable(where: string, why: string, cause?: unknown): StoreOpenError {
+function unreadableError(where: string, why: string, cause?: unknown): StoreOpenError {
   return new StoreOpenError('UNREADABLE', `the store cannot be opened: ${where}: ${why}`, cause);
 }
 
-function corrupt(names: readonly string[], where: string, why: string): CorruptStoreError {
+function corruptionError(names: readonly string[], where: string, why: string): CorruptStoreError {
   return new CorruptStoreError(
     names.map((name) => ({ name })),
-    unreadable(where, why).message,
+    unreadableError(where, why).message,
   );
 }
 
@@ -360,7 +360,7 @@ async function ensureNoCommits(path: string, file: string): Promise<void> {
   try {
     const { size } = await handle.stat();
     if (!new SegmentReader(handle.fd, size, undefined).entryAt(0)) return;
-    throw unreadable(path, `${file} has commits, but the store's LevelDB data is missing`);
+    throw unreadableError(path, `${file} has commits, but the store's LevelDB data is missing`);
   } finally {
     await handle.close();
   }

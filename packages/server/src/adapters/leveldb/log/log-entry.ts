@@ -1,3 +1,5 @@
+// The binary format of the entries in the embedded store's write-ahead log: encoding, validation and decoding.
+
 import { crc32 } from 'node:zlib';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
@@ -14,6 +16,7 @@ import { readSequence, SEQUENCE_BYTES, writeSequence, writeText } from '../key-c
 export interface LogEntry {
   /** The number of the previous entry plus one. Numbering continues across rotations and restarts. */
   readonly number: number;
+  /** The store's sequence number after this commit. */
   readonly sequence: Sequence;
   readonly rows: readonly { readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }[];
   readonly removed: readonly RecordKey[];
@@ -58,18 +61,18 @@ export class LogEntryWriter {
     const { before, after, rows, removed } = changes;
     const state = stateChange(before, after);
     const stateBytes = state === undefined ? EMPTY : Buffer.from(JSON.stringify(state));
-    this.#makeRoom(roomFor(changes) + stateBytes.length);
+    this.#makeRoom(encodedBytesMax(changes) + stateBytes.length);
     this.#at = HEADER_BYTES;
-    this.#sequence(after.sequence);
-    this.#bytes(stateBytes);
-    this.#uint32(rows.length);
+    this.#writeSequence(after.sequence);
+    this.#writeBytes(stateBytes);
+    this.#writeUint32(rows.length);
     for (const { key, sequence, record } of rows) {
-      this.#key(key);
-      this.#sequence(sequence);
-      this.#bytes(record);
+      this.#writeKey(key);
+      this.#writeSequence(sequence);
+      this.#writeBytes(record);
     }
-    this.#uint32(removed.length);
-    for (const { key } of removed) this.#key(key);
+    this.#writeUint32(removed.length);
+    for (const { key } of removed) this.#writeKey(key);
     return this.#finish(number);
   }
 
@@ -91,22 +94,22 @@ export class LogEntryWriter {
     else if (this.#buffer.length > KEPT_BYTES_MAX && bytes <= BUFFER_BYTES) this.#buffer = Buffer.alloc(BUFFER_BYTES);
   }
 
-  #uint32(value: number): void {
+  #writeUint32(value: number): void {
     this.#at = this.#buffer.writeUInt32LE(value, this.#at);
   }
 
-  #sequence(value: number): void {
+  #writeSequence(value: number): void {
     this.#at = writeSequence(value, this.#buffer, this.#at);
   }
 
-  #key(key: string): void {
+  #writeKey(key: string): void {
     const end = writeText(key, this.#buffer, this.#at + 2);
     this.#buffer.writeUInt16LE(end - this.#at - 2, this.#at);
     this.#at = end;
   }
 
-  #bytes(bytes: Uint8Array): void {
-    this.#uint32(bytes.length);
+  #writeBytes(bytes: Uint8Array): void {
+    this.#writeUint32(bytes.length);
     this.#buffer.set(bytes, this.#at);
     this.#at += bytes.length;
   }
@@ -119,7 +122,7 @@ export function toSectors(bytes: number): number {
 }
 
 /** Returns an upper bound for the encoded size of a commit, not counting its `StateChange`. */
-function roomFor({ rows, removed }: CommitChanges): number {
+function encodedBytesMax({ rows, removed }: CommitChanges): number {
   let bytes = HEADER_BYTES + 4 * SEQUENCE_BYTES;
   for (const { key, record } of rows) bytes += ROW_BYTES + key.length * 3 + record.length;
   for (const { key } of removed) bytes += 2 + key.length * 3;

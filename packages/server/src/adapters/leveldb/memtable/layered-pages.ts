@@ -1,3 +1,7 @@
+// The embedded store's three paged reads: by key range, by sequence, and of *dead* (deleted or expired) rows. New
+// commits are in the *active* memtable, older ones in the *frozen* memtable that is being flushed, and the rest in
+// LevelDB.
+
 import { keyOrder, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import {
   compareDeadOrder,
@@ -74,7 +78,7 @@ export class LayeredPages {
     const fromLevelDb = this.#levelDb().rows(from, to, Math.min(rowsMax + 1, ROWS_AT_ONCE), isReverse);
     // Rows that `mayLeaveOut` omits add no bytes to the page, so the byte limit cannot bound the memtable rows needed.
     const bytesMax = mayLeaveOut ? Number.POSITIVE_INFINITY : limits.bytesMax;
-    const fromMemtables = upToFull(this.#pendingBetween(from, to, isReverse), { rowsMax, bytesMax });
+    const fromMemtables = takePageOfRows(this.#memtableRowsBetween(from, to, isReverse), { rowsMax, bytesMax });
     const page = new RowPageBuilder(limits);
     /** Adds a row to the page, unless it is a removal. Returns `false` if the page was already full. */
     const take = ({ key, sequence, record }: PendingRow | StoredRow): boolean => {
@@ -102,7 +106,7 @@ export class LayeredPages {
     return page.end(true);
   }
 
-  #pendingBetween(from: RecordKey, to: RecordKey, isReverse?: boolean): Iterable<PendingRow> {
+  #memtableRowsBetween(from: RecordKey, to: RecordKey, isReverse?: boolean): Iterable<PendingRow> {
     const active = this.#active.between(from, to, isReverse);
     if (!this.#frozen) return active;
     const compare = keyOrder(isReverse);
@@ -126,13 +130,14 @@ export class LayeredPages {
         if (rows === active || active.get(row.key) === undefined) fromMemtables.push(row as StoredRow);
       }
     }
+    // LevelDB is needed only if the requested changes begin before the oldest memtable's first commit.
     if (after < (frozen ?? active).before.sequence) {
-      // `heldAtCount` ignores keys that are first added to the active memtable after this call began.
+      // Skip LevelDB's row if a memtable had replaced it when this call began. Keys added since then do not count.
       const isReplaced = (key: RecordKey) => active.heldAtCount(key, count) || frozen?.get(key) !== undefined;
       for await (const rows of this.#levelDb().rowsAfter(after, isReplaced, limits.rowsMax + 1))
-        if (!addAll(page, rows)) return pageUpTo(page);
+        if (!addAll(page, rows)) return endPartialChangesPage(page);
     }
-    return addAll(page, fromMemtables) ? { ...page.end(true), upTo } : pageUpTo(page);
+    return addAll(page, fromMemtables) ? { ...page.end(true), upTo } : endPartialChangesPage(page);
   }
 
   /** Returns a page of the rows that are deleted or expired at `atMs`, continuing after `cursor`. */
@@ -151,8 +156,8 @@ export class LayeredPages {
         return { rows, next: deadPlaceOf(last) };
       }
       last = entry;
-      const read = this.#loggedDatabase.readAhead(entry.key);
-      const row = read instanceof Promise ? await read : read;
+      const rowOrPromise = this.#loggedDatabase.readAhead(entry.key);
+      const row = rowOrPromise instanceof Promise ? await rowOrPromise : rowOrPromise;
       if (row?.sequence !== entry.sequence) continue;
       rows.push({ key: entry.key, ...row });
       bytes += row.record.length;
@@ -167,31 +172,37 @@ export class LayeredPages {
    */
   async #deadEntries(atMs: number, after: DeadOrder | undefined, rowsMax: number) {
     const fromLevelDb = this.#levelDb().dead(atMs, after, Math.max(rowsMax + 1, DEAD_ENTRIES_READ_MIN));
-    const fromMemtables = [this.#active, this.#frozen].flatMap((rows) => firstOf(rows?.dead(atMs, after) ?? []));
+    const fromMemtables = [this.#active, this.#frozen].flatMap((rows) =>
+      takePageOfEntries(rows?.dead(atMs, after) ?? []),
+    );
     const isCurrent = ({ key }: DeadEntry) =>
       this.#active.get(key) === undefined && this.#frozen?.get(key) === undefined;
-    const found: DeadEntry[] = [];
+    const levelDbEntries: DeadEntry[] = [];
     let currentEntryCount = 0;
     let end: DeadOrder | undefined;
     for await (const entries of fromLevelDb) {
-      found.push(...entries);
+      levelDbEntries.push(...entries);
       currentEntryCount += entries.filter(isCurrent).length;
-      if (currentEntryCount <= rowsMax && found.length <= DEAD_ENTRIES_PER_PAGE_MAX) continue;
-      end = found.at(-1);
+      if (currentEntryCount <= rowsMax && levelDbEntries.length <= DEAD_ENTRIES_PER_PAGE_MAX) continue;
+      end = levelDbEntries.at(-1);
       break;
     }
-    const all = [...found, ...fromMemtables.filter((entry) => !end || compareDeadOrder(entry, end) <= 0)].sort(
-      compareDeadOrder,
-    );
+    const sortedEntries = [
+      ...levelDbEntries,
+      ...fromMemtables.filter((entry) => !end || compareDeadOrder(entry, end) <= 0),
+    ].sort(compareDeadOrder);
+    // During a flush, an entry can be both in LevelDB and in the frozen memtable, so drop duplicates.
     return {
-      entries: all.filter((entry, at) => at === 0 || compareDeadOrder(entry, all[at - 1] as DeadEntry) !== 0),
+      entries: sortedEntries.filter(
+        (entry, at) => at === 0 || compareDeadOrder(entry, sortedEntries[at - 1] as DeadEntry) !== 0,
+      ),
       end,
     };
   }
 }
 
 /** Takes the memtable rows that would fill a page by themselves, and one more. Removals do not count. */
-function upToFull(rows: Iterable<PendingRow>, limits: PageLimits): readonly PendingRow[] {
+function takePageOfRows(rows: Iterable<PendingRow>, limits: PageLimits): readonly PendingRow[] {
   const takenRows: PendingRow[] = [];
   const page = new RowPageBuilder(limits);
   for (const row of rows) {
@@ -204,7 +215,7 @@ function upToFull(rows: Iterable<PendingRow>, limits: PageLimits): readonly Pend
 }
 
 /** Takes as many entries as one page may examine, and one more. */
-function firstOf(entries: Iterable<DeadEntry>): readonly DeadEntry[] {
+function takePageOfEntries(entries: Iterable<DeadEntry>): readonly DeadEntry[] {
   const first: DeadEntry[] = [];
   for (const entry of entries) {
     first.push(entry);
@@ -223,7 +234,7 @@ function addAll(page: RowPageBuilder, rows: readonly StoredRow[]): boolean {
 }
 
 /** Ends a full page of changes, which covers the sequences up to that of its last row. */
-function pageUpTo(page: RowPageBuilder): ChangesPage {
+function endPartialChangesPage(page: RowPageBuilder): ChangesPage {
   const { rows, isComplete } = page.end(false);
   return { rows, isComplete, upTo: (rows.at(-1) as StoredRow).sequence };
 }

@@ -35,39 +35,39 @@ export class PendingRows {
   readonly #arena = new RowArena();
   readonly #sortedKeys = new SortedKeys();
   /**
-   * These four arrays are indexed by key number: keys are numbered in order of first appearance. `#latest` holds the
-   * address of the key's latest row in `#arena`, which stores the rows' bytes.
+   * These four arrays are indexed by key number: keys are numbered in order of first appearance. `#latestAddresses`
+   * holds the address of the key's latest row in `#arena`, which stores the rows' bytes.
    */
   readonly #keys: RecordKey[] = [];
-  readonly #latest: number[] = [];
-  readonly #replaces: Sequence[] = [];
+  readonly #latestAddresses: number[] = [];
+  readonly #replacedSequences: Sequence[] = [];
   readonly #replacesDeadFromMs: (number | undefined)[] = [];
   /** The addresses of the rows in order of arrival, including rows that have since been replaced, but excluding removals. */
-  readonly #inOrder: number[] = [];
+  readonly #addressesInOrder: number[] = [];
   /**
    * The memtable's tombstones and expiring rows, ordered by deletion or expiry time. The list is built lazily, and covers
-   * only the first `#deadExamined` rows of `#inOrder`. A listed row may have been replaced since.
+   * only the first `#rowsExaminedForDead` rows of `#addressesInOrder`. A listed row may have been replaced since.
    */
-  readonly #dead: DeadEntry[] = [];
-  #deadExamined = 0;
+  readonly #deadEntries: DeadEntry[] = [];
+  #rowsExaminedForDead = 0;
   /** The state of the store before the first commit in this memtable. */
   readonly before: StoreState;
-  #after: StoreState;
+  #stateAfter: StoreState;
   #recordBytes = 0;
   #keysAdded = 0;
 
   constructor(before: StoreState) {
     this.before = before;
-    this.#after = before;
+    this.#stateAfter = before;
   }
 
   /** The state of the store after the last commit in this memtable. */
   get after(): StoreState {
-    return this.#after;
+    return this.#stateAfter;
   }
 
   get isEmpty(): boolean {
-    return this.#after === this.before && this.#keys.length === 0;
+    return this.#stateAfter === this.before && this.#keys.length === 0;
   }
 
   /** How many keys a flush has to write to LevelDB, including removed keys. */
@@ -92,16 +92,16 @@ export class PendingRows {
     return record ? { sequence: this.#arena.sequence(row), record } : null;
   }
 
-  /** Whether the key was among the first `count` keys added to this memtable. */
-  heldAtCount(key: RecordKey, count: number): boolean {
+  /** Whether the key was among the first `keyCount` keys added to this memtable. */
+  heldAtCount(key: RecordKey, keyCount: number): boolean {
     const row = this.#arena.find(key);
-    return row !== NO_ROW && this.#arena.keyNumber(row) < count;
+    return row !== NO_ROW && this.#arena.keyNumber(row) < keyCount;
   }
 
   addCommit({ rows, removed, after }: Pick<CommitChanges, 'rows' | 'removed' | 'after'>): void {
-    for (const row of rows) this.#inOrder.push(this.#put(row.key, row, row.replaced));
+    for (const row of rows) this.#addressesInOrder.push(this.#put(row.key, row, row.replaced));
     for (const { key, replaced } of removed) this.#put(key, undefined, replaced);
-    this.#after = after;
+    this.#stateAfter = after;
   }
 
   /**
@@ -112,15 +112,15 @@ export class PendingRows {
     const row = this.#arena.add(key, (newRow ?? replaced)?.sequence ?? NO_SEQUENCE, newRow?.record);
     const number = this.#arena.keyNumber(row);
     const isNew = number === this.#keys.length;
-    const bytesBefore = isNew ? undefined : this.#arena.recordLength(this.#latest[number] as number);
+    const bytesBefore = isNew ? undefined : this.#arena.recordLength(this.#latestAddresses[number] as number);
     const existed = (isNew ? replaced : bytesBefore) !== undefined;
     this.#keysAdded += (newRow ? 1 : 0) - (existed ? 1 : 0);
     this.#recordBytes += (newRow?.record.length ?? 0) - (bytesBefore ?? 0);
-    this.#latest[number] = row;
+    this.#latestAddresses[number] = row;
     if (!isNew) return row;
     this.#keys.push(key);
     this.#sortedKeys.add(key);
-    this.#replaces.push(replaced?.sequence ?? NO_SEQUENCE);
+    this.#replacedSequences.push(replaced?.sequence ?? NO_SEQUENCE);
     this.#replacesDeadFromMs.push(replaced && deadFromMs(replaced.record));
     return row;
   }
@@ -131,20 +131,20 @@ export class PendingRows {
       key: this.#keys[number] as RecordKey,
       sequence: this.#arena.sequence(row),
       record: this.#arena.record(row),
-      replaces: this.#replaces[number] as Sequence,
+      replaces: this.#replacedSequences[number] as Sequence,
       replacesDeadFromMs: this.#replacesDeadFromMs[number],
     };
   }
 
-  /** The row at this index of `#inOrder`, unless it has since been replaced or removed. */
+  /** The row at this index of `#addressesInOrder`, unless it has since been replaced or removed. */
   #currentRowAt(position: number): PendingRow | undefined {
-    const row = this.#inOrder[position] as number;
-    return this.#latest[this.#arena.keyNumber(row)] === row ? this.#rowAt(row) : undefined;
+    const row = this.#addressesInOrder[position] as number;
+    return this.#latestAddresses[this.#arena.keyNumber(row)] === row ? this.#rowAt(row) : undefined;
   }
 
   /** Yields the latest row of each key, including removals. Do not add commits during the iteration. */
   *all(): Generator<PendingRow> {
-    for (const row of this.#latest) yield this.#rowAt(row);
+    for (const row of this.#latestAddresses) yield this.#rowAt(row);
   }
 
   /** Yields the rows with `from <= key < to`, in byte order of their keys or in reverse. Do not add commits during the iteration. */
@@ -156,10 +156,10 @@ export class PendingRows {
   *rowsAfter(after: Sequence): Generator<PendingRow> {
     for (
       let position = firstIndexWhere(
-        this.#inOrder.length,
-        (at) => this.#arena.sequence(this.#inOrder[at] as number) > after,
+        this.#addressesInOrder.length,
+        (at) => this.#arena.sequence(this.#addressesInOrder[at] as number) > after,
       );
-      position < this.#inOrder.length;
+      position < this.#addressesInOrder.length;
       position++
     ) {
       const row = this.#currentRowAt(position);
@@ -172,21 +172,25 @@ export class PendingRows {
    * Such rows are found lazily, so that commits do not pay for the search. Call `searchDead` first, until it returns `false`.
    */
   *dead(atMs: number, after: DeadOrder | undefined): Generator<DeadEntry> {
-    const dead = this.#dead;
+    const dead = this.#deadEntries;
     let position = after ? firstIndexWhere(dead.length, (at) => compareDeadOrder(dead[at] as DeadEntry, after) > 0) : 0;
     for (let entry = dead[position]; entry && entry.deadFromMs <= atMs; entry = dead[++position]) yield entry;
   }
 
-  /** Examines the next rows of `#inOrder`, and adds those that are deleted or will expire to `#dead`. Returns whether rows are left. */
+  /**
+   * Examines the next rows of `#addressesInOrder`, and adds those that are deleted or will expire to `#deadEntries`.
+   * Returns whether rows are left.
+   */
   searchDead(): boolean {
-    const deadCountBefore = this.#dead.length;
-    const end = Math.min(this.#inOrder.length, this.#deadExamined + EXAMINED_ROWS_MAX);
-    for (; this.#deadExamined < end; this.#deadExamined++) {
-      const row = this.#currentRowAt(this.#deadExamined);
+    const deadCountBefore = this.#deadEntries.length;
+    const end = Math.min(this.#addressesInOrder.length, this.#rowsExaminedForDead + EXAMINED_ROWS_MAX);
+    for (; this.#rowsExaminedForDead < end; this.#rowsExaminedForDead++) {
+      const row = this.#currentRowAt(this.#rowsExaminedForDead);
       const fromMs = row?.record && deadFromMs(row.record);
-      if (row && fromMs !== undefined) this.#dead.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
+      if (row && fromMs !== undefined)
+        this.#deadEntries.push({ deadFromMs: fromMs, sequence: row.sequence, key: row.key });
     }
-    if (this.#dead.length > deadCountBefore) this.#dead.sort(compareDeadOrder);
-    return end < this.#inOrder.length;
+    if (this.#deadEntries.length > deadCountBefore) this.#deadEntries.sort(compareDeadOrder);
+    return end < this.#addressesInOrder.length;
   }
 }

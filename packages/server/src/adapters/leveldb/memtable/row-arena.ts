@@ -21,26 +21,26 @@ interface Block {
   readonly view: DataView;
 }
 
-function blockOf(length: number): Block {
+function createBlock(length: number): Block {
   const buffer = new ArrayBuffer(length);
   return { buffer, bytes: new Uint8Array(buffer), view: new DataView(buffer) };
 }
 
 /**
- * Stores rows as bytes outside the JavaScript heap, with a hash table that maps each key to its latest
- * row. The garbage collector thus never moves a row, and a read touches two places in memory. A row is
- * identified by its address. Rows are append-only and immutable.
+ * Stores a memtable's rows as bytes outside the JavaScript heap, with a hash table that maps each key to its latest
+ * row. The garbage collector thus never moves a row, and a read touches two places in memory. Rows are append-only and
+ * immutable. A `row` below is an address: the block's index in the high bits, and the offset in the low `BLOCK_BITS`.
  */
 export class RowArena {
   /** The first block is empty, so that no row has the address `NO_ROW`. */
-  readonly #blocks = [blockOf(0)];
+  readonly #blocks = [createBlock(0)];
   /** The address of the block that takes the next short row, and how much of it is used. */
   #sharedBlockAddress = 0;
-  #end = BLOCK_BYTES;
+  #sharedBlockBytesUsed = BLOCK_BYTES;
   readonly #seed = keyHashSeed();
   /** Pairs of a hash and an address, with linear probing. At most half of the slots are occupied. */
   #table = new Int32Array(1_024);
-  #keys = 0;
+  #keyCount = 0;
 
   /** The latest row of a key, or `NO_ROW`. */
   find(key: RecordKey): number {
@@ -57,14 +57,14 @@ export class RowArena {
     const { view, bytes } = this.#blockOf(row);
     const at = offsetOf(row);
     view.setFloat64(at + SEQUENCE_AT, sequence, true);
-    view.setInt32(at + NUMBER_AT, previousRow === NO_ROW ? this.#keys++ : this.keyNumber(previousRow), true);
+    view.setInt32(at + NUMBER_AT, previousRow === NO_ROW ? this.#keyCount++ : this.keyNumber(previousRow), true);
     view.setInt32(at + RECORD_LENGTH_AT, record?.length ?? REMOVED, true);
     view.setUint16(at + KEY_LENGTH_AT, length, true);
     for (let unit = 0; unit < length; unit++) view.setUint16(at + KEY_AT + 2 * unit, unitAt(key, unit), true);
     if (record) bytes.set(record, at + KEY_AT + 2 * length);
     this.#table[slot] = hash;
     this.#table[slot + 1] = row;
-    if (4 * this.#keys > this.#table.length) this.#grow();
+    if (4 * this.#keyCount > this.#table.length) this.#grow();
     return row;
   }
 
@@ -99,18 +99,18 @@ export class RowArena {
 
   #allocate(bytes: number): number {
     if (bytes > SHARING_BYTES_MAX) return this.#addBlock(bytes);
-    if (this.#end + bytes > BLOCK_BYTES) {
+    if (this.#sharedBlockBytesUsed + bytes > BLOCK_BYTES) {
       this.#sharedBlockAddress = this.#addBlock(BLOCK_BYTES);
-      this.#end = 0;
+      this.#sharedBlockBytesUsed = 0;
     }
-    this.#end += bytes;
-    return this.#sharedBlockAddress + this.#end - bytes;
+    this.#sharedBlockBytesUsed += bytes;
+    return this.#sharedBlockAddress + this.#sharedBlockBytesUsed - bytes;
   }
 
   /** Returns the address of the block's first byte. */
   #addBlock(length: number): number {
     invariant(this.#blocks.length < BLOCKS_MAX, 'a memtable is flushed long before its addresses run out');
-    return (this.#blocks.push(blockOf(length)) - 1) << BLOCK_BITS;
+    return (this.#blocks.push(createBlock(length)) - 1) << BLOCK_BITS;
   }
 
   /** Returns the index in `#table` of the key's pair, or of the empty pair where the key would be inserted. */

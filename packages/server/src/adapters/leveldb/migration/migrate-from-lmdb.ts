@@ -1,5 +1,6 @@
 // Earlier releases kept a store in LMDB. This file migrates such a store to LevelDB: it copies the rows, and then
-// replays the old store's write-ahead log. Crash recovery and salvage share the first two functions.
+// replays the old store's write-ahead log. Crash recovery, and the salvage of a corrupt store, also use the first two
+// functions.
 
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
 import type { StoreState } from '../../commit-batch.ts';

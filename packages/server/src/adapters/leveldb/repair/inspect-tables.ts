@@ -26,7 +26,7 @@ import { SequenceSet } from './sequence-set.ts';
 export interface Faults {
   /** Rows for which a lookup found an older version. */
   outdatedRows: number;
-  /** Removed rows that had reappeared, even in scans. */
+  /** Removed rows that had reappeared ("returned"), even in scans. */
   returnedRows: number;
   /** Entries of the two indexes that refer to a replaced or removed row. */
   strayIndexEntries: number;
@@ -54,6 +54,8 @@ interface RankedTable extends ReadableTable {
   readonly rank: number;
 }
 
+// LevelDB's keys in three ranges. `INDEX` is the index by sequence. The record count, the index of dead rows and the
+// main metadata entry sort before it, and the rows sort after it.
 const BEFORE_INDEX: TableSpan = { first: '', last: `${KIND.head}\xff` };
 const INDEX: TableSpan = { first: KIND.index, last: `${KIND.index}\xff` };
 const AFTER_INDEX: TableSpan = { first: INDEX.last, last: '\xff' };
@@ -111,12 +113,12 @@ class Inspector {
       if (key === COUNT_KEY) this.#storedCount = Number(value);
       else if (key === HEAD_KEY) this.#head = parse(value) as StoredHead;
       else if (key.startsWith(KIND.dead) && !this.#indexedSequences.isMarked(numberOf(key, 1 + DIGITS)))
-        this.#onStray(key);
+        this.#onStrayIndexEntry(key);
     });
     if (this.#indexedSequences.size > this.#records)
       await this.#read(INDEX, (key, value) => this.#onIndexEntry(key, value));
-    // The bug only ever leaves too many entries in the index. If there are too few, rows without an entry
-    // may be valid, and must not be deleted.
+    // The bug can only add index entries. So an index with fewer entries than the stored record count is corrupt. Rows
+    // without an entry may then be valid, and must not be deleted as reappeared.
     if (this.#reappearedRows.size > 0 && this.#indexedSequences.size < this.#storedCount) throw new CorruptReadError();
     return {
       faults: this.#faults,
@@ -167,13 +169,13 @@ class Inspector {
   #onIndexEntry(levelKey: string, value: Buffer): void {
     if (this.#indexedSequences.isMarked(numberOf(levelKey, 1))) return;
     const { key, sequence } = indexEntryOf([levelKey, value]);
-    // This index entry has no row. If it is newer than a row of its key that seemed to have reappeared, that row has
-    // not lost a tombstone. Instead, the newer row is missing, which is corruption.
+    // This index entry has no row. Suppose that it lists the key at sequence 9, while the key's row has sequence 5 and
+    // was counted as reappeared. Then the key was not removed: its newer row is missing, which is corruption.
     if (sequence > (this.#reappearedRows.get(key) ?? sequence)) throw new CorruptReadError();
-    this.#onStray(levelKey);
+    this.#onStrayIndexEntry(levelKey);
   }
 
-  #onStray(key: string): void {
+  #onStrayIndexEntry(key: string): void {
     this.#faults.strayIndexEntries += 1;
     this.#delete(key);
   }

@@ -1,5 +1,6 @@
 // Under releases up to 0.5.0, a bug in LevelDB could make reads return outdated or removed rows. This file applies the
-// corrections that `inspectTables` has computed. A store is then marked as *sound*, and is not inspected again.
+// corrections that `inspectTables` has computed. A store is then marked as *sound* (`isSound` in its main metadata
+// entry, the *head*), and is not inspected again.
 
 import { join } from 'node:path';
 import { REPAIRED_METADATA } from '../../../ports/store.ts';
@@ -24,7 +25,7 @@ function hasVisibleFaults({ outdatedRows, returnedRows, strayIndexEntries }: Fau
 export async function repairStore(database: Database, inspection: Inspection, hasRoomFor: RoomCheck): Promise<void> {
   const { toDelete, toRewrite, bytesToRewrite, records, faults } = inspection;
   const keys = toDelete.length + toRewrite.length;
-  // A wrong count is the only remaining trace of a removed row that reappeared, and was then overwritten or removed again.
+  // If a removed row reappeared and was then overwritten or removed again, a wrong record count is its only trace.
   const hadWrongData = hasVisibleFaults(faults) || records !== database.records;
   if (keys > 0 || hadWrongData) {
     const bytes = bytesToWrite(keys, bytesToRewrite);
@@ -38,9 +39,9 @@ export async function repairStore(database: Database, inspection: Inspection, ha
 }
 
 /**
- * Whether a corruption report that names no file is a false alarm, so that `repairStore` is enough. Earlier
- * releases wrote such a report when the bug made a lookup find an older row than the index referred to. LevelDB is
- * not opened, because its compactions could hide real corruption.
+ * A store that finds corruption leaves a report file for the next startup. Earlier releases also left one, naming no
+ * corrupt file, when the bug made a lookup return an outdated row. Returns whether such a report is a false alarm, so
+ * that `repairStore` is enough. LevelDB is not opened, because its compactions could hide real corruption.
  */
 export async function needsOnlyRepair(directory: string, onProgress: OnProgress | undefined): Promise<boolean> {
   try {

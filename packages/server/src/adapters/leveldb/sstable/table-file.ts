@@ -80,7 +80,7 @@ export async function readIndex(file: FileHandle, fileBytes: number): Promise<In
   const handles = footer && blockHandlesIn(footer);
   const index = handles && (await readAt(handles.index));
   if (!handles || !index) return undefined;
-  const blocks = blocksIn(index);
+  const blocks = parseIndexBlock(index);
   const filters = await readAt(handles.filters);
   let isFilterIntact = filters !== undefined;
   for (const [, value] of filters ? pairsIn(filters) : [])
@@ -92,8 +92,8 @@ export async function readIndex(file: FileHandle, fileBytes: number): Promise<In
  * Lists the blocks in an index. Every table is checked at least once, so this avoids the buffer views that
  * `pairsIn` would allocate. LevelDB never prefix-compresses the keys of an index.
  */
-function blocksIn(index: Buffer): readonly TableBlock[] {
-  const body = bodyOf(index);
+function parseIndexBlock(index: Buffer): readonly TableBlock[] {
+  const body = uncompressEntries(index);
   const reader = new LevelByteReader(body);
   const blocks: TableBlock[] = [];
   for (let first = ''; !reader.isAtEnd; ) {
@@ -170,7 +170,7 @@ export function entriesIn(stored: Buffer): readonly TableEntry[] {
 }
 
 /** The uncompressed entries of a block, without the restart offsets and their count at its end. */
-function bodyOf(stored: Buffer): Buffer {
+function uncompressEntries(stored: Buffer): Buffer {
   const bytes = stored.subarray(0, -1);
   const block = stored.at(-1) === 0 ? bytes : uncompress(bytes);
   return block.subarray(0, -4 * (1 + block.readUInt32LE(block.length - 4)));
@@ -178,7 +178,7 @@ function bodyOf(stored: Buffer): Buffer {
 
 /** Decodes the keys and values of a block. Keys are prefix-compressed against the previous key. */
 export function pairsIn(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
-  const reader = new LevelByteReader(bodyOf(stored));
+  const reader = new LevelByteReader(uncompressEntries(stored));
   const pairs: (readonly [Buffer, Buffer])[] = [];
   for (let key: Buffer = Buffer.alloc(0); !reader.isAtEnd; ) {
     const [shared, unsharedBytes, valueBytes] = [reader.varint(), reader.varint(), reader.varint()];

@@ -1,3 +1,5 @@
+// A fast binary search over sorted keys, used for lookups in SSTables.
+
 /** Keys in ascending order. */
 export interface SortedKeyList {
   readonly count: number;
