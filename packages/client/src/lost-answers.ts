@@ -1,3 +1,6 @@
+// Handles writes whose response was lost, so that the client cannot know whether they were applied. Such an unknown
+// outcome is called a *doubt*. A `Sender` is any layer of the client that sends a request and returns its response.
+
 import { Attempts } from './attempts.ts';
 import type { HttpRequest, Sender } from './connection.ts';
 import { MeridianUnreachableError } from './errors.ts';
@@ -14,7 +17,7 @@ export function withDoubtsNamed(sender: Sender): Sender {
       return sender.endpoint;
     },
     send: async (request) => {
-      // A read, whose repetition has no effect, needs no marking.
+      // A read needs no marking. It is recognized by the effect of sending it twice, which is `none`.
       if (repeatedEffectOf(request) === 'none') return sender.send(request);
       const idempotencyKey = request.headers?.['idempotency-key'];
       const doubt = idempotencyKey === undefined ? {} : { idempotencyKey };

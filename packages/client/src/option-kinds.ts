@@ -1,5 +1,8 @@
-// Maps each client option to its runtime validator (its kind). `fitting(description, test)` builds a validator from a
-// predicate. `optional(kind, ...values)` also accepts `null` and these values, as not given. `taken` runs a validator.
+// Validates the options that an application passes to the client, since JavaScript callers have no type checks.
+// Each option has a validator, called its *kind*. The imported helpers:
+// - `fitting(description, test)` builds a validator from a predicate. The description goes into the error message.
+// - `optional(kind, ...values)` builds one that treats `null` and the listed values as if the option were absent.
+// - `taken(name, value, kind)` runs a validator, and returns the accepted value.
 
 import {
   BOOLEAN,
@@ -41,9 +44,10 @@ const CA_CERTIFICATES = fitting('the PEM text of a certificate, or an array of t
 const VALIDATED_LATER = fitting('anything.', () => true);
 
 /**
- * The kind of each option, which is the same in every call that takes it. Conditions and the bounds `min` and `max` are
- * not `optional`, because a `null` there usually comes from a read that found nothing, and the write must not proceed
- * without them. `false` counts as unset where it can result from `isWanted && option`.
+ * The validator of each option, which is the same in every call that takes it.
+ * Conditions, such as `ifMatch`, and the bounds `min` and `max` are not `optional`. `ifMatch: null` usually comes from
+ * a read that found nothing, and must not turn into an unconditional write.
+ * Some options treat `false` as absent, so that a caller can write `schema: isStrict && mySchema`.
  */
 const KINDS = {
   endpoint: optional(ENDPOINT),
@@ -89,7 +93,7 @@ const KINDS = {
   prefix: optional(BOUND),
   start: optional(BOUND),
   end: optional(BOUND),
-  // A Redis scan starts at cursor 0.
+  // 0 counts as no cursor, because programs ported from Redis start a scan with it.
   cursor: optional(TEXT, '', 0, false),
   reverse: optional(FLAG),
   values: optional(FLAG),

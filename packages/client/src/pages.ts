@@ -1,3 +1,6 @@
+// Pagination for the client's key listings. A `Listing` describes what remains to be listed: a key range, the cursor
+// of the next page, and how many more keys are wanted (`maxItems`).
+
 import { MeridianRequestError } from './errors.ts';
 import type { Listing } from './listing.ts';
 import type { ListPage } from './types.ts';

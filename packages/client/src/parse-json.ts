@@ -28,7 +28,7 @@ export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
   const parsed: unknown = JSON.parse(text, reviver);
   if (!text.includes('\\')) return parsed;
   // The marker is random, so no existing name can contain it.
-  const mark = `${Math.random()}:`;
+  const marker = `${Math.random()}:`;
   const names = new Map<string, string>();
   let [rewrittenText, copiedUpTo] = ['', 0];
   for (let start = text.indexOf('"'); start >= 0; ) {
@@ -36,7 +36,7 @@ export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
     const source = text.slice(start, end);
     BLANKS_AND_COLON.lastIndex = end;
     if (BLANKS_AND_COLON.test(text) && source.includes('\\')) {
-      const placeholder = `${mark}${names.size}`;
+      const placeholder = `${marker}${names.size}`;
       names.set(placeholder, JSON.parse(source));
       [rewrittenText, copiedUpTo] = [`${rewrittenText}${text.slice(copiedUpTo, start)}"${placeholder}"`, end];
     }

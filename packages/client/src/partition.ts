@@ -19,7 +19,7 @@ const low64Bits = (number: bigint): bigint => BigInt.asUintN(64, number);
 const secretWordAt = (at: number): bigint => SECRET.getBigUint64(at, true);
 const rotateLeft = (number: bigint, bits: bigint): bigint => low64Bits(number << bits) | (number >> (64n - bits));
 
-/** `undefined` for a key that is too long. */
+/** The key's partition, from 0 to 1,023. `undefined` if the hash input is not 4 to 240 bytes long. */
 export function partitionOf(namespaceId: string, key: string): number | undefined {
   const bytes = new TextEncoder().encode(`${namespaceId}\0${key}`);
   if (bytes.length < 4 || bytes.length > BYTES_MAX) return undefined;

@@ -17,11 +17,11 @@ export function path(literalParts: TemplateStringsArray, ...parts: readonly Path
   return literalParts.reduce((text, next, at) => `${text}${parts[at - 1]}${next}`) as Path;
 }
 
-/** `fetch` would remove these from a path, and the request would go to another route. */
+/** `fetch` would remove these segments from a path, and the request would go to another route. */
 const INVALID_SEGMENTS = ['', '.', '..'];
 
 /**
- * Validates the argument `name` as text (`taken`), and URL-encodes it as one path segment.
+ * Checks that `given` is valid text, and URL-encodes it as one path segment. `name` is the argument's name, for errors.
  * @throws MeridianRequestError INVALID_PARAMETER
  */
 export function segment(name: string, given: unknown): Path {

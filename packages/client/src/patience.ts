@@ -5,7 +5,7 @@ import { isOverload } from './internal/endings.ts';
 import { pauseAfterRateLimitMs } from './internal/retry-policy.ts';
 
 /** The wait if the response does not specify one. */
-const WAIT_MS = 1_000;
+const DEFAULT_WAIT_MS = 1_000;
 
 /**
  * Wraps a sender to retry requests that a node rejected with `429`, which is safe because the node did nothing. Waits
@@ -19,10 +19,15 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let response = await sender.send(request);
-      // An automatic batch, which has `routedLike` set, is resent only if the node was overloaded. A rate limit admits
-      // a batch only as a whole, so in that case the batcher retries its calls individually instead.
+      // `routedLike` is set only on a batch that the client formed from concurrent calls. A 429 means overload or a
+      // rate limit. A batch is resent only after overload: a rate limit admits a batch only as a whole, so the client
+      // retries the batch's calls individually instead.
       while (response.status === 429 && (request.routedLike === undefined || isOverload(response))) {
-        const waitMs = pauseAfterRateLimitMs(waitOf(response), deadlineMs - performance.now(), Math.random());
+        const waitMs = pauseAfterRateLimitMs(
+          parseRetryAfterMs(response),
+          deadlineMs - performance.now(),
+          Math.random(),
+        );
         if (waitMs === undefined) break;
         await pause(waitMs, request.signal);
         response = await sender.send({ ...request, timeoutMs: deadlineMs - performance.now() });
@@ -33,10 +38,10 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
 }
 
 /** `Retry-After` is a number of seconds, or a date (RFC 9110, 10.2.3). */
-function waitOf({ headers }: HttpAnswer): number {
+function parseRetryAfterMs({ headers }: HttpAnswer): number {
   const text = headers.get('retry-after') ?? '';
   const waitMs = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - Date.now();
-  return Number.isNaN(waitMs) ? WAIT_MS : Math.max(0, waitMs);
+  return Number.isNaN(waitMs) ? DEFAULT_WAIT_MS : Math.max(0, waitMs);
 }
 
 /** @throws the reason of `signal` if it aborts */

@@ -1,7 +1,10 @@
-// Jest with jsdom runs a program in a context without `fetch`, `TextEncoder` and `TextDecoder`. There
-// the client falls back to Node's own.
+// Provides `fetch`, `TextEncoder` and `TextDecoder` to the rest of the client. Usually these are the globals. But Jest
+// with jsdom runs a program in a context that lacks them, and there the client falls back to Node's own.
 
-/** `node:vm` is not imported, so that browser bundlers do not try to resolve it. */
+/**
+ * The current global object if it has `name`, otherwise that of Node's main context. `node:vm` is not imported, so that
+ * browser bundlers do not try to resolve it.
+ */
 function globalsWith(name: keyof typeof globalThis): typeof globalThis {
   if (name in globalThis) return globalThis;
   return globalThis.process?.getBuiltinModule?.('node:vm').runInThisContext('globalThis') ?? globalThis;

@@ -25,15 +25,15 @@ const ALTERED_IN_PATHS = /(?:^|\/)\.{0,2}(?:\/|$)|[\\\p{Cc}]/u;
  * the response to the duplicate would be wrong. So `PUT /kv/a` is sent as `POST /kv/a?method=PUT`.
  * Apache rejects `%2F` in a path, so a key's slashes stay unescaped. A key that proxies would then alter, such as
  * `a//b`, moves to the query, and `-` takes its place: `GET /kv/-?key=a%2F%2Fb`.
- * Older nodes must reject this format with a recognizable response. So it avoids the paths at which
- * they accept a `POST`: `/kv/` and `/kv/batch`.
+ * Older nodes must reject this format rather than misread it, but they accept a `POST` to `/kv/` and `/kv/batch`. So a
+ * `PUT` or `DELETE` of the key `batch`, or of the empty key, also uses `/kv/-`.
  */
 export function proxySafeForm(request: Target): Form {
   const { method, query } = request;
   const isRetriedByProxies = method === 'PUT' || method === 'DELETE';
-  const { keys, key } = keyIn(request) ?? {};
+  const { keys: basePath, key } = splitKeyPath(request) ?? {};
   if (key !== undefined && (ALTERED_IN_PATHS.test(key) || (isRetriedByProxies && key === 'batch'))) {
-    const path = `${keys}-`;
+    const path = `${basePath}-`;
     if (method === 'GET') return { method, path, query: { ...query, key }, isNew: true };
     return { method: 'POST', path, query: { ...query, key, method }, isNew: true };
   }
@@ -44,12 +44,15 @@ export function proxySafeForm(request: Target): Form {
 /** The format that all nodes accept. A key's slashes are unescaped, unless a proxy could then alter the key. */
 export function olderForm(request: Target): Form {
   const { method, path, query } = request;
-  const hasPlainSlashes = path.includes('%2F') && !ALTERED_IN_PATHS.test(keyIn(request)?.key ?? '');
+  const hasPlainSlashes = path.includes('%2F') && !ALTERED_IN_PATHS.test(splitKeyPath(request)?.key ?? '');
   return { method, path: hasPlainSlashes ? path.replaceAll(/%2F(?=[^/]*$)/g, '/') : path, query, isNew: false };
 }
 
-/** Splits a key path into its base and its key. The key is empty for a prefix delete. */
-function keyIn({ method, path }: Target): { readonly keys: string; readonly key: string } | undefined {
+/**
+ * Splits `/kv/a` into the base path `/kv/` (`keys`) and the key `a`. The key is empty for a prefix delete. Returns
+ * `undefined` for a POST, a listing, or any other route.
+ */
+function splitKeyPath({ method, path }: Target): { readonly keys: string; readonly key: string } | undefined {
   const [, keys, key = ''] = KEY_PATH.exec(path) ?? [];
   if (keys === undefined || method === 'POST' || (method === 'GET' && key === '')) return undefined;
   return { keys, key: decodeURIComponent(key) };

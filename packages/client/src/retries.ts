@@ -13,7 +13,10 @@ import { isFrameworkSignal } from './runtimes.ts';
  */
 export type Outcome = 'decided' | 'not-applied' | 'unknown';
 
-/** The effect of sending a request twice: `none` for a read, `same` if it is applied once, `again` if twice. */
+/**
+ * The effect of sending a request twice: `none` for a read, `same` if it is applied once, `again` if twice. A request
+ * can state this itself, in `repeated`.
+ */
 export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): RepeatedEffect {
   if (repeated) return repeated;
   if (method === 'GET') return 'none';
@@ -23,13 +26,15 @@ export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): Re
 }
 
 /**
- * Whether any node can detect a duplicate of this write, and return its original result. That needs a write id, which
- * `identify` supplies, with a ticket: a strong namespace's permission to retry. Only then is `repeated` set to `same`.
+ * Whether this write can be retried at any node, because every node detects a duplicate by its write id, and returns
+ * the original result. `identify` is set if the write has an id. `repeated` is then `same` only if the write also has a
+ * *ticket*: a timestamp from an earlier response of a strong namespace, by which nodes reject a retry that is too old.
  */
 export function isRetryable({ identify, repeated }: HttpRequest): boolean {
   return identify !== undefined && repeated === 'same';
 }
 
+/** The outcome of a request that got a response. */
 export function outcomeOfAnswer(response: HttpAnswer): Outcome {
   if (response.status < 500 && response.status !== 408) return 'decided';
   return outcomeOfCode(problemOf(response).code);
@@ -37,7 +42,7 @@ export function outcomeOfAnswer(response: HttpAnswer): Outcome {
 
 /** The outcome of a server-side failure, from its error code. */
 export function outcomeOfCode(code: string): Outcome {
-  // A proxy may send this response after forwarding the request, so only a node's error codes are trusted.
+  // A code that Meridian does not define may come from a proxy, which may have forwarded the request before it failed.
   if (!isErrorCode(code)) return 'unknown';
   // The code's advice to clients: `retry` now, retry `later`, or `check` first whether the write was applied.
   const { retry } = ERRORS[code];

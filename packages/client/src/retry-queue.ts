@@ -1,3 +1,6 @@
+// A per-key queue for the retries of `update`. If ten concurrent calls of one client update the same key, nine may lose
+// the race. Those nine then retry one at a time, so that they do not race each other again.
+
 import { pause } from './patience.ts';
 
 /**
@@ -6,8 +9,8 @@ import { pause } from './patience.ts';
  */
 const WAIT_PER_CALL_MS_MAX = 1_000;
 
-/** Serializes the retries of a client's calls that lost a race for a key, so that they do not race each other again. */
 export class RetryQueue {
+  /** Per key, in arrival order, a promise for each queued or running call, which resolves when that call ends. */
   readonly #queues = new Map<string, Set<Promise<void>>>();
 
   /** Runs `work` after the earlier calls with this `name`, which identifies the key, or once the wait times out. */
@@ -21,7 +24,7 @@ export class RetryQueue {
     this.#queues.set(name, queue.add(finished));
     try {
       if (previous) {
-        await untilSettled(previous, waitMs, signal);
+        await waitForPreviousCall(previous, waitMs, signal);
         queue.delete(previous);
       }
       return await work();
@@ -33,7 +36,11 @@ export class RetryQueue {
   }
 }
 
-async function untilSettled(previous: Promise<void>, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+async function waitForPreviousCall(
+  previous: Promise<void>,
+  waitMs: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   signal?.throwIfAborted();
   const waitController = new AbortController();
   const end = (): void => waitController.abort();

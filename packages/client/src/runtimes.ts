@@ -35,7 +35,10 @@ export function isInNextJs(): boolean {
   return typeof process !== 'undefined' && process.versions?.deno === undefined && Boolean(process.env?.NEXT_RUNTIME);
 }
 
-/** A pseudo-random number from 0 to 1 for spreading clients over nodes. It need not be unpredictable. See `nonce` for Next.js. */
+/**
+ * Draws a lot: a pseudo-random number from 0 to 1 for spreading clients over nodes. It need not be unpredictable. In
+ * Next.js it is derived from the clock, for the reason given at `nonce`.
+ */
 export function lot(): number {
   return isInNextJs() ? (performance.now() * 7_919.317) % 1 : Math.random();
 }

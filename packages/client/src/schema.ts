@@ -1,10 +1,11 @@
-// Validates values against the schema that a call supplies.
+// Validates values against the schema, such as one from Zod, that an application passes to a read or write.
+// `~standard` is the property through which all libraries that follow Standard Schema offer validation.
 
 import { MeridianRequestError } from './errors.ts';
 import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
-const ISSUES_SHOWN = 3;
+const ISSUES_SHOWN_MAX = 3;
 const REPAIR_ADVICE =
   'To repair it, call `update` without `schema` and return a value that fits, with the option `merge` if the key has siblings. If updates of two regions have mixed its fields, `whole: true` prevents that.';
 
@@ -29,7 +30,7 @@ export async function checked<Value>(
   throw new MeridianRequestError(
     422,
     'SCHEMA_MISMATCH',
-    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}${isWrite ? '' : `. ${REPAIR_ADVICE}`}`,
+    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN_MAX).join('; ')}${isWrite ? '' : `. ${REPAIR_ADVICE}`}`,
     { key, issues },
   );
 }

@@ -1,3 +1,6 @@
+// The client's session: the tokens that it sends with each request, so that a read at the consistency level `session`
+// sees everything that the client has already read or written.
+
 import { ByteReader } from '../../core/src/base/bytes.ts';
 
 /** The length in characters of the signature at the end of a token. */
@@ -18,8 +21,8 @@ export class Session {
   #sentLengthMax = SENT_LENGTH_MAX;
   #endCount = 0;
   /**
-   * Whether the session has ended because the cluster rejected its tokens, and the application does not know yet. It is
-   * informed by an error from its next call at the level `session`.
+   * Whether the session has ended because the cluster rejected its tokens, and the application has not been told yet.
+   * The application's next call at the level `session` then fails, to report the end.
    */
   isEndUntold = false;
 
@@ -28,6 +31,7 @@ export class Session {
     this.#tokens = [...new Set(text.split(',').flatMap((token) => token.trim() || []))];
   }
 
+  /** All tokens, joined by commas. `undefined` if there are none. */
   get text(): string | undefined {
     return this.#tokens.length === 0 ? undefined : this.#tokens.join(',');
   }
@@ -71,8 +75,8 @@ export class Session {
   }
 
   /**
-   * Ends the session after a node rejected these tokens, unless they have all been replaced or dropped since. The other
-   * tokens are dropped too: most are signed with the same secret, and each would end the session again.
+   * Ends the session, because a node rejected the tokens in `sent`. Does nothing if the session no longer has any of
+   * them. All tokens are dropped, even unsent ones: most are signed with the same secret, and would be rejected too.
    */
   onRefused(sent: string): void {
     if (!sent.split(',').some((token) => this.#tokens.includes(token))) return;
@@ -93,12 +97,12 @@ export class Session {
   }
 
   /** The fewest tokens that cover all others: for each store, the token with the latest write. */
-  #minimalCover(texts: readonly string[]): readonly string[] {
+  #minimalCover(tokens: readonly string[]): readonly string[] {
     const latestByStore = new Map<string, { readonly text: string; readonly sequence: number }>();
-    for (const text of texts) {
+    for (const text of tokens) {
       const sequenceByStore = this.#coverageByToken.get(text) ?? sequencesCoveredBy(text);
-      // Tokens from later releases may be unreadable.
-      if (!sequenceByStore) return texts.slice(0, 1);
+      // A token from a later release may be unreadable. Tokens then cannot be compared, and only the first is kept.
+      if (!sequenceByStore) return tokens.slice(0, 1);
       this.#coverageByToken.set(text, sequenceByStore);
       for (const [store, sequence] of sequenceByStore)
         if (sequence > (latestByStore.get(store)?.sequence ?? 0)) latestByStore.set(store, { text, sequence });

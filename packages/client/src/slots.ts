@@ -12,7 +12,7 @@ export interface WithSkipsQueue {
 /**
  * The fraction of its timeout that a request may spend in the queue. If it were sent later, the outcome of a write could remain unknown.
  */
-const QUEUED_SHARE = 0.9;
+const QUEUE_TIME_FRACTION_MAX = 0.9;
 /** How often a waiting request checks for expired slots that were never released. */
 const EXPIRY_CHECK_MS = 500;
 /** How often a waiting request polls for its slot in Cloudflare Workers. */
@@ -21,7 +21,7 @@ const POLL_MS = 5;
  * Reads are guaranteed this fraction of the limit, exceeding the limit if necessary. A separate full
  * limit for reads would exceed common limits on open files.
  */
-const READ_RESERVE_SHARE = 1 / 16;
+const READ_RESERVE_FRACTION = 1 / 16;
 
 const ADVICE = 'Use `batch` to send many operations in one request';
 
@@ -33,7 +33,7 @@ export interface Slot {
   prolong(ms: number): void;
 }
 
-/** A request for a slot. Unrelated to the claims of replication. */
+/** What is known about an HTTP request that asks for a slot. Unrelated to the claims of replication. */
 export interface Claim {
   /** When the request's timeout started, on the `performance.now()` clock. */
   readonly startedMs: number;
@@ -73,6 +73,7 @@ export class Slots {
   readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
   #reclaimedAtMs = Number.NEGATIVE_INFINITY;
 
+  /** `where` and `advice` complete the error message for a request that times out in the queue. */
   constructor(endpoint: string, max: number, where = 'there (`maxInFlight`)', advice = ADVICE) {
     this.#limitDescription = `${where}. ${advice}`;
     this.#endpoint = endpoint;
@@ -100,7 +101,7 @@ export class Slots {
     return this.#wait(claim, true);
   }
 
-  /** Makes the callers of `waitOrMove` choose their node again, in arrival order. */
+  /** Ends every `waitOrMove` without a slot, in arrival order, so that those requests choose their node again. */
   dismiss(): void {
     for (const { waiters } of [this.#reads, this.#writes])
       for (const waiter of waiters) if (waiter.mayMove) this.#resolveWaiter(waiter, undefined);
@@ -114,7 +115,8 @@ export class Slots {
   #hasRoom(queue: Queue): boolean {
     const reads = this.#reads.taken.size;
     return (
-      reads + this.#writes.taken.size < this.#max || (queue === this.#reads && reads < this.#max * READ_RESERVE_SHARE)
+      reads + this.#writes.taken.size < this.#max ||
+      (queue === this.#reads && reads < this.#max * READ_RESERVE_FRACTION)
     );
   }
 
@@ -155,8 +157,8 @@ export class Slots {
     const { taken } = this.#queueOf(claim);
     const slot: Slot = {
       release: () => {
-        // Hands the slot on only in the next event loop iteration, when Node's `fetch` has freed the connection. A
-        // waiter that started earlier would open another connection.
+        // Hands the slot on only in the next event loop iteration, when Node's `fetch` has freed the connection.
+        // Otherwise the next request would open another connection.
         if (taken.has(slot) && this.hasWaiters) {
           // Shortens the slot's expiry, because an edge runtime may drop the timer below.
           taken.set(slot, performance.now() + EXPIRY_CHECK_MS);
@@ -220,13 +222,13 @@ export class Slots {
 }
 
 /**
- * Before the compatibility date 2024-10-14, workerd resumes a promise in the request that settled it, and cancels
- * the request that was waiting. So there a waiter polls for its slot with its own timer.
+ * In Cloudflare Workers with a compatibility date before 2024-10-14, if request A resolves a promise that request B
+ * awaits, B's code continues inside A, and B is cancelled. So there a waiter polls for its slot with its own timer.
  */
 function isCloudflareWorker(): boolean {
   return (globalThis as { navigator?: { userAgent?: string } }).navigator?.userAgent === 'Cloudflare-Workers';
 }
 
 function queueDeadlineMs({ startedMs, timeoutMs }: Claim): number {
-  return startedMs + QUEUED_SHARE * timeoutMs;
+  return startedMs + QUEUE_TIME_FRACTION_MAX * timeoutMs;
 }

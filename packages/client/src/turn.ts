@@ -1,6 +1,6 @@
 /**
- * The option with which `update` and `lock` identify their reservation (a place in the queue) on a hot
- * key. Sent as the header `Meridian-Turn`.
+ * An internal request option that holds the id of a reservation, formerly called a *turn*: the caller's place in the
+ * queue that nodes keep for a hot key. The client's `update` and `lock` set it. Sent as the header `Meridian-Turn`.
  */
 export const TURN: unique symbol = Symbol('turn');
 

@@ -1,4 +1,6 @@
-// Warnings about effects of `update` that its caller may not expect.
+// Warnings about effects of the client's `update` (read-modify-write) that its caller may not expect. In an eventual
+// namespace, `update` normally writes only the changed fields (a *merge*). The first four warnings say why it wrote the
+// whole value instead. The last two are about concurrent values (siblings) that the caller's function never saw.
 
 import { warnOnce } from './given-options.ts';
 
@@ -19,7 +21,7 @@ const WARNINGS = {
 /** An effect of an update that its caller may not expect. */
 export type Surprise = keyof typeof WARNINGS;
 
-/** The warnings do not include the key, because the key of a user session is a secret. */
+/** Logs each warning only once. The warnings omit the key, because it may be a secret, such as a user's session id. */
 export function warnOf(surprise: Surprise): void {
   warnOnce(WARNINGS[surprise], WARNINGS[surprise]);
 }

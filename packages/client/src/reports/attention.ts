@@ -42,10 +42,10 @@ export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): C
     ...linkConcerns(regions),
     ...upgradeConcerns(health),
     ...layoutConcerns(health),
-    ...removalConcerns({ health, regions }, nowMs),
+    ...garbageCollectionConcerns({ health, regions }, nowMs),
     ...jobConcerns(health),
     ...quotaConcerns(health),
-    ...precautionConcerns(health, nowMs),
+    ...securityConcerns(health, nowMs),
   ];
 }
 
@@ -57,17 +57,20 @@ function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
     ? []
     : [{ name: health.node, state: health.state, problems: health.problems ?? [] }];
   return [...queriedNode, ...nodes]
-    .sort((one, other) => groupOf(one.state) - groupOf(other.state))
+    .sort((one, other) => stateGroupIndex(one.state) - stateGroupIndex(other.state))
     .flatMap(({ name, state, problems }) => nodeConcerns(name, state, problems));
 }
 
-/** The state's index in `STATE_GROUPS`: -1 for `serving`, and for a state from a later release. */
-function groupOf(state: NodeStatus['state']): number {
+/**
+ * `STATE_GROUPS` groups node states by what an operator should do about them. Returns the index of the state's group:
+ * -1 for `serving`, and for a state from a later release.
+ */
+function stateGroupIndex(state: NodeStatus['state']): number {
   return STATE_GROUPS.findIndex(({ states }) => states.includes(state ?? ''));
 }
 
 function nodeConcerns(name: string, state: NodeStatus['state'], problems: readonly string[]): Concern[] {
-  const action = STATE_GROUPS[groupOf(state)]?.action;
+  const action = STATE_GROUPS[stateGroupIndex(state)]?.action;
   return [
     ...(state && state !== 'serving' ? [{ ...concern('warning', `${name} is in the state "${state}"`), action }] : []),
     ...problems.map((problem) => concern('failure', `${name}: ${problem}`)),
@@ -159,7 +162,7 @@ function layoutConcerns(health: Health): Concern[] {
 const REPORTED_WAIT_MS_MIN = 120_000;
 
 /** Reports deleted keys that cannot be garbage collected, because a store has not yet confirmed their deletion. */
-function removalConcerns({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
+function garbageCollectionConcerns({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   const { removal, node } = health;
   const isReachable = (store: string) =>
     regions.some(({ nodes }) => nodes.some((one) => one.store === store && one.reachable));
@@ -187,7 +190,7 @@ function quotaConcerns({ nearQuota }: Health): Concern[] {
 }
 
 /** Reports unencrypted peer links, and tokens that expire soon. */
-function precautionConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: Health, nowMs: number): Concern[] {
+function securityConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: Health, nowMs: number): Concern[] {
   const links = `${node} may send data to other nodes unencrypted: start all with --peer-tls require`;
   return [
     ...(hasUnencryptedLinks ? [links] : []),
@@ -197,6 +200,7 @@ function precautionConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: He
   ].map((line) => concern('warning', line));
 }
 
+/** A warning line if access control is off, or is not enforced. */
 export function accessLines({ access }: Health, style: Style): string[] {
   if (access === 'open') return [style('yellow', 'no access control: anyone who can reach a node has full access')];
   if (access === 'log') return [style('yellow', 'access control only logs what it would reject')];
@@ -204,8 +208,8 @@ export function accessLines({ access }: Health, style: Style): string[] {
 }
 
 /**
- * The replication lag to show for a node or region, or `null` if unknown. A lag of 0 means only that the queried node
- * has no writes to send there. That does not show that an unreachable node is up to date.
+ * The replication lag to show for a node or region, given its status (`Standing`), or `null` if unknown. A lag of 0
+ * means only that the queried node has no writes to send there, not that an unreachable node is up to date.
  */
 export function knownLagMs({ reachable, lagMs }: Standing): number | null {
   return !reachable && lagMs === 0 ? null : lagMs;
@@ -216,6 +220,7 @@ export function isWithoutStore({ reachable, keys }: Standing): boolean {
   return reachable && keys === null;
 }
 
+/** Whether the node is reachable and has no problems. */
 export function isWell(node: NodeStatus): boolean {
   return node.reachable && problemsOf(node).length === 0;
 }

@@ -1,4 +1,5 @@
-// Formats the result of a key inspection for the CLI and the console.
+// Formats the result of a key inspection, which compares what each replica holds for one key, for the CLI and the
+// console.
 
 import type { KeyInspection } from '../types.ts';
 import { durationText, plural } from './figures.ts';
@@ -33,7 +34,7 @@ export function clockEntries({ clock }: Copy, replicas: readonly Replica[]): rea
   });
 }
 
-/** Why a replica has no value for the key. */
+/** Why a replica has no value for the key. A `version` (strong keys) or a clock entry shows that it once had one. */
 export function absenceText({ clock, version }: Copy): string {
   return version || Object.keys(clock).length > 0 ? 'deleted or expired' : 'no record';
 }

@@ -1,4 +1,4 @@
-// Formats the progress of a layout change for display.
+// Formats the progress of a layout change, which moves data between stores in phases, for the CLI and the console.
 
 import type { Health, LayoutChange } from '../types.ts';
 import { bytesText, countText, namesText } from './figures.ts';

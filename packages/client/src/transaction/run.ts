@@ -1,5 +1,6 @@
 // Implements the handle `tx` that a transaction's function receives. The function runs again after each conflict.
-// `refusal` creates the error for an invalid argument. `digits` keeps the exact form of integers beyond 2^53.
+// `refusal` creates the error for an invalid argument. `optionsOf` validates a call's options against a list from
+// `Accepted`. `reads.digits` keeps the exact text of integers beyond 2^53, so that they are written back intact.
 
 import * as Accepted from '../accepted-options.ts';
 import { hasFields, refuseOptionsAsStep } from '../edits.ts';
@@ -39,7 +40,7 @@ export class Run {
   /** Resolves when the function has ended, and no read is in flight. */
   async perform<Result>(work: (tx: Transaction) => Result | Promise<Result>): Promise<Ending<Result>> {
     try {
-      const result = await work(this.#handle());
+      const result = await work(this.#createHandle());
       // The code that awaits the unfinished read may still write, so committing now could apply only part of the work, or none.
       if (this.#pendingReads > 0 && !this.#isReadOnly)
         throw refusal(
@@ -55,7 +56,7 @@ export class Run {
     }
   }
 
-  #handle(): Transaction {
+  #createHandle(): Transaction {
     return {
       get: <Value>(key: string, given?: unknown) => {
         warnOfOptions('tx.get', given);
@@ -68,28 +69,36 @@ export class Run {
       put: (key, value, given) => {
         const options = optionsOf('tx.put', given, Accepted.TRANSACTION_PUT);
         const { expiresAt, contentType, encoding } = options;
-        this.#write({ op: 'put', key, value, ttl: ttlOf(options), expiresAt, contentType, encoding });
+        this.#bufferWrite({ op: 'put', key, value, ttl: ttlOf(options), expiresAt, contentType, encoding });
       },
       delete: (key, given?: object) => {
         optionsOf('tx.delete', given, Accepted.TRANSACTION_DELETE);
-        this.#write({ op: 'delete', key });
+        this.#bufferWrite({ op: 'delete', key });
       },
-      increment: (key, step, given) => {
-        const by = step === undefined ? 1 : step;
+      increment: (key, amount, given) => {
+        const by = amount === undefined ? 1 : amount;
+        // Catches `increment(key, { max: 5 })`, where the options were passed in place of the amount.
         if (hasFields(by) && given === undefined) refuseOptionsAsStep(by, Accepted.INCREMENT.names);
         const options = optionsOf('tx.increment', given, Accepted.TRANSACTION_INCREMENT);
-        this.#write({ op: 'increment', key, increment: by, min: options.min, max: options.max, ttl: ttlOf(options) });
+        this.#bufferWrite({
+          op: 'increment',
+          key,
+          increment: by,
+          min: options.min,
+          max: options.max,
+          ttl: ttlOf(options),
+        });
       },
       merge: (key, fields, given) => {
         const options = optionsOf('tx.merge', given, Accepted.TRANSACTION_MERGE);
-        this.#write({ op: 'merge', key, merge: fields, create: options.create, ttl: ttlOf(options) });
+        this.#bufferWrite({ op: 'merge', key, merge: fields, create: options.create, ttl: ttlOf(options) });
       },
     };
   }
 
   /**
-   * Counts a read as pending, and keeps its failure from becoming an unhandled rejection. A conflict fails all reads in flight. A function
-   * that awaits them one by one throws at the first, and the rejections of the others would otherwise end the process.
+   * Counts a read as pending, and keeps its failure from becoming an unhandled rejection. Say that the function starts
+   * reads A and B, and a conflict fails both. It throws at `await A`, never awaits B, and B would end the process.
    */
   #trackRead<Value>(read: Promise<Value>): Promise<Value> {
     if (this.#hasEnded) return read;
@@ -125,13 +134,14 @@ export class Run {
     );
   }
 
+  /** The value that a read sees after this buffered put or delete. */
   #valueAfter({ op, text }: Write): unknown {
     if (op !== 'put') return undefined;
     this.reads.keepDigitsOf(text);
     return plainValueOf(withText(this.#requests.parse(text) as ValueSeen));
   }
 
-  #write(operation: Pick<Write, 'op' | 'key'> & Readonly<Record<string, unknown>>): void {
+  #bufferWrite(operation: Pick<Write, 'op' | 'key'> & Readonly<Record<string, unknown>>): void {
     this.#checkOpen();
     const { op, key } = operation;
     if (this.#isReadOnly) throw refusal('readOnly', `A transaction with \`readOnly\` cannot \`${op}\`.`);

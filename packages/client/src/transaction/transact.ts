@@ -1,4 +1,5 @@
-// Runs a transaction given as a list of operations, in a single request.
+// Runs a transaction given as a list of operations, in a single request. A `Step` is an operation serialized to JSON.
+// `refusal` creates the error for an invalid argument, and `problemOf` parses an error response.
 
 import { operationText } from '../envelopes.ts';
 import { adviceFor, problemOf } from '../errors.ts';
@@ -20,25 +21,26 @@ export async function transact(
 ): Promise<Transacted> {
   if (!Array.isArray(operations as unknown))
     throw refusal('operations', `${EXAMPLE} For a function, use \`transaction\`.`);
-  const steps = Array.from(operations, stepOf);
+  const steps = Array.from(operations, serializeOperation);
   const isWrite = steps.some((step) => step.isWrite);
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
   given.signal?.throwIfAborted();
   const response = await requests.send(steps, options).catch((error: unknown) => {
     // An aborted write may have been applied, and a retry needs its idempotency key. If that key was generated here,
     // the abort reason is wrapped in an error that carries the key.
-    const wouldLoseKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
-    throw wouldLoseKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
+    const wouldLoseIdempotencyKey = given.signal?.aborted && options.idempotencyKey !== given.idempotencyKey && isWrite;
+    throw wouldLoseIdempotencyKey ? outcomeUnknown(options.idempotencyKey as string, error) : error;
   });
-  // A proxy's error, such as 503, may suggest that nothing was applied, although the proxy may have forwarded the
-  // request. `doubt` marks such a response. Unless its advice is already to `check` the outcome before a retry, it is
-  // replaced with OUTCOME_UNKNOWN.
+  // `doubt` is set if the write may have been applied despite an error status. For example, a proxy may forward the
+  // request and then respond with 503, which suggests that a retry is safe. Such an error becomes OUTCOME_UNKNOWN,
+  // unless its retry advice already tells the caller to `check` the outcome first.
   if (response.doubt && adviceFor(response.status, problemOf(response).code) !== 'check')
     throw outcomeUnknown(options.idempotencyKey as string, problemOf(response));
+  // Parses the results, or throws the response's error.
   return requests.applied(steps, response, options);
 }
 
-function stepOf(given: TransactionOperation | string, index: number): Step {
+function serializeOperation(given: TransactionOperation | string, index: number): Step {
   const operation = typeof given === 'string' ? parseOperation(given) : given;
   if (!isRecord(operation)) throw refusal('operations', EXAMPLE);
   // An undefined `ifMatch` usually comes from a read that found nothing. JSON would drop it, and leave the operation unconditional.

@@ -21,6 +21,7 @@ export interface TransactionResult extends BatchResult {
   readonly etag?: string;
 }
 
+/** The result of `client.transact`. */
 export interface Transacted {
   /** In the order of the operations. */
   readonly results: readonly TransactionResult[];
@@ -31,7 +32,7 @@ export interface Transacted {
   readonly repeated: boolean;
 }
 
-/** A transaction is always strong, so it has no `consistency`. */
+/** Options of `client.transact`, which takes a list of operations. A transaction is always strong: no `consistency`. */
 export interface TransactOptions extends Omit<RequestOptions, 'consistency'> {
   /**
    * Within a namespace, at most one transaction is applied under this key, which is remembered for an hour or more. By default, each call
@@ -45,7 +46,7 @@ export interface TransactOptions extends Omit<RequestOptions, 'consistency'> {
   readonly forUpdate?: boolean | undefined;
 }
 
-/** `timeoutMs` applies to each request, and not to the whole transaction. */
+/** Options of `client.transaction`, which takes a function. `timeoutMs` applies to each request, not to the whole. */
 export interface TransactionOptions extends Omit<TransactOptions, 'forUpdate'> {
   /** Declares that the function only reads. The transaction then delays no writer, and reads locally in a namespace with `localReads`. */
   readonly readOnly?: boolean | undefined;

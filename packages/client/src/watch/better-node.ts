@@ -13,7 +13,10 @@ const STALE_MS = 4_000;
 /** The backoff between searches doubles from the minimum to the maximum, because while a region is down, no node is better. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [2_000, 30_000];
 
-/** Whether the watch is missing writes because its node cannot reach some replicas. */
+/**
+ * Whether the watch is missing writes because its node cannot reach some replicas. `stalenessMs` is how far the node
+ * reports that it may lag, and `null` if it does not know.
+ */
 export function isLeftBehind({ reach = 1, stalenessMs }: Freshness): boolean {
   return reach < 1 && (stalenessMs === null || stalenessMs >= STALE_MS);
 }
@@ -41,6 +44,7 @@ export class BetterNode {
   /** Starts a search if the node's latest report shows that the watch is missing writes, and the backoff has passed. */
   onFreshness(freshness: Freshness): void {
     const { reach = 1 } = freshness;
+    // A change of reach resets the backoff.
     if (reach !== this.#reach) [this.#reach, this.#failedSearches, this.#nextSearchAtMs] = [reach, 0, 0];
     if (!isLeftBehind(freshness) || this.#search || performance.now() < this.#nextSearchAtMs) return;
     const search = new AbortController();
@@ -68,6 +72,7 @@ export class BetterNode {
   }
 }
 
+/** Closes a response's event stream without reading it. */
 export function discard(response: HttpAnswer | undefined): void {
   response?.stream?.cancel().catch(() => undefined);
 }

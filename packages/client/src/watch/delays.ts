@@ -1,3 +1,6 @@
+// Measures how late a watch's events arrive, so that the staleness that the application sees includes that delay.
+// A node reports its staleness in two events: `ready`, when the watch has caught up, and the periodic `progress`.
+
 import type { SentEvent } from './sent-events.ts';
 
 /** The assumed bound on clock drift: the clocks of two machines run at the same rate to within this factor. */
@@ -23,7 +26,8 @@ export interface Freshness {
 export class Delays {
   /** An upper bound on when the last event was sent, by this machine's clock. */
   #sentAtMs = performance.now();
-  #elapsedMs = 0;
+  /** The `elapsedMs` of the last event. */
+  #lastElapsedMs = 0;
   /** The wall clock minus the monotonic clock. It grows while the machine sleeps, which stops the monotonic clock. */
   #wallAheadMs = Date.now() - performance.now();
   /**
@@ -41,9 +45,9 @@ export class Delays {
     // The event was sent no later than now, and no later than the previous event plus the node's time between the two.
     this.#sentAtMs = Math.min(
       nowMs,
-      this.#sentAtMs - this.#sleptMs(nowMs) + CLOCK_DRIFT_FACTOR * (elapsedMs - this.#elapsedMs),
+      this.#sentAtMs - this.#measureSleepMs(nowMs) + CLOCK_DRIFT_FACTOR * (elapsedMs - this.#lastElapsedMs),
     );
-    this.#elapsedMs = elapsedMs;
+    this.#lastElapsedMs = elapsedMs;
     const stalenessMs =
       reportedFreshness.stalenessMs === null
         ? null
@@ -51,7 +55,8 @@ export class Delays {
     return [{ ...event, data: JSON.stringify({ ...reportedFreshness, stalenessMs }) }, reportedFreshness];
   }
 
-  #sleptMs(nowMs: number): number {
+  /** How long the machine may have slept since the last event, judging by the jump of the wall clock. */
+  #measureSleepMs(nowMs: number): number {
     const jumpMs = Date.now() - nowMs - this.#wallAheadMs;
     this.#wallAheadMs += jumpMs;
     if (jumpMs <= JUMP_MS_MAX) return 0;

@@ -58,9 +58,9 @@ export class EventOrder<Value = unknown> {
 
   /** Processes one raw event, and returns the events to pass on to the consumer. */
   take(rawEvent: SentEvent): readonly WatchEvent<Value>[] {
-    const { type, data, id } = this.#withReadyHeld(rawEvent);
+    const { type, data, id } = this.#withholdEarlyReady(rawEvent);
     if (type === 'reset') this.#reset(JSON.parse(data).reason);
-    const deletesOfMissingKeys = type === 'ready' ? this.#goneKeys() : [];
+    const deletesOfMissingKeys = type === 'ready' ? this.#finishReset() : [];
     this.#cursor = this.#notYetResent ? undefined : (id ?? this.#cursor);
     const isKeyEvent = type === 'put' || type === 'delete';
     const event = {
@@ -79,13 +79,13 @@ export class EventOrder<Value = unknown> {
 
   /**
    * At the `ready` after a reset, keys that were not resent count as deleted. But a lagging node may simply lack them.
-   * Say the watch saw a key 2 s ago, and the new node lags by 5 s. Its `ready` is then turned into `progress`, until it
-   * has sent the key, or has caught up with the time when the key was seen.
+   * Say the watch saw a key 2 s ago, and the new node lags by 5 s. Its `ready` is then turned into `progress`. A later
+   * `progress` becomes the `ready`, once the node has sent the key, or has caught up with the time when it was seen.
    */
-  #withReadyHeld(rawEvent: SentEvent): SentEvent {
-    const isDue =
+  #withholdEarlyReady(rawEvent: SentEvent): SentEvent {
+    const mayBecomeReady =
       rawEvent.type === 'ready' || (rawEvent.type === 'progress' && this.#readyWithheldSinceMs !== undefined);
-    if (!isDue || !this.#notYetResent || this.#isNewNamespace) return rawEvent;
+    if (!mayBecomeReady || !this.#notYetResent || this.#isNewNamespace) return rawEvent;
     const [freshness, nowMs] = [JSON.parse(rawEvent.data) as Freshness, this.#nowMs()];
     const freshAtMs = nowMs - (freshness.stalenessMs ?? Number.POSITIVE_INFINITY);
     const mayLackKeys = [...this.#notYetResent.values()].some((seenAtMs) => seenAtMs > freshAtMs);
@@ -104,20 +104,22 @@ export class EventOrder<Value = unknown> {
     this.#readyWithheldSinceMs = undefined;
   }
 
-  #goneKeys(): readonly DeleteEvent[] {
+  /** Ends the reset, and returns a `delete` for each key that was not resent. */
+  #finishReset(): readonly DeleteEvent[] {
     const keys = [...(this.#notYetResent?.keys() ?? [])];
     this.#notYetResent = undefined;
     this.#readyWithheldSinceMs = undefined;
     return keys.map((key) => ({ type: 'delete', key, expired: false, cursor: undefined }));
   }
 
+  /** Records the event unless it is a duplicate or outdated. Returns whether to pass it on to the consumer. */
   #recordIfNew({ type, key, context = '', version }: KeyEvent<Value>, digest: number): boolean {
-    // `now` describes this event, and `last` the key's previous one. `includes(a, b)`: a has all the writes of b.
+    // `now` describes this event, and `last` the key's previous one. `includes(a, b)`: a is at least as new as b.
     const now = { context, version, digest, seenAtMs: this.#nowMs() };
     const [live, deleted] = [this.#live.get(key), this.#deleted.get(key)];
     const last = live ?? deleted;
-    // Drops an event that is no newer than the key's last one. The exception is the same version of a live key with
-    // other content, because an expiry event has the same version as the expired value.
+    // Drops an event that is no newer than the key's last one, with one exception. When a value expires, the `delete`
+    // has the same version as its `put`. So a live key's event is kept if it has the same version but another digest.
     if (last && includes(last, now) && (deleted || last.digest === digest || !includes(now, last))) return false;
     const wasAwaitingResend = this.#notYetResent?.delete(key) ?? false;
     this.#deleted.delete(key);
@@ -128,7 +130,9 @@ export class EventOrder<Value = unknown> {
     this.#live.delete(key);
     this.#deleted.set(key, now);
     if (this.#deleted.size > 2 * DELETED_MAX) this.#deleted = new Map([...this.#deleted].slice(-DELETED_MAX));
-    // The initial state includes recently deleted keys, which are irrelevant to a consumer that never had them.
+    // A delete is passed on if the consumer is known to have the key. For a key that this watch has never seen, it is
+    // passed on too, except while all keys are being resent: that state includes recently deleted keys, which matter
+    // only to a consumer that resumed from a cursor, and may have them from before.
     return live !== undefined || wasAwaitingResend || (!deleted && (this.#isResumed || !this.#notYetResent));
   }
 }

@@ -61,6 +61,7 @@ export class Mirrors {
     return this.#openMirrors.size === 0;
   }
 
+  /** Starts a mirror, and resolves once it has the current state of the watched keys. */
   async open<Value>(watched: Watched, options: MirrorOptions): Promise<Mirror<Value>> {
     const mirror = new WatchingMirror<unknown>(this.#requests, watched, options);
     const unregister = this.#requests.lifetime.whenClosing(() => mirror.close());
@@ -99,7 +100,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
   readonly #entriesByKey = new Map<string, MirroredEntry<Value>>();
   readonly #listeners = new Set<(event: KeyEvent<Value>) => void>();
   /** Callbacks run after each event, for the writes that are waiting to become visible. */
-  readonly #checks = new Set<() => void>();
+  readonly #visibilityChecks = new Set<() => void>();
   #connection: Connected | undefined;
   #isReady = false;
   /** How far the node's clock is ahead of the local one. Values expire by the node's clock. */
@@ -189,7 +190,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
     try {
       for await (const sentEvent of sentEvents(this.#requests, this.#watched, options)) {
         for (const event of this.#order.take(sentEvent)) this.#apply(event);
-        for (const check of this.#checks) check();
+        for (const check of this.#visibilityChecks) check();
         if (this.#isReady) onReady();
       }
     } catch (error) {
@@ -218,7 +219,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
     if (event.type === 'delete') this.#entriesByKey.delete(event.key);
     else
       this.#entriesByKey.set(event.key, {
-        entry: frozen(event),
+        entry: deepFreeze(event),
         changesAtMs: Math.min(...valuesIn(event).map(expiryMsOf)),
       });
     // After a `reset` event the node resends all keys. Listeners are called only for those that have changed.
@@ -237,6 +238,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
     }
   }
 
+  /** Whether this mirror is running, and watches the key. */
   follows(namespace: string, key: string): boolean {
     const isOpen = this.#isReady && !this.#closing.signal.aborted;
     return isOpen && namespace === this.#requests.namespaceOf(this.#options) && this.#isWatched(key);
@@ -247,15 +249,16 @@ class WatchingMirror<Value> implements Mirror<Value> {
     return prefix === undefined ? key === watchedKey : String(key).startsWith(prefix);
   }
 
+  /** Resolves with `true` once the mirror has the write, or with `false` if it does not arrive in time. */
   untilShown(key: string, write: Versioned): Promise<boolean> {
     return new Promise((resolve) => {
       const finish = (isVisible: boolean): void => {
         clearTimeout(timer);
-        this.#checks.delete(check);
+        this.#visibilityChecks.delete(check);
         resolve(isVisible);
         try {
-          // The write did not arrive in time. If the client now writes to another node, the mirror's node may be
-          // unable to reach that one, so drop the connection: the mirror then reconnects to the client's node.
+          // Say that the mirror is connected to node A, and the client now writes to node B. If a write did not arrive
+          // in time, A may be cut off from B. Dropping the connection makes the mirror reconnect to B.
           if (!isVisible && this.#connection?.endpoint !== this.#requests.connection.endpoint) this.#connection?.drop();
         } catch {
           // In Cloudflare Workers, one request cannot abort another request's connection.
@@ -264,7 +267,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
       const check = (): void => void (this.#order.has(key, write) && finish(true));
       const isSilent = performance.now() - this.#lastEventAtMs > SILENT_MS_MAX;
       const timer = setTimeout(() => finish(false), isSilent ? 0 : VISIBLE_WITHIN_MS);
-      this.#checks.add(check);
+      this.#visibilityChecks.add(check);
       check();
     });
   }
@@ -308,8 +311,8 @@ function withoutExpired<Value>(
 }
 
 /** Deep-freezes a value. All readers share the same objects, so none may modify them. */
-function frozen<Value>(value: Value): Value {
+function deepFreeze<Value>(value: Value): Value {
   if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
-    Object.values(Object.freeze(value)).forEach(frozen);
+    Object.values(Object.freeze(value)).forEach(deepFreeze);
   return value;
 }

@@ -1,3 +1,5 @@
+// A parser for server-sent events (`text/event-stream`), the format in which nodes stream a watch's events.
+
 /** One server-sent event. */
 export interface SentEvent {
   readonly type: string;
@@ -8,20 +10,21 @@ export interface SentEvent {
 /** Parses server-sent events from text that arrives in chunks. Lines end with LF or CR LF. */
 export class SentEvents {
   /** The incomplete current line. A long line arrives in many chunks, which are joined only once. */
-  #pieces: string[] = [];
+  #partialLineChunks: string[] = [];
   #fields = new Map<string, string>();
 
   /** Returns the events that this chunk completes. */
-  take(piece: string): readonly SentEvent[] {
+  take(chunk: string): readonly SentEvent[] {
     const events: SentEvent[] = [];
-    const lines = piece.split('\n');
+    const lines = chunk.split('\n');
     const rest = lines.pop() as string;
-    for (const lastPiece of lines) {
-      const line = this.#pieces.length === 0 ? lastPiece : this.#pieces.splice(0).join('') + lastPiece;
+    for (const lineEnd of lines) {
+      const line =
+        this.#partialLineChunks.length === 0 ? lineEnd : this.#partialLineChunks.splice(0).join('') + lineEnd;
       if (line !== '' && line !== '\r') this.#addField(line.endsWith('\r') ? line.slice(0, -1) : line);
       else events.push(...this.#finishEvent());
     }
-    if (rest !== '') this.#pieces.push(rest);
+    if (rest !== '') this.#partialLineChunks.push(rest);
     return events;
   }
 

@@ -1,6 +1,8 @@
 // The event stream of a watch: connects, detects dead connections, and reconnects from the last cursor.
 // A node's *reach* is the fraction of the namespace's replicas that it can contact. If the watch goes stale because
 // its node's reach is low, `BetterNode` searches for a node with a higher reach, and the stream moves there.
+// Besides changes of keys, a node sends `ready` when the watch has caught up, `progress` periodically, and `reset` when
+// it cannot resume from the cursor. A `SentEvent` is a raw server-sent event, whose data is not parsed yet.
 
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 import { ensureSuccess } from '../answers.ts';
@@ -50,7 +52,7 @@ export async function* sentEvents(
 ): AsyncGenerator<SentEvent, never> {
   const { signal, progressMs = PROGRESS_MS } = options;
   let { cursor } = options;
-  const troubles = new Troubles(options.onError);
+  const problemReporter = new Troubles(options.onError);
   let [failures, hasEverConnected, wasReady, wasRejected] = [0, false, false, false];
   let connectionAbort = new AbortController();
   const nodeSearch = new BetterNode(
@@ -65,18 +67,23 @@ export async function* sentEvents(
         const response = nodeSearch.end() ?? (await connect(requests, watched, { ...options, cursor }));
         [isConnected, hasEverConnected] = [true, true];
         const { endpoint } = requests.connection;
-        const delays = new Delays();
+        const delayTracker = new Delays();
         connectionAbort = new AbortController();
         const timeMs = Date.parse(response.headers.get('date') ?? '');
         options.onConnected?.({ endpoint, timeMs, drop: () => connectionAbort.abort() });
         const endSignal = AbortSignal.any([signal, connectionAbort.signal]);
         let isReady = false;
-        for await (const sent of eventsIn(response, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), endSignal)) {
-          if (sent.type === 'error') throw errorIn(sent);
+        for await (const rawEvent of readEvents(
+          response,
+          endpoint,
+          Math.max(SILENCE_MS_MIN, 3 * progressMs),
+          endSignal,
+        )) {
+          if (rawEvent.type === 'error') throw parseErrorEvent(rawEvent);
           // Adds the time in transit to the staleness that the event reports. If this machine may have slept, that
           // time can no longer be measured on this connection.
-          const [event, freshness] = delays.corrected(sent);
-          if (delays.mayHaveSlept) connectionAbort.abort();
+          const [event, freshness] = delayTracker.corrected(rawEvent);
+          if (delayTracker.mayHaveSlept) connectionAbort.abort();
           if (event.type === 'ready') [failures, isReady, wasReady, wasRejected] = [0, true, true, false];
           // A `reset` restarts the watch from the full state. A stream that is already open to a better node would
           // resume from a cursor before the reset, so it is discarded.
@@ -84,20 +91,21 @@ export async function* sentEvents(
           yield event;
           signal.throwIfAborted();
           cursor = event.id ?? cursor;
+          // `freshness` is the node's report of its staleness and reach. Only `ready` and `progress` have one.
           if (!freshness || !isReady) continue;
-          troubles.onFreshness(freshness, endpoint);
+          problemReporter.onFreshness(freshness, endpoint);
           nodeSearch.onFreshness(freshness);
         }
       } catch (error) {
         signal.throwIfAborted();
         if (nodeSearch.isFound) continue;
         nodeSearch.end();
-        // `isPassing` means transient. A non-transient error in an open stream, such as an expired token, is final
-        // only if the next connection fails too, because that connection may send a new token.
+        // `isPassing` means transient. Any other error is final if it prevents a connection. In an open stream it gets
+        // one more try: the token may have expired, and the next connection may send a new one.
         const isFinal = !isPassing(error) && (!isConnected || wasRejected);
         if (!hasEverConnected || (isFinal && !(options.neverGivesUp && wasReady))) throw error;
         wasRejected ||= !isPassing(error);
-        troubles.onFailure(error as Error);
+        problemReporter.onFailure(error as Error);
       }
       await pause(Math.random() * backoffMs(failures, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
@@ -136,7 +144,7 @@ async function connect(
  * Reads only as fast as the events are consumed (backpressure), so a slow reader does not fill the
  * memory. The idle timeout runs only while waiting for data.
  */
-async function* eventsIn(
+async function* readEvents(
   { stream, liveness }: HttpAnswer,
   endpoint: string,
   silenceMs: number,
@@ -152,6 +160,7 @@ async function* eventsIn(
   };
   const connectionError = (reason: string, cause?: unknown) =>
     new MeridianUnreachableError(endpoint, reason, { isTimeout: silenceReason !== undefined, wasSent: true, cause });
+  // `liveness` is shared with the client's other calls to this node, which may notice sooner that it is dead.
   const stopListening = liveness?.whenSilent(() => giveUp('the node does not respond to other calls'));
   signal.addEventListener('abort', cancel);
   try {
@@ -173,7 +182,7 @@ async function* eventsIn(
   }
 }
 
-function errorIn({ data }: SentEvent): MeridianRequestError {
+function parseErrorEvent({ data }: SentEvent): MeridianRequestError {
   const { status } = JSON.parse(data) as { readonly status: number };
   return problemOf({ status, bytes: new TextEncoder().encode(data) });
 }

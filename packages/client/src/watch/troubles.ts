@@ -1,14 +1,17 @@
+// Tells the application when a watch or mirror is not up to date, although it keeps running: because its connections
+// fail, or because a network partition has cut its node off from most replicas.
+
 import { MeridianRequestError, MeridianUnreachableError } from '../errors.ts';
 import { warnOnce } from '../given-options.ts';
 import { isLeftBehind } from './better-node.ts';
 import type { Freshness } from './delays.ts';
 
 /** Failures that persist for this long are logged, even if each is transient. A restart takes less time. */
-const LASTING_MS = 30_000;
+const PERSISTENT_AFTER_MS = 30_000;
 
 /**
- * Reports problems that keep a watch from being up to date. `onError` receives all of them. Without
- * it, only persistent problems are logged.
+ * Reports the problems of one watch. The application's `onError` receives all of them. Without that callback, only
+ * persistent problems are logged.
  */
 export class Troubles {
   readonly #onError: ((error: Error) => void) | undefined;
@@ -19,14 +22,15 @@ export class Troubles {
     this.#onError = onError;
   }
 
+  /** Reports a failed connection. It is persistent if it is not transient (`isPassing`), or failures have gone on. */
   onFailure(error: Error): void {
     this.#failingSinceMs ??= performance.now();
-    this.#report(error, !isPassing(error) || performance.now() - this.#failingSinceMs >= LASTING_MS);
+    this.#report(error, !isPassing(error) || performance.now() - this.#failingSinceMs >= PERSISTENT_AFTER_MS);
   }
 
   /**
-   * Records that the watch has caught up with its node, which ends a series of failures. Reports once if the watch is
-   * stale because the node is cut off from the majority. `reach` is the fraction of the replicas that it can contact.
+   * Handles a node's periodic report of its staleness and its `reach`, the fraction of replicas that it can contact.
+   * A report ends a series of failures. If the node is cut off from the majority, the application is told once.
    */
   onFreshness(freshness: Freshness, endpoint: string): void {
     this.#failingSinceMs = undefined;
@@ -39,9 +43,9 @@ export class Troubles {
     this.#report(new MeridianRequestError(503, 'REPLICA_UNAVAILABLE', detail, { reach }), true);
   }
 
-  #report(error: Error, isLasting: boolean): void {
+  #report(error: Error, isPersistent: boolean): void {
     if (this.#onError) this.#onError(error);
-    else if (isLasting)
+    else if (isPersistent)
       warnOnce(error.message, `A watch or mirror is not up to date, and keeps trying: ${error.message}`);
   }
 }

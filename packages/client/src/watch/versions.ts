@@ -1,4 +1,5 @@
-// Compares the versions of watch events and writes.
+// Compares the versions of a key, so that a watch can drop outdated events, and a mirror (an in-memory copy of watched
+// keys) can tell whether it has received a write.
 
 import { ByteReader } from '../../../core/src/base/bytes.ts';
 import { payloadOf } from '../session.ts';
@@ -12,17 +13,18 @@ export interface Versioned {
 /** Whether `one` includes all writes to the key that `other` includes. */
 export function includes(one: Versioned, other: Versioned): boolean {
   // Strong key: the highest number in a context is the key's version. Eventual key: compare the version vectors.
-  if (one.version !== undefined) return Number(one.version) >= Math.max(0, ...writesIn(other.context).values());
+  if (one.version !== undefined)
+    return Number(one.version) >= Math.max(0, ...decodeVersionVector(other.context).values());
   if (one.context === other.context) return true;
-  const oneVector = writesIn(one.context);
-  return [...writesIn(other.context)].every(([store, sequence]) => sequence <= (oneVector.get(store) ?? 0));
+  const oneVector = decodeVersionVector(one.context);
+  return [...decodeVersionVector(other.context)].every(([store, sequence]) => sequence <= (oneVector.get(store) ?? 0));
 }
 
 /**
  * Decodes a context into a version vector. A context encodes a list of (store id, latest sequence number). One more
  * such pair may follow, for the client's own write, and is merged into the result.
  */
-function writesIn(context: string): ReadonlyMap<string, number> {
+function decodeVersionVector(context: string): ReadonlyMap<string, number> {
   const reader = new ByteReader(payloadOf(context));
   const writes = new Map<string, number>();
   for (let left = reader.count(); left > 0; left--) writes.set(reader.shortText(), reader.varint());

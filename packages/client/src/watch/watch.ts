@@ -1,4 +1,6 @@
 // Implements `MeridianClient.watch` as an async iterator, and parses the arguments of `watch` and `mirror`.
+// `sentEvents` yields the nodes' raw events across reconnections. `EventOrder` parses them, and drops duplicate and
+// outdated ones. `refusal` creates the error for an invalid argument, and `optionsOf` validates options.
 
 import { WATCH } from '../accepted-options.ts';
 import { optionsOf, refusal, warnOnce } from '../given-options.ts';
@@ -10,7 +12,10 @@ import type { Watch, WatchEvent, Watched, WatchOptions } from './types.ts';
 
 type OptionsWithTarget = WatchOptions & { readonly prefix?: string | undefined; readonly key?: string | undefined };
 
-/** Parses the arguments of `watch` or `mirror`. A string is a prefix, and any option is accepted in either argument. */
+/**
+ * Parses the arguments of `watch` or `mirror` into the keys to watch and the options. A string is a prefix, and any
+ * option is accepted in either argument.
+ */
 export function watchedIn(
   method: string,
   [target, secondArgument, thirdArgument]: readonly unknown[],
