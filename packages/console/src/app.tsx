@@ -17,27 +17,27 @@ import { usePlace } from './use-place.ts';
 import { usePolling } from './use-polling.ts';
 import { type UserPermissions, userPermissionsOf } from './user-permissions.ts';
 
-const EVERY_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 
 export function App({ endpoint }: { readonly endpoint: string }): VNode {
   const [token, setToken] = useState<string>();
   const connection = useMemo(() => new Connection(endpoint, token), [endpoint, token]);
   const load = useCallback(() => fetchAccess(connection), [connection]);
-  const { value: access, error } = usePolling(load, EVERY_MS);
-  const isLocked = needsToken(error);
+  const { value: access, error } = usePolling(load, POLL_INTERVAL_MS);
+  const needsLogin = needsToken(error);
   return (
     <>
-      {isLocked && (
+      {needsLogin && (
         <Frame endpoint={endpoint}>
           <Login isRejected={token !== undefined} onToken={setToken} />
         </Frame>
       )}
-      {!isLocked && !access && (
+      {!needsLogin && !access && (
         <Frame endpoint={endpoint}>
           <p class={error ? 'summary bad' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>
         </Frame>
       )}
-      {!isLocked && access && <Views endpoint={endpoint} connection={connection} {...access} />}
+      {!needsLogin && access && <Views endpoint={endpoint} connection={connection} {...access} />}
     </>
   );
 }

@@ -8,11 +8,11 @@ import type { Connection } from './connection.ts';
 import { failureText } from './failure.ts';
 import { usePolling } from './use-polling.ts';
 
-const EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 export function Backups({ connection }: { readonly connection: Connection }): VNode {
   const loadBackups = useCallback(() => connection.client().backups(), [connection]);
-  const { value: backups, error } = usePolling(loadBackups, EVERY_MS);
+  const { value: backups, error } = usePolling(loadBackups, POLL_INTERVAL_MS);
   if (!backups) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Querying all stores…'}</p>;
   const { stores, missing, uncovered } = backups;
   const hasNoBackups = stores.every(({ state }) => state === 'none');

@@ -4,13 +4,13 @@ import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';
 import { usePolling } from './use-polling.ts';
 
-const EVERY_MS = 3_000;
-const SHOWN_MAX = 10;
+const POLL_INTERVAL_MS = 3_000;
+const SHOWN_KEYS_MAX = 10;
 
 /** The table of this node's hot keys. Renders nothing if no key stands out, or the client may not list any. */
 export function HotKeys({ connection }: { readonly connection: Connection }): VNode | null {
   const loadHotKeys = useCallback(() => connection.client().busiestKeys(), [connection]);
-  const { value: keys } = usePolling(loadHotKeys, EVERY_MS);
+  const { value: keys } = usePolling(loadHotKeys, POLL_INTERVAL_MS);
   if (!keys?.length) return null;
   return (
     <section>
@@ -25,7 +25,7 @@ export function HotKeys({ connection }: { readonly connection: Connection }): VN
           </tr>
         </thead>
         <tbody>
-          {keys.slice(0, SHOWN_MAX).map(({ namespace, key, perSecond }) => (
+          {keys.slice(0, SHOWN_KEYS_MAX).map(({ namespace, key, perSecond }) => (
             <tr key={`${namespace} ${key}`}>
               <td>{key}</td>
               <td>{namespace}</td>

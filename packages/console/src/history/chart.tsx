@@ -4,6 +4,7 @@ import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { pathOf, roundedUp } from './scales.ts';
 
+/** A node's metrics for one ten-second interval. */
 export type Period = NodeHistory['periods'][number];
 
 export interface Line {

@@ -24,13 +24,13 @@ const ERRORS: readonly Line[] = [
 const COLOURS = ['first', 'second', 'third'];
 
 export function Charts({ history }: { readonly history: NodeHistory }): VNode {
-  const [pointedAtMs, setPointedAtMs] = useState<number>();
+  const [hoveredAtMs, setHoveredAtMs] = useState<number>();
   const toMs = history.nowMs;
   const fromMs = toMs - 60_000 * spanMinutesOf(toMs - (history.periods[0]?.endMs ?? toMs));
   const periods = history.periods.filter(({ endMs }) => endMs >= fromMs && endMs <= toMs);
   const pointed =
-    pointedAtMs === undefined ? undefined : (periods.find(({ endMs }) => endMs >= pointedAtMs) ?? periods.at(-1));
-  const timeline = { periods, fromMs, toMs, pointed, onPoint: setPointedAtMs };
+    hoveredAtMs === undefined ? undefined : (periods.find(({ endMs }) => endMs >= hoveredAtMs) ?? periods.at(-1));
+  const timeline = { periods, fromMs, toMs, pointed, onPoint: setHoveredAtMs };
   // A series without errors gets a neutral colour, because a red line would look like trouble even at zero.
   const errors = ERRORS.map((line) =>
     periods.some((period) => line.valueIn(period)) ? line : { ...line, colour: 'idle' },
@@ -39,7 +39,7 @@ export function Charts({ history }: { readonly history: NodeHistory }): VNode {
   return (
     <section>
       <h2>
-        Activity at {history.node} <span class="hint">{momentOf(pointed, periods)}</span>
+        Activity at {history.node} <span class="hint">{headingHint(pointed, periods)}</span>
       </h2>
       <div class="charts">
         <Chart title="Requests per second" lines={REQUESTS} textOf={rateText} timeline={timeline} />
@@ -51,17 +51,17 @@ export function Charts({ history }: { readonly history: NodeHistory }): VNode {
   );
 }
 
-function momentOf(pointed: Period | undefined, periods: readonly Period[]): string {
+function headingHint(pointed: Period | undefined, periods: readonly Period[]): string {
   if (pointed) return `in the ten seconds before ${new Date(pointed.endMs).toISOString().slice(11, 19)} UTC`;
   return periods.length === 0 ? 'The first data appears ten seconds after the node starts.' : '';
 }
 
 /** Makes a line for each of the regions with the highest lag. They are sorted by name, so that colours do not swap when lags change. */
 function lagLines(periods: readonly Period[]): readonly Line[] {
-  const highest = new Map<string, number>();
+  const highestLagMsByRegion = new Map<string, number>();
   for (const [name, lagMs] of periods.flatMap((period) => Object.entries(period.lagMs)))
-    highest.set(name, Math.max(lagMs, highest.get(name) ?? 0));
-  const names = [...highest].sort(([, one], [, other]) => other - one).map(([name]) => name);
+    highestLagMsByRegion.set(name, Math.max(lagMs, highestLagMsByRegion.get(name) ?? 0));
+  const names = [...highestLagMsByRegion].sort(([, one], [, other]) => other - one).map(([name]) => name);
   return names
     .slice(0, COLOURS.length)
     .sort()

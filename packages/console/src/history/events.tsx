@@ -6,7 +6,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
 const EVENTS_SHOWN = 6;
-const DOTS = { problem: 'dot down', recovery: 'dot', change: 'dot idle' } as const;
+const DOT_CLASS_BY_KIND = { problem: 'dot down', recovery: 'dot', change: 'dot idle' } as const;
 
 export function Events({ history: { node, events, nowMs } }: { readonly history: NodeHistory }): VNode {
   const [isExpanded, setIsExpanded] = useState(false);
@@ -18,7 +18,7 @@ export function Events({ history: { node, events, nowMs } }: { readonly history:
           {(isExpanded ? events : events.slice(0, EVENTS_SHOWN)).map(({ atMs, kind, text }) => (
             <tr key={`${atMs} ${text}`}>
               <td class="event">
-                <span class={DOTS[kind]} />
+                <span class={DOT_CLASS_BY_KIND[kind]} />
                 {text}
               </td>
               <td class="figure hint wide">{new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')} UTC</td>

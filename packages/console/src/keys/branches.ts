@@ -2,7 +2,7 @@
 
 import type { ListedKey, ListPage } from '@meridian/client/types';
 
-/** A node of the key tree: a key, or a folder of all keys that start with `path`, which then ends in a separator. */
+/** An item of the key tree: a key, or a folder of all keys that start with `path`, which then ends in a separator. */
 export interface Branch {
   readonly path: string;
   /** Set only for a folder. `isExact` is false if the folder may have more keys than were listed. */
@@ -46,7 +46,7 @@ export async function branchesPage(
   let next = from;
   for (let requests = 0; requests < REQUESTS_MAX && items.length < ITEMS_PER_PAGE; requests++) {
     const page = await fetchPage(next);
-    items.push(...branchesIn(page, prefix));
+    items.push(...groupIntoFolders(page, prefix));
     if (page.cursor === undefined) return { items };
     const last = page.items.at(-1);
     const unfinishedFolder = last && folderOf(last.key, prefix);
@@ -69,23 +69,24 @@ export async function matchesPage(
     requestsLeft--
   ) {
     const page = await fetchPage(next);
-    items.push(...page.items.filter(({ key }) => matches?.(key) ?? true).map(leafOf));
+    items.push(...page.items.filter(({ key }) => matches?.(key) ?? true).map(toKeyItem));
     next = page.cursor === undefined ? undefined : { cursor: page.cursor };
   }
   return { items, next };
 }
 
-function leafOf({ key, conflict = false, bytes, expiresAt }: ListedKey): Branch {
+function toKeyItem({ key, conflict = false, bytes, expiresAt }: ListedKey): Branch {
   return { path: key, conflict, bytes, expiresAt };
 }
 
 /** Groups a page of keys into folders. A folder with a single key is shown as that key, which saves the user a click. */
-function branchesIn({ items, cursor }: ListPage, prefix: string): readonly Branch[] {
+function groupIntoFolders({ items, cursor }: ListPage, prefix: string): readonly Branch[] {
   const groups = [...Map.groupBy(items, ({ key }) => folderOf(key, prefix) ?? key)];
   return groups.map(([path, keys], at) => {
     const conflict = keys.some((listed) => listed.conflict === true);
+    // Only a folder at the end of a page, with more pages to come, may have further keys.
     const isExact = cursor === undefined || at < groups.length - 1 || folderOf(path, prefix) === undefined;
-    if (isExact && keys.length === 1) return leafOf(keys[0] as ListedKey);
+    if (isExact && keys.length === 1) return toKeyItem(keys[0] as ListedKey);
     return { path, keys: { count: keys.length, isExact }, conflict };
   });
 }

@@ -25,9 +25,9 @@ export function combinationOf(values: readonly ValueSeen[]): Combination | undef
   );
   if (!isAlike || kind === 'bytes' || displayForms.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_MAX)
     return undefined;
-  if (kind === 'text') return combinedTexts(displayForms.map(({ text }) => text));
+  if (kind === 'text') return combineTexts(displayForms.map(({ text }) => text));
   const undecided: (readonly string[])[] = [];
-  const mergedValue = combined(
+  const mergedValue = combineJsonValues(
     values.map(({ value }) => value),
     [],
     undecided,
@@ -44,17 +44,22 @@ export function lastExpiryOf(values: readonly ValueSeen[]): string | null {
   return times.length < values.length ? null : (times.toSorted().at(-1) ?? null);
 }
 
-function combinedTexts(texts: readonly string[]): Combination {
+function combineTexts(texts: readonly string[]): Combination {
   const isOneLine = texts.every((text) => !text.trimEnd().includes('\n'));
   if (isOneLine) return { text: texts[0] as string, undecided: [[]] };
   return { text: unionOf(texts.map((text) => text.split('\n'))).join('\n'), undecided: [] };
 }
 
-function combined(values: readonly unknown[], path: readonly string[], undecided: (readonly string[])[]): unknown {
+/** Merges JSON values recursively. Where they cannot be merged, keeps the winner, and adds the path to `undecided`. */
+function combineJsonValues(
+  values: readonly unknown[],
+  path: readonly string[],
+  undecided: (readonly string[])[],
+): unknown {
   if (values.every((value) => Array.isArray(value))) {
     const union = unionOf(values);
-    // Uses the union only if one of the arrays already contains every object in the union. Otherwise two objects
-    // may be versions of the same item, such as a line of a shopping cart, which the union would duplicate.
+    // The carts `[{ tea: 1 }]` and `[{ tea: 2 }]` may hold two versions of one item, which their union would duplicate.
+    // So the union is used only if one of the arrays already contains all its objects.
     const objectsIn = (items: readonly unknown[]): number => items.filter(isObject).length;
     if (values.some((items) => objectsIn(items) === objectsIn(union))) return union;
   }
@@ -66,7 +71,7 @@ function combined(values: readonly unknown[], path: readonly string[], undecided
     return Object.fromEntries(
       [...fields].map(([name, fieldEntries]) => [
         name,
-        combined(
+        combineJsonValues(
           fieldEntries.map(([, value]) => value),
           [...path, name],
           undecided,

@@ -31,7 +31,7 @@ export async function followChanges(
   follower.onLiveness('connecting');
   await pause(START_AFTER_MS, signal);
   while (!signal.aborted) {
-    const stateAfterWatch = await untilFlooded(client, prefix, follower, signal).then<Liveness, Liveness>(
+    const stateAfterWatch = await watchUntilFlooded(client, prefix, follower, signal).then<Liveness, Liveness>(
       () => 'flooded',
       () => 'unavailable',
     );
@@ -41,7 +41,7 @@ export async function followChanges(
   }
 }
 
-async function untilFlooded(
+async function watchUntilFlooded(
   client: MeridianClient,
   prefix: string,
   { onLiveness, onChange }: Follower,

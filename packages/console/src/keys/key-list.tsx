@@ -14,6 +14,7 @@ import { type Listing, useListing } from './use-listing.ts';
 /** The state shared by all levels of the tree. */
 interface Tree {
   readonly client: MeridianClient;
+  /** The state of the watch, and the keys that it has just reported as changed, which are highlighted. */
   readonly changes: Changes;
   /** Counts the user's writes from this page. The lists reload when it increases, even without a watch. */
   readonly ownChanges: number;
@@ -121,12 +122,12 @@ function Folder({ tree, branch: { path, keys, conflict }, name, isChanged, isAlo
           {!keys?.isExact && '+'}
         </span>
       </button>
-      {isOpen && <DirectoryContents tree={tree} path={path} />}
+      {isOpen && <FolderContents tree={tree} path={path} />}
     </li>
   );
 }
 
-function DirectoryContents({ tree, path }: { readonly tree: Tree; readonly path: string }): VNode {
+function FolderContents({ tree, path }: { readonly tree: Tree; readonly path: string }): VNode {
   const listing = useListing(tree.client, { prefix: path, withSizes: tree.withSizes }, tree.changes);
   return (
     <div class="inside">

@@ -17,7 +17,7 @@ import { WATCHED_EVERY_MS } from './use-changes.ts';
 import { SHOWN_MAX, shownValue } from './value-text.ts';
 
 /** The polling interval without a watch. */
-const EVERY_MS = 3_000;
+const POLL_INTERVAL_MS = 3_000;
 /** The minimum interval between two reads of a key that keeps changing: for a normal value, and for a large one. */
 const [PAUSE_MS, LARGE_PAUSE_MS] = [500, 10_000];
 
@@ -44,7 +44,7 @@ interface Draft {
 
 /** Shows a key with its value, or with all its siblings if there are several. */
 export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }: KeyViewProps): VNode {
-  const { value: found, error, refresh } = useKey(client, name, isWatched, changedAtMs);
+  const { value: readResult, error, refresh } = useKey(client, name, isWatched, changedAtMs);
   const [draft, setDraft] = useState<Draft>();
   const [failure, setFailure] = useState<unknown>();
   const [isWriting, setIsWriting] = useState(false);
@@ -60,7 +60,7 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
     }
     setIsWriting(false);
   };
-  const entry = found?.entry;
+  const entry = readResult?.entry;
   // The user's draft is kept, whatever happens to the key meanwhile.
   const editedEntry = draft?.from ?? (entry?.siblings ? undefined : entry);
   return (
@@ -68,9 +68,9 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       <h2>
         <bdi class="key">{name}</bdi>
       </h2>
-      {!found && <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Reading…'}</p>}
-      {found && !entry && <p class="hint">This key has no value.</p>}
-      {found && !entry && !draft && may('write') && (
+      {!readResult && <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Reading…'}</p>}
+      {readResult && !entry && <p class="hint">This key has no value.</p>}
+      {readResult && !entry && !draft && may('write') && (
         <NewKey client={client} name={name} onCreated={(key) => void refresh().then(() => onChange(key))} />
       )}
       {/* Warns of deletes and field removals that had no effect, because a concurrent write won. */}
@@ -151,21 +151,21 @@ function useKey(
   isWatched: boolean,
   changedAtMs: number | undefined,
 ): Omit<Polled<Finding>, 'refreshSoon'> {
-  // A large value is cached in `large`, and polls return that copy until the counter `changes` increases.
-  const changes = useRef(0);
-  const large = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
+  // A `Finding` is the result of a read. For a large value, polls return the cached result until the key changes.
+  const changeCount = useRef(0);
+  const largeValueCache = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
   const readKey = useCallback(async () => {
-    const changeCountAtRead = changes.current;
-    if (large.current?.changes === changeCountAtRead) return large.current.found;
+    const changeCountAtRead = changeCount.current;
+    if (largeValueCache.current?.changes === changeCountAtRead) return largeValueCache.current.found;
     const found = await client.read(name);
-    large.current =
+    largeValueCache.current =
       found.entry && shownValue(found.entry).bytes > SHOWN_MAX ? { found, changes: changeCountAtRead } : undefined;
     return found;
   }, [client, name]);
-  const { value, error, refresh, refreshSoon } = usePolling(readKey, isWatched ? WATCHED_EVERY_MS : EVERY_MS);
+  const { value, error, refresh, refreshSoon } = usePolling(readKey, isWatched ? WATCHED_EVERY_MS : POLL_INTERVAL_MS);
   const readSoon = (): void => {
-    changes.current++;
-    refreshSoon(large.current ? LARGE_PAUSE_MS : PAUSE_MS);
+    changeCount.current++;
+    refreshSoon(largeValueCache.current ? LARGE_PAUSE_MS : PAUSE_MS);
   };
   // Rereads when the watch starts, since it does not report earlier changes. If the watch was already running when
   // this view opened, the first read is enough.
@@ -178,7 +178,7 @@ function useKey(
     if (changedAtMs !== undefined) readSoon();
   }, [changedAtMs]);
   const readNow = (): Promise<void> => {
-    changes.current++;
+    changeCount.current++;
     return refresh();
   };
   return { value, error, refresh: readNow };

@@ -6,7 +6,7 @@ import type { Connection } from '../connection.ts';
 import { fragmentOf, type Place } from '../place.ts';
 import { usePolling } from '../use-polling.ts';
 
-const EVERY_MS = 30_000;
+const POLL_INTERVAL_MS = 30_000;
 
 export interface Region {
   readonly name: string;
@@ -18,12 +18,12 @@ export interface Region {
 
 /** Returns `undefined` while the regions load, and an empty list without the `monitor` permission. */
 export function useRegions(connection: Connection, mayMonitor: boolean): readonly Region[] | undefined {
-  const loadRegions = useCallback(async () => (mayMonitor ? regionsOf(connection) : []), [connection, mayMonitor]);
-  const { value, error } = usePolling(loadRegions, EVERY_MS);
+  const loadRegions = useCallback(async () => (mayMonitor ? fetchRegions(connection) : []), [connection, mayMonitor]);
+  const { value, error } = usePolling(loadRegions, POLL_INTERVAL_MS);
   return value ?? (error === undefined ? undefined : []);
 }
 
-async function regionsOf(connection: Connection): Promise<readonly Region[]> {
+async function fetchRegions(connection: Connection): Promise<readonly Region[]> {
   const [health, regions] = await Promise.all([connection.client().health(), connection.client().regions()]);
   // The node embeds its `--cors-origins` in the page as `data-origins`. The user's token is sent to another node only
   // if both that node's origin and this page's origin are in that list.

@@ -22,9 +22,9 @@ import type { Region } from './regions.tsx';
 import { SHOWN_MAX } from './value-text.ts';
 
 /** Each replica reads the whole value, so a large one is inspected less often. */
-const [EVERY_MS, LARGE_EVERY_MS] = [2_000, 15_000];
+const [POLL_INTERVAL_MS, LARGE_POLL_INTERVAL_MS] = [2_000, 15_000];
 /** The timeout for querying another region directly. Longer than a node waits for unreachable replicas. */
-const OTHER_REGION_MS = 3_000;
+const OTHER_REGION_TIMEOUT_MS = 3_000;
 const BADGES = { current: 'good', behind: 'warn', concurrent: 'warn', unreachable: 'bad' } as const;
 
 interface ReplicasProps {
@@ -42,14 +42,14 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
   const client = connection.client(namespace);
   const regions = useRef(others);
   regions.current = others;
-  const [everyMs, setEveryMs] = useState(EVERY_MS);
+  const [everyMs, setEveryMs] = useState(POLL_INTERVAL_MS);
   const inspectKey = useCallback(
     async () => withUnreachableReplicas(await client.inspectKey(name), regions.current),
     [client, name],
   );
   const { value: inspection, error } = usePolling(inspectKey, everyMs);
   const isLarge = inspection?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_MAX));
-  useEffect(() => setEveryMs(isLarge ? LARGE_EVERY_MS : EVERY_MS), [isLarge]);
+  useEffect(() => setEveryMs(isLarge ? LARGE_POLL_INTERVAL_MS : POLL_INTERVAL_MS), [isLarge]);
   return (
     <aside class="inspection" aria-label="Replicas">
       <h2>Replicas {inspection && <span class="hint">of partition {inspection.partition}</span>}</h2>
@@ -90,11 +90,12 @@ async function withUnreachableReplicas(inspection: KeyInspection, regions: reado
         ?.client(inspection.namespace)
         .inspectKey(inspection.key)
         .catch(() => undefined),
-      new Promise<undefined>((resolve) => setTimeout(resolve, OTHER_REGION_MS)),
+      new Promise<undefined>((resolve) => setTimeout(resolve, OTHER_REGION_TIMEOUT_MS)),
     ]),
   );
   const all = [inspection, ...(await Promise.all(inspections))].flatMap((one) => one?.replicas ?? []);
   const copyAt = (store: string) => all.find((replica) => replica.store === store && replica.copy)?.copy ?? null;
+  // `withStates` compares the copies, and marks each replica as current, behind, concurrent or unreachable.
   return {
     ...inspection,
     replicas: withStates(inspection.replicas.map((replica) => ({ ...replica, copy: copyAt(replica.store) }))),

@@ -12,17 +12,18 @@ export interface Search {
 /** A text with `*` is a pattern, as in Redis's `SCAN`. Any other text is a prefix, in which `?` and `[` are ordinary characters. */
 export function searchOf(text: string): Search {
   if (!text.includes('*')) return { prefix: text };
-  const parts = partsOf(binaryOf(text));
-  const start = startOf(parts);
-  const prefix = new TextDecoder().decode(Uint8Array.from(start, (byte) => byte.charCodeAt(0)));
-  const rest = parts.slice(start.length);
-  // A symbol is the wildcard `*`. If nothing else follows the literal prefix, no filter is needed.
+  // The parsed glob: one part per literal byte, wildcard or character class.
+  const parts = partsOf(toByteString(text));
+  const literalPrefix = startOf(parts);
+  const prefix = new TextDecoder().decode(Uint8Array.from(literalPrefix, (byte) => byte.charCodeAt(0)));
+  const rest = parts.slice(literalPrefix.length);
+  // The wildcard `*` is parsed as a JavaScript symbol. If only that follows the literal prefix, no filter is needed.
   if (rest.every((part) => typeof part === 'symbol')) return { prefix };
   const matcher = new Matcher(parts);
-  return { prefix, matches: (key) => matcher.matches(binaryOf(key)) };
+  return { prefix, matches: (key) => matcher.matches(toByteString(key)) };
 }
 
 /** The text's UTF-8 bytes as a string with one character per byte, because globs are matched bytewise. */
-function binaryOf(text: string): string {
+function toByteString(text: string): string {
   return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
 }

@@ -1,3 +1,6 @@
+// Lets the user resolve a conflict between a key's siblings (concurrent values), by keeping one or combining them.
+// The first sibling is the *winner*, which a read returns as the key's value.
+
 import { fieldsText, momentText } from '@meridian/client/reports/figures';
 import type { Entry, SiblingSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';

@@ -18,7 +18,7 @@ export interface Changes {
   readonly recent: ReadonlyMap<string, number>;
 }
 
-const NONE: Omit<Changes, 'liveness'> = { recent: new Map() };
+const NO_CHANGES: Omit<Changes, 'liveness'> = { recent: new Map() };
 
 /**
  * Watches a prefix while the page is visible. Use it only once per page: each watch occupies a connection, and a
@@ -26,7 +26,7 @@ const NONE: Omit<Changes, 'liveness'> = { recent: new Map() };
  */
 export function useChanges(client: MeridianClient, prefix: string, isAllowed: boolean): Changes {
   const [liveness, setLiveness] = useState<Liveness>('connecting');
-  const [changes, setChanges] = useState(NONE);
+  const [changes, setChanges] = useState(NO_CHANGES);
   const isVisible = useIsVisible();
   useEffect(() => {
     if (!isAllowed || !isVisible) return;
@@ -49,7 +49,7 @@ export function useChanges(client: MeridianClient, prefix: string, isAllowed: bo
       closing.abort();
       clearTimeout(timer);
       setLiveness('connecting');
-      setChanges(NONE);
+      setChanges(NO_CHANGES);
     };
   }, [client, prefix, isAllowed, isVisible]);
   return { liveness: isAllowed ? liveness : 'unavailable', ...changes };
@@ -58,10 +58,10 @@ export function useChanges(client: MeridianClient, prefix: string, isAllowed: bo
 function useIsVisible(): boolean {
   const [isVisible, setIsVisible] = useState(!document.hidden);
   useEffect(() => {
-    const follow = (): void => setIsVisible(!document.hidden);
-    follow();
-    document.addEventListener('visibilitychange', follow);
-    return () => document.removeEventListener('visibilitychange', follow);
+    const updateVisibility = (): void => setIsVisible(!document.hidden);
+    updateVisibility();
+    document.addEventListener('visibilitychange', updateVisibility);
+    return () => document.removeEventListener('visibilitychange', updateVisibility);
   }, []);
   return isVisible;
 }

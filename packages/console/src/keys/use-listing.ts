@@ -43,11 +43,11 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
     const list = async ({ start, cursor }: Position) => {
       const page = await client.listPage({ prefix, start, pageSize, values: false, conflicts, sizes }, cursor);
       listState.region = page.region;
-      // Flags every result of a search for conflicts. The search also returns keys without siblings, whose delete
-      // lost to a concurrent write.
+      // In a search for conflicts, every result gets the conflict badge. The node flags only keys with siblings, but
+      // also returns keys whose delete lost to a concurrent write.
       return conflicts ? { ...page, items: page.items.map((item) => ({ ...item, conflict: true })) } : page;
     };
-    return firstPages(
+    return loadFirstPages(
       (from) => (conflicts || matches ? matchesPage(list, matches, from) : branchesPage(list, prefix, from)),
       listState.pages,
     );
@@ -69,7 +69,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
   return { ...listing, more, region: listState.region };
 }
 
-async function firstPages(load: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {
+async function loadFirstPages(load: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {
   let all = await load();
   for (let pages = 1; pages < count && all.next !== undefined; pages++) {
     const page = await load(all.next);

@@ -1,4 +1,5 @@
-// Determines which kinds of request still work while some stores are unavailable.
+// Determines which kinds of request still work while some stores are unavailable, as sentences for the console's
+// overview, such as "Quorum and strong requests fail."
 
 import { isWithoutStore } from '@meridian/client/reports/attention';
 import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
@@ -43,17 +44,17 @@ export function abilitiesOf(
       const wantedReplicas = placement === 'all' ? 1 : (new Map(Object.entries(placement)).get(region.name) ?? 0);
       return { ...region, replicas: Math.min(wantedReplicas, region.stores) };
     });
-  const outcomeOf = (
+  const assessNamespaces = (
     affectedNamespaces: readonly NamespaceInfo[],
     stateOf: (perRegion: readonly RegionStores[]) => State,
-  ): Ability => outcomeBy(Map.groupBy(affectedNamespaces, (namespace) => stateOf(storesPerRegionOf(namespace))));
+  ): Ability => summarizeStates(Map.groupBy(affectedNamespaces, (namespace) => stateOf(storesPerRegionOf(namespace))));
   const eventual = namespaces.filter(({ mode }) => mode !== 'strong');
-  const [reads, writes] = [outcomeOf(eventual, stateOfReads), outcomeOf(eventual, stateOfWrites)];
+  const [reads, writes] = [assessNamespaces(eventual, stateOfReads), assessNamespaces(eventual, stateOfWrites)];
   const eventualAbilities =
     reads.text === writes.text
       ? [withSubject('Eventual reads and writes', reads)]
       : [withSubject('Eventual reads', reads), withSubject('Eventual writes', writes)];
-  const quorumAbility = withSubject('Quorum and strong requests', outcomeOf(namespaces, stateOfQuorums));
+  const quorumAbility = withSubject('Quorum and strong requests', assessNamespaces(namespaces, stateOfQuorums));
   return [...(eventual.length > 0 ? eventualAbilities : []), ...(namespaces.length > 0 ? [quorumAbility] : [])];
 }
 
@@ -62,7 +63,7 @@ function withSubject(subject: string, { state, text }: Ability): Ability {
 }
 
 /** Summarizes the states of the namespaces in a text such as "work, but fail in the namespace x". `withSubject` adds the subject. */
-function outcomeBy(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Ability {
+function summarizeStates(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Ability {
   const where = (state: State): string => {
     const names = (byState.get(state) ?? []).map(({ name }) => name);
     return byState.size === 1 ? '' : ` in the ${names.length === 1 ? 'namespace' : 'namespaces'} ${listText(names)}`;
@@ -76,8 +77,11 @@ function outcomeBy(byState: ReadonlyMap<State, readonly NamespaceInfo[]>): Abili
   return { state: byState.has('partly') ? 'partly' : 'fails', text: failures };
 }
 
-/** Whether all, some or no keys have `needed` usable replicas. In the worst case, a key has its replicas on the unusable stores. */
-function stateWith(needed: number, perRegion: readonly RegionStores[]): State {
+/**
+ * Whether all, some or no keys have `needed` usable replicas. With 3 stores, 1 of them down, and 2 replicas per key, a
+ * key has 1 usable replica in the worst case (`fewest`), and 2 in the best (`most`).
+ */
+function stateForReplicaCount(needed: number, perRegion: readonly RegionStores[]): State {
   const fewest = sumOf(perRegion, ({ stores, usable, replicas }) => Math.max(0, replicas - (stores - usable)));
   const most = sumOf(perRegion, ({ usable, replicas }) => Math.min(replicas, usable));
   if (fewest >= needed) return 'works';
@@ -85,11 +89,11 @@ function stateWith(needed: number, perRegion: readonly RegionStores[]): State {
 }
 
 function stateOfReads(perRegion: readonly RegionStores[]): State {
-  return stateWith(1, perRegion);
+  return stateForReplicaCount(1, perRegion);
 }
 
 function stateOfQuorums(perRegion: readonly RegionStores[]): State {
-  return stateWith(Math.floor(sumOf(perRegion, ({ replicas }) => replicas) / 2) + 1, perRegion);
+  return stateForReplicaCount(Math.floor(sumOf(perRegion, ({ replicas }) => replicas) / 2) + 1, perRegion);
 }
 
 /**
