@@ -1,7 +1,7 @@
 const TICK_MS = 250;
 /**
  * How long after a pause the node may still be reading requests that were sent during it. Each event
- * loop iteration accepts one connection.
+ * loop iteration accepts only a few connections.
  */
 const WAKING_MS = 5_000;
 
@@ -28,6 +28,7 @@ export class Pauses {
   }
 
   #tick(): void {
+    // Called for its side effect: it records a pause that has just ended.
     this.wasPaused();
     this.#tickedAtMs = performance.now();
     this.#tickedAtWallMs = Date.now();

@@ -1,9 +1,10 @@
+// Load shedding for the HTTP and Redis front ends. A *turn* is one iteration of the event loop.
+
 import { MeridianError } from '@meridian/core/base/errors';
 
 /**
- * The time budget for handling requests in one turn (iteration) of the event loop. After that, the
- * node reads from connections, accepts a new connection, and dispatches peer messages. Without this
- * limit, one turn would handle the requests of all connections.
+ * The time budget for handling requests in one turn. After that, the node reads from connections, accepts new ones, and
+ * dispatches peer messages. Without this limit, one turn would handle the requests of all connections.
  */
 const TURN_MS = 2;
 /** The budget for a turn that has accepted a connection. Each turn accepts only a few connections, and more may be waiting. */
@@ -56,14 +57,14 @@ export class RequestQueue<Request> {
   readonly #requestsToReject: Request[] = [];
   #isInTurn = false;
   #turnMs = TURN_MS;
-  #startedAtMs = 0;
+  #turnStartedAtMs = 0;
   /** The time since which requests have been waiting longer than `waitMsMax`. */
   #lateSinceMs: number | undefined;
   #isShedding = false;
-  #checkedAtMs = 0;
-  /** The time without requests since `#checkedAtMs`. */
+  #idleCheckedAtMs = 0;
+  /** The time without requests since `#idleCheckedAtMs`. */
   #idleMs = 0;
-  #endedAtMs = 0;
+  #turnEndedAtMs = 0;
 
   /** `atEndOfTurn` calls its argument once, after all input that has arrived was read. */
   constructor(
@@ -82,7 +83,7 @@ export class RequestQueue<Request> {
   hasTime(): boolean {
     const nowMs = this.#clock.now();
     if (!this.#isInTurn) this.#startTurn(nowMs);
-    return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs;
+    return this.#waiting.length === 0 && nowMs - this.#turnStartedAtMs < this.#turnMs;
   }
 
   /** Whether the next request must be rejected. */
@@ -106,9 +107,9 @@ export class RequestQueue<Request> {
 
   #startTurn(nowMs: number): void {
     this.#isInTurn = true;
-    this.#startedAtMs = nowMs;
-    this.#idleMs += nowMs - this.#endedAtMs;
-    if (this.#isShedding && nowMs - this.#checkedAtMs >= CHECK_MS) this.#checkIdle(nowMs);
+    this.#turnStartedAtMs = nowMs;
+    this.#idleMs += nowMs - this.#turnEndedAtMs;
+    if (this.#isShedding && nowMs - this.#idleCheckedAtMs >= CHECK_MS) this.#stopSheddingIfIdle(nowMs);
     this.#atEndOfTurn(this.#endTurn);
   }
 
@@ -118,7 +119,7 @@ export class RequestQueue<Request> {
     const turnMs = this.#turnMs;
     this.#turnMs = TURN_MS;
     // The time for rejections is a fraction of the whole turn, including the work that earlier requests caused in it.
-    const tookMs = Math.max(turnMs, nowMs - this.#startedAtMs);
+    const tookMs = Math.max(turnMs, nowMs - this.#turnStartedAtMs);
     const untilMs = nowMs + turnMs;
     for (let next = this.#waiting.shift(); next; next = nowMs < untilMs ? this.#waiting.shift() : undefined) {
       this.#actions.handle(next.request);
@@ -127,13 +128,13 @@ export class RequestQueue<Request> {
     if (this.#requestsToReject.length > 0) this.#rejectFor(tookMs * REJECT_SHARE);
     this.#actions.finishTurn();
     this.#isInTurn = false;
-    this.#endedAtMs = this.#clock.now();
-    if (this.#waiting.length + this.#requestsToReject.length > 0) this.#startTurn(this.#endedAtMs);
+    this.#turnEndedAtMs = this.#clock.now();
+    if (this.#waiting.length + this.#requestsToReject.length > 0) this.#startTurn(this.#turnEndedAtMs);
   };
 
-  #checkIdle(nowMs: number): void {
-    this.#isShedding = this.#idleMs < (nowMs - this.#checkedAtMs) * IDLE_SHARE;
-    this.#checkedAtMs = nowMs;
+  #stopSheddingIfIdle(nowMs: number): void {
+    this.#isShedding = this.#idleMs < (nowMs - this.#idleCheckedAtMs) * IDLE_SHARE;
+    this.#idleCheckedAtMs = nowMs;
     this.#idleMs = 0;
   }
 
@@ -154,7 +155,7 @@ export class RequestQueue<Request> {
     if (nowMs - this.#lateSinceMs < OVERLOAD_AFTER_MS) return;
     this.#isShedding = true;
     this.#lateSinceMs = undefined;
-    this.#checkedAtMs = nowMs;
+    this.#idleCheckedAtMs = nowMs;
     this.#idleMs = 0;
     this.#requestsToReject.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
   }

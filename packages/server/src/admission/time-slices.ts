@@ -19,7 +19,7 @@ const queuedSlices: Slice[] = [];
  */
 export function inTimeSlices<Result>(work: Coroutine<Result>): Result | Promise<Result> {
   const first = work.next();
-  return first.done ? first.value : runDeferred(work, wait);
+  return first.done ? first.value : runDeferred(work, enqueueSlice);
 }
 
 function runDeferred<Result>(work: Pick<Coroutine<Result>, 'next'>, enqueue: (step: Slice) => void): Promise<Result> {
@@ -41,17 +41,17 @@ let isTurnDue = false;
 /** The deadline for work that starts immediately in this event loop turn. `undefined` until there is such work. */
 let immediateUntilMs: number | undefined;
 
-function wait(step: Slice): void {
+function enqueueSlice(step: Slice): void {
   queuedSlices.push(step);
   scheduleTurn();
 }
 
 function scheduleTurn(): void {
-  if (!isTurnDue) setImmediate(doTurn);
+  if (!isTurnDue) setImmediate(runQueuedSlices);
   isTurnDue = true;
 }
 
-function doTurn(): void {
+function runQueuedSlices(): void {
   isTurnDue = false;
   const untilMs = performance.now() + TURN_MS;
   while (queuedSlices.length > 0) {
@@ -63,7 +63,9 @@ function doTurn(): void {
   if (queuedSlices.length > 0) scheduleTurn();
 }
 
-/** Whether work may still start immediately in this turn. Also schedules `doTurn`, which resets that budget. */
+/**
+ * Whether work may still start immediately in this turn. Also schedules `runQueuedSlices`, which resets that budget.
+ */
 function hasTime(): boolean {
   const nowMs = performance.now();
   immediateUntilMs ??= nowMs + TURN_MS;
@@ -113,7 +115,7 @@ export class WorkQueue {
   }
 
   readonly #enqueue = (task: Slice): void => {
-    if (this.#tasks.push(task) === 1) wait(this.#step);
+    if (this.#tasks.push(task) === 1) enqueueSlice(this.#step);
   };
 
   readonly #step: Slice = () => {

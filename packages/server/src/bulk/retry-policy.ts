@@ -37,13 +37,13 @@ export class RetryPolicy {
   after(error: unknown, rowsLeft = 1, rowsWritten = 0): number | undefined {
     if (rowsLeft < this.#rowsLeft) this.#attempts = 0;
     this.#rowsLeft = rowsLeft;
-    if (isRateLimited(error)) return this.#afterLimit(error, rowsWritten);
+    if (isRateLimited(error)) return this.#rateLimitDelayMs(error, rowsWritten);
     this.#attempts += 1;
     if (this.#attempts === this.#attemptsMax) return undefined;
     return backoffMs(this.#attempts - 1, FIRST_PAUSE_MS, PAUSE_MS_MAX);
   }
 
-  #afterLimit({ figures: details }: MeridianRequestError, rowsWritten: number): number | undefined {
+  #rateLimitDelayMs({ figures: details }: MeridianRequestError, rowsWritten: number): number | undefined {
     if (rowsWritten > this.#rowsWritten) this.#rateLimitedMs = 0;
     this.#rowsWritten = rowsWritten;
     if (this.#rateLimitedMs >= RATE_LIMITED_MS_MAX) return undefined;
@@ -68,7 +68,7 @@ export async function withRetries<Result>(
     try {
       return await request();
     } catch (error) {
-      const pauseMs = isTemporary(error) && !waitsForOperator(error) ? retryPolicy.after(error) : undefined;
+      const pauseMs = isTemporary(error) && !needsOperatorAction(error) ? retryPolicy.after(error) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs);
     }
@@ -76,7 +76,7 @@ export async function withRetries<Result>(
 }
 
 /** Such a request will succeed only after operator action, so waiting does not help. */
-function waitsForOperator(error: unknown): boolean {
+function needsOperatorAction(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'UPGRADE_NOT_READY';
 }
 

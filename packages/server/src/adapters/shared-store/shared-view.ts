@@ -56,10 +56,12 @@ const NOTICE_BYTES_MAX = 512 * 1024;
  * This node's view of a store that other nodes also write to. It receives their commits from their notices and from
  * the database, delivers all commits in order, and detects if the database has lost commits.
  * A *notice* is the message in which a node reports one of its commits to the store's other nodes. The *index* lists
- * the store's rows in write order. A database loses commits by a restore, or a failover to a lagging standby. A node
- * that detects this gives the store a new id. Until then the store is *regressed*, and accepts no writes.
- * `known.epoch` counts these losses and id changes. `known.seen` is the latest transaction known to this node, and
- * `known.check` compares a state from the database with the known state, to detect a loss.
+ * the store's rows in write order, and the store's *sequence* is the number of its latest write.
+ *
+ * A database loses commits by a restore, or a failover to a lagging standby. For example, this node knows of
+ * transaction 8, but the database ends at 7. A node that detects this gives the store a new id. Until then the store is
+ * *regressed*, and accepts no writes. `epoch` counts these losses and id changes, so that a response that was requested
+ * before one of them is not mistaken for a further loss.
  */
 export class SharedView implements Shared {
   readonly #database: SharedDatabase;
@@ -68,11 +70,12 @@ export class SharedView implements Shared {
   readonly #commits: OrderedCommits;
   readonly #commitListeners: ((commit: StoreCommit) => void)[] = [];
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
+  /** The store's state and latest transaction as this node knows them. Detects a loss by comparing the database's. */
   readonly known: KnownState;
   readonly #caughtUp: CaughtUpTime;
   /** The transaction that was the database's latest when this node's running transaction got the lock. */
   #precedingTransaction: TransactionRef;
-  #latestOfOthers: () => Promise<readonly (TransactionRef | undefined)[]> = () => Promise.resolve([]);
+  #fetchLatestFromOtherNodes: () => Promise<readonly (TransactionRef | undefined)[]> = () => Promise.resolve([]);
   /** Whether a request for the database's state is still unanswered, and how many polls have started since it was sent. */
   #isAwaitingState = false;
   #silentPolls = 0;
@@ -81,15 +84,15 @@ export class SharedView implements Shared {
   metadataAsOfMs = Number.NEGATIVE_INFINITY;
   /** When the machine last woke from a possible suspension. Anything read before then may be arbitrarily stale. */
   wokeAtMs = Number.NEGATIVE_INFINITY;
-  /** The latest report from the store's other nodes. */
+  /** At `atMs`, none of the store's other nodes had seen a sequence higher than `sequence`. */
   #reportOfOthers = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
   /** Whether deleted or expired rows are waiting to be removed. */
   hasDeadRows = false;
-  #readingMetadata: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
-  #refreshing: Promise<void> | undefined;
-  #refreshNext: Promise<void> | undefined;
+  #runningMetadataRead: { readonly askedAtMs: number; readonly done: Promise<void> } | undefined;
+  #runningRefresh: Promise<void> | undefined;
+  #queuedRefresh: Promise<void> | undefined;
   #cancelPoll: CancelTimer = () => {};
-  #cancelGap: CancelTimer | undefined;
+  #cancelGapTimer: CancelTimer | undefined;
   #isClosed = false;
 
   constructor(database: SharedDatabase, clock: Clock, onError: (error: unknown) => void = () => undefined) {
@@ -102,7 +105,7 @@ export class SharedView implements Shared {
       state: database.state,
       onNewId: (renewedAt) => this.#onNewId(renewedAt),
       onLostCommits: () => this.#onLostCommits(),
-      guard: (act) => this.#guard(act),
+      guard: (act) => this.#callSafely(act),
     });
     this.#precedingTransaction = this.known.seen;
     this.#commits = new OrderedCommits(
@@ -117,6 +120,7 @@ export class SharedView implements Shared {
     return this.known.latest;
   }
 
+  /** The current primary's period in the database's history. Each promotion of a standby starts a new timeline. */
   get timeline(): Timeline | undefined {
     return this.#database.timeline;
   }
@@ -137,6 +141,7 @@ export class SharedView implements Shared {
     return this.#database.warnings;
   }
 
+  /** A message for operators, if the database responds but must not be used. */
   get rejection(): string | undefined {
     return this.#database.rejection ?? this.known.rejection;
   }
@@ -163,7 +168,7 @@ export class SharedView implements Shared {
   }
 
   onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void {
-    this.#latestOfOthers = ask;
+    this.#fetchLatestFromOtherNodes = ask;
   }
 
   onCommit(listener: (commit: StoreCommit) => void): void {
@@ -181,7 +186,7 @@ export class SharedView implements Shared {
   close(): void {
     this.#isClosed = true;
     this.#cancelPoll();
-    this.#cancelGap?.();
+    this.#cancelGapTimer?.();
   }
 
   /** Keeps the store from going idle. */
@@ -223,6 +228,7 @@ export class SharedView implements Shared {
     const { before, rows } = changes;
     const { id: store, sequence: upTo } = changes.after;
     if (upTo > before.sequence) this.#commits.add({ from: before.sequence, upTo, rows, isWhole: true });
+    // Whether anything but rows has changed: the store's id, its replication positions or its metadata entries.
     const changesState =
       before.id !== store || before.positions !== changes.after.positions || before.notes !== changes.after.notes;
     const transaction = {
@@ -230,25 +236,26 @@ export class SharedView implements Shared {
       name: stateAfter.transaction,
       before: this.#precedingTransaction.transaction,
     };
-    const rowsToSend = isSmall(rows) ? rows : undefined;
+    const rowsToSend = fitsInNotice(rows) ? rows : undefined;
     const notice = { store, from: before.sequence, upTo, rows: rowsToSend, changesState, transaction };
-    for (const listener of this.#changeListeners) this.#guard(() => listener(notice));
+    for (const listener of this.#changeListeners) this.#callSafely(() => listener(notice));
   }
 
   /**
-   * Checks that the database has every transaction known to the other nodes, and this node's own: a later transaction does not
-   * prove that an earlier one still exists. Reports under another store id are ignored, because the database shows the current
-   * id.
+   * Called after a reconnect. Asks the store's other nodes for their latest transactions, and checks that the database
+   * has each of them. This node's own is checked too: a later transaction does not prove that an earlier one still
+   * exists. Reports under another store id are ignored, because the database shows the current id.
    */
   async checkWithOthers(): Promise<void> {
     const { epoch, seen } = this.known;
     const beganAtMs = this.#clock.monotonicMs();
-    const responses = await this.#latestOfOthers();
+    const responses = await this.#fetchLatestFromOtherNodes();
     const reported = responses.filter((ref): ref is TransactionRef => ref?.id === seen.id);
     for (const ref of reported.length > 0 ? [seen, ...reported] : []) {
       try {
         this.known.check(await this.#database.readState(ref), epoch);
       } catch {
+        // The check failed. Remember the transaction, so that the next database request checks for it.
         if (ref.id === this.known.seen.id) this.known.see(ref);
       }
     }
@@ -303,10 +310,10 @@ export class SharedView implements Shared {
   }
 
   #deliver(commit: StoreCommit): void {
-    for (const listener of this.#commitListeners) this.#guard(() => listener(commit));
+    for (const listener of this.#commitListeners) this.#callSafely(() => listener(commit));
   }
 
-  #guard(act: () => void): void {
+  #callSafely(act: () => void): void {
     try {
       act();
     } catch (error) {
@@ -336,8 +343,8 @@ export class SharedView implements Shared {
   }
 
   #onGap(): void {
-    this.#cancelGap ??= this.#clock.timer(GAP_MS, () => {
-      this.#cancelGap = undefined;
+    this.#cancelGapTimer ??= this.#clock.timer(GAP_MS, () => {
+      this.#cancelGapTimer = undefined;
       if (this.#commits.hasGap || this.#commits.deliveredTo < this.known.state.sequence) this.#refreshInBackground();
     });
   }
@@ -362,19 +369,19 @@ export class SharedView implements Shared {
    */
   refresh(): Promise<void> {
     if (this.#isClosed) return Promise.reject(new StoreFailedError('the store is closed'));
-    if (!this.#refreshing) {
-      this.#refreshing = this.#readState().finally(() => {
-        this.#refreshing = undefined;
+    if (!this.#runningRefresh) {
+      this.#runningRefresh = this.#readState().finally(() => {
+        this.#runningRefresh = undefined;
       });
-      return this.#refreshing;
+      return this.#runningRefresh;
     }
-    this.#refreshNext ??= this.#refreshing
+    this.#queuedRefresh ??= this.#runningRefresh
       .catch(() => undefined)
       .then(() => {
-        this.#refreshNext = undefined;
+        this.#queuedRefresh = undefined;
         return this.refresh();
       });
-    return this.#refreshNext;
+    return this.#queuedRefresh;
   }
 
   /**
@@ -383,9 +390,9 @@ export class SharedView implements Shared {
    */
   refreshMetadata(ageMs: number): Promise<void> | undefined {
     const askedAtMs = this.#clock.monotonicMs();
-    if (this.#isRecent(this.metadataAsOfMs, askedAtMs, ageMs)) return undefined;
-    if (this.#readingMetadata && this.#isRecent(this.#readingMetadata.askedAtMs, askedAtMs, ageMs))
-      return this.#readingMetadata.done;
+    if (this.#isFreshEnough(this.metadataAsOfMs, askedAtMs, ageMs)) return undefined;
+    if (this.#runningMetadataRead && this.#isFreshEnough(this.#runningMetadataRead.askedAtMs, askedAtMs, ageMs))
+      return this.#runningMetadataRead.done;
     const { epoch, seen } = this.known;
     const done = this.ask(() => this.#database.readState(seen))
       .then((found) => {
@@ -393,13 +400,13 @@ export class SharedView implements Shared {
         this.metadataAsOfMs = Math.max(this.metadataAsOfMs, askedAtMs);
       })
       .finally(() => {
-        if (this.#readingMetadata?.done === done) this.#readingMetadata = undefined;
+        if (this.#runningMetadataRead?.done === done) this.#runningMetadataRead = undefined;
       });
-    this.#readingMetadata = { askedAtMs, done };
+    this.#runningMetadataRead = { askedAtMs, done };
     return done;
   }
 
-  #isRecent(atMs: number, nowMs: number, ageMs: number): boolean {
+  #isFreshEnough(atMs: number, nowMs: number, ageMs: number): boolean {
     return atMs > this.wokeAtMs && nowMs - atMs <= ageMs;
   }
 
@@ -427,7 +434,7 @@ export class SharedView implements Shared {
   }
 }
 
-function isSmall(rows: readonly StoredRow[]): boolean {
+function fitsInNotice(rows: readonly StoredRow[]): boolean {
   if (rows.length > NOTICE_ROWS_MAX) return false;
   let bytes = 0;
   for (const { record } of rows) bytes += record.length;

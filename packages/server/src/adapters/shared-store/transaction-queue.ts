@@ -31,8 +31,9 @@ export interface TransactionQueueOptions {
 }
 
 /**
- * How long the next transaction waits for clients that just got a response to write again. A transaction is expensive, however
- * little it writes. This is longer than their next requests need to arrive, and shorter than a transaction takes.
+ * Clients that just got a response usually write again at once. The next transaction waits this long to include their
+ * writes, because a transaction is expensive, however little it writes. The wait is longer than those requests need to
+ * arrive, and shorter than a transaction takes.
  */
 const GATHER_MS = 1;
 /**
@@ -45,7 +46,7 @@ const NO_KEYS: readonly RecordKey[] = [];
  * The queue limit, counted in requests plus their keys: 64 full transactions, or 32,768 single-key updates. A
  * node accepts fewer writes than that, and rejects further writes with a clearer error.
  */
-const WAITING_MAX = 64 * COMMIT_KEYS_MAX;
+const QUEUE_SIZE_MAX = 64 * COMMIT_KEYS_MAX;
 /** Transactions take milliseconds. A transaction that fails after this time was retried or hung, so the database is unavailable. */
 const UNAVAILABLE_AFTER_MS = 1_000;
 /** How many bytes a transaction should read. More would use much memory, and make other nodes wait. */
@@ -70,7 +71,7 @@ class NewerStateKnown extends Error {
 export class DatabaseTransactionQueue implements UpdateQueue {
   readonly #options: TransactionQueueOptions;
   #queue: Request[] = [];
-  /** The size of the queue, counted as in `WAITING_MAX`. */
+  /** The size of the queue, counted as in `QUEUE_SIZE_MAX`. */
   #queueSize = 0;
   /** The adaptive key limit: how many keys a transaction may read, to stay near `READ_BYTES_MAX`. */
   #readKeysMax = FIRST_KEYS_MAX;
@@ -136,7 +137,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
         reject(new StoreFailedError('the store is closed'));
         return;
       }
-      if (keys.length > 0 && this.#queueSize >= WAITING_MAX) {
+      if (keys.length > 0 && this.#queueSize >= QUEUE_SIZE_MAX) {
         reject(new StoreFailedError('too many writes are queued for the database; nothing was written'));
         return;
       }
@@ -178,7 +179,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     this.#isScheduled = true;
     this.#options.clock.soon(() => {
       this.#isScheduled = false;
-      if (this.#hasRunnableRequest) this.#begin();
+      if (this.#hasRunnableRequest) this.#beginTransaction();
     });
   }
 
@@ -189,7 +190,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     return writers < HALVE_BATCH_FROM_WRITERS ? writers : Math.ceil(writers / 2);
   }
 
-  #begin(): void {
+  #beginTransaction(): void {
     const nextBatch = this.#takeBatch();
     const keys = [...nextBatch.keys];
     let { requests } = nextBatch;
@@ -199,12 +200,12 @@ export class DatabaseTransactionQueue implements UpdateQueue {
     let bytesPerKey: number | undefined;
     this.#isRunning = true;
     const decide = (transaction: SharedTransaction): CommitChanges | undefined => {
-      const decision = this.#decide(transaction, requests);
+      const decision = this.#runRequests(transaction, requests);
       // If a large update leaves no room for the rest, they come first in the next transaction.
       this.#requeue(requests.slice(decision.ran));
       requests = requests.slice(0, decision.ran);
       changes = decision.changes;
-      bytesPerKey = bytesPerKeyOf(transaction, keys, requests, changes);
+      bytesPerKey = averageBytesPerKey(transaction, keys, requests, changes);
       return changes;
     };
     database
@@ -213,7 +214,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
         (state) => {
           onDone(state, changes);
           for (const request of requests) settle(request);
-          this.#adapt(keys.length, bytesPerKey);
+          this.#adaptKeyLimit(keys.length, bytesPerKey);
           this.#onTransactionEnded(requests.length);
         },
         (failure: unknown) => {
@@ -223,7 +224,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
             return;
           }
           for (const request of requests) request.reject(failure);
-          this.#adapt(keys.length, bytesPerKey);
+          this.#adaptKeyLimit(keys.length, bytesPerKey);
           if (failure instanceof StoreFailedError) this.#onStoreFailed(failure, clock.monotonicMs() - beganAtMs);
           this.#onTransactionEnded(0);
         },
@@ -231,11 +232,10 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /**
-   * If the database is unavailable, all queued updates fail along with the transaction. If they stayed queued, each
-   * transaction would fail only 512 of them after five seconds of retries, while thousands more arrive, and clients
-   * would time out before they got an error.
-   * None of the queued updates was in a transaction, so
-   * none was written. After an immediate failure, the queued updates are still attempted, unless the queue is closing.
+   * A slow failure means that the database is unavailable, so all queued updates are rejected too, unwritten. If they
+   * stayed queued, each transaction would fail only 512 of them after five seconds of retries, while thousands more
+   * arrive, and clients would time out before they got an error.
+   * After an immediate failure, the queued updates are still attempted, unless the queue is closing.
    */
   #onStoreFailed(cause: StoreFailedError, tookMs: number): void {
     if (tookMs < UNAVAILABLE_AFTER_MS && !this.#isClosed) return;
@@ -250,15 +250,15 @@ export class DatabaseTransactionQueue implements UpdateQueue {
    * If the transaction failed before reading its records, they may have been too large, so the limit becomes half the
    * number of its keys.
    */
-  #adapt(keys: number, bytesPerKey: number | undefined): void {
+  #adaptKeyLimit(keys: number, bytesPerKey: number | undefined): void {
     if (keys === 0) return;
     const keysThatFit = bytesPerKey === undefined ? keys / 2 : READ_BYTES_MAX / Math.max(1, bytesPerKey);
     this.#readKeysMax = Math.min(Math.max(1, Math.floor(keysThatFit)), this.#readKeysMax + keys, KEY_LIMIT_CEILING);
   }
 
-  #onTransactionEnded(count: number): void {
+  #onTransactionEnded(clientsServed: number): void {
     this.#isRunning = false;
-    this.#expectedWriters = count;
+    this.#expectedWriters = clientsServed;
     this.#schedule();
     if (this.#queue.length > 0) return;
     for (const resolve of this.#whenIdle.splice(0)) resolve();
@@ -290,14 +290,15 @@ export class DatabaseTransactionQueue implements UpdateQueue {
   }
 
   /** Runs the requests, and returns how many ran. If a request is large, the rest wait for the next transaction. */
-  #decide(
+  #runRequests(
     transaction: SharedTransaction,
     requests: readonly Request[],
   ): { changes: CommitChanges | undefined; ran: number } {
-    // The state includes the latest transaction known when this attempt began (`hasSeen`), but lacks one that this node
-    // has learned of since. Either the database has lost commits, or this attempt's session has ended and other nodes
-    // have committed after it. A retry shows which.
-    if (transaction.state.hasSeen && lacks(transaction.state, this.#options.seen())) throw new NewerStateKnown();
+    // Example: this node knew version 7 when the attempt began, and the database has it (`hasSeen`). Since then the
+    // node has heard of version 8, which this state lacks. Either the database has lost commits, or this attempt's
+    // database session has ended and other nodes have committed after it. A retry shows which.
+    if (transaction.state.hasSeen && lacksKnownTransaction(transaction.state, this.#options.seen()))
+      throw new NewerStateKnown();
     const isWritable = this.#options.onTransaction(transaction.state);
     const batch = new CommitBatch(transaction, transaction.state);
     let ran = 0;
@@ -314,7 +315,7 @@ export class DatabaseTransactionQueue implements UpdateQueue {
 }
 
 /** Whether this node has seen a transaction that `found` lacks. While `found` is locked, no node can add a transaction. */
-function lacks(found: TransactionRef, seen: TransactionRef): boolean {
+function lacksKnownTransaction(found: TransactionRef, seen: TransactionRef): boolean {
   if (found.id !== seen.id) return false;
   return found.version < seen.version || (found.version === seen.version && found.transaction !== seen.transaction);
 }
@@ -324,7 +325,7 @@ function sizeOf({ keys }: BatchedUpdate): number {
 }
 
 /** The average bytes per key read or written, whichever is larger, because written records are read the next time. */
-function bytesPerKeyOf(
+function averageBytesPerKey(
   transaction: SharedTransaction,
   keys: readonly RecordKey[],
   requestsRun: readonly BatchedUpdate[],

@@ -40,7 +40,7 @@ export function keyedSeal(key: Uint8Array): Seal {
       const end = text.length - MAC_CHARS;
       if (end < 0) return undefined;
       const payloadText = text.slice(0, end);
-      return endsWithMac(text, end, mac(purpose, payloadText)) ? bytesOf(payloadText) : undefined;
+      return endsWithMac(text, end, mac(purpose, payloadText)) ? decodeBase64Url(payloadText) : undefined;
     },
   };
 }
@@ -52,7 +52,7 @@ function endsWithMac(text: string, from: number, expected: string): boolean {
   return difference === 0;
 }
 
-function bytesOf(text: string): Uint8Array {
+function decodeBase64Url(text: string): Uint8Array {
   const decoded = Buffer.from(text, 'base64url');
   return new Uint8Array(decoded.buffer, decoded.byteOffset, decoded.length);
 }

@@ -16,16 +16,16 @@ export const systemClock: Clock = {
 /** Node's timers can fire up to 0.8 ms early, because they count whole milliseconds. This timer then waits for the remainder. */
 function startTimer(delayMs: number, fire: () => void): CancelTimer {
   const dueMs = performance.now() + delayMs;
-  let handle = setTimeout(check, waitFor(delayMs));
+  let handle = setTimeout(check, clampDelayMs(delayMs));
   function check(): void {
     const leftMs = dueMs - performance.now();
-    if (leftMs > 0) handle = setTimeout(check, waitFor(leftMs));
+    if (leftMs > 0) handle = setTimeout(check, clampDelayMs(leftMs));
     else fire();
   }
   return () => clearTimeout(handle);
 }
 
 /** A deadline may have passed already, and Node prints a warning for a negative delay. */
-function waitFor(delayMs: number): number {
+function clampDelayMs(delayMs: number): number {
   return Math.min(Math.max(0, Math.ceil(delayMs)), DELAY_MS_MAX);
 }

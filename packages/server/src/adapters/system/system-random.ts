@@ -12,7 +12,7 @@ const pool = Buffer.alloc(4096);
 let usedBytes = pool.length;
 
 /** Reserves `count` unused random bytes, and returns their offset in `pool`. */
-function take(count: number): number {
+function reserveBytes(count: number): number {
   if (usedBytes + count > pool.length) {
     randomFillSync(pool);
     usedBytes = 0;
@@ -24,13 +24,13 @@ function take(count: number): number {
 /** Cryptographically secure random numbers from the operating system. */
 export const systemRandom: Random = {
   uint32: () => {
-    const at = take(4);
+    const at = reserveBytes(4);
     return pool.readUInt32LE(at);
   },
   id: (length) => {
     let id = '';
     while (id.length < length) {
-      const byte = pool[take(1)] as number;
+      const byte = pool[reserveBytes(1)] as number;
       if (byte < UNBIASED_BYTE_LIMIT) id += ALPHABET.charAt(byte % ALPHABET.length);
     }
     return id;

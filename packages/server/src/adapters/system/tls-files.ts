@@ -30,13 +30,13 @@ export class UnreadableFile extends Error {
  */
 export function readTlsFiles({ rootCertificate, certificate, key }: TlsFiles): ConnectionOptions {
   return {
-    ...(rootCertificate === undefined ? {} : { ca: authorities(rootCertificate) }),
+    ...(rootCertificate === undefined ? {} : { ca: readCaCertificates(rootCertificate) }),
     ...(certificate === undefined ? {} : { cert: read('the certificate', certificate) }),
     ...(key === undefined ? {} : { key: read('the key', key) }),
   };
 }
 
-function authorities(rootCertificate: string): string[] | Buffer {
+function readCaCertificates(rootCertificate: string): string[] | Buffer {
   if (rootCertificate !== 'system') return read('the root certificate', rootCertificate);
   // Not a named import, because versions of Node without this function could not load this module.
   const systemCertificates = tls.getCACertificates?.('system');

@@ -1,16 +1,14 @@
+// Compression of the traffic between regions, where traffic costs money.
+// Nodes send each other messages in *frames*: a four-byte length header, then the message. Between regions, that byte
+// stream is divided into *blocks*, which are compressed if that makes them smaller. A frame may span several blocks.
+// A node that can read blocks announces this by sending an empty block to each node of another region. From then on,
+// that peer sends it only blocks. Node 20 has no zstd, so a node that runs on Node 20 receives no blocks.
+
 import type { Clock } from '../../ports/clock.ts';
 import { compress, expand } from '../compression/codings.ts';
 import type { LinkMetrics } from './metrics.ts';
 
-/**
- * Nodes send each other messages in *frames*: a four-byte length header, then the message.
- * Between regions, where traffic costs money, the byte stream is divided into blocks, which are
- * compressed if that makes them smaller. A block has the same header as a frame, with the first bit set.
- * The second bit marks a compressed block. A frame may span several blocks.
- * A node that can read blocks announces this by sending an empty block to each node of another region that supports protocol
- * version 11. From then on, that peer sends it only blocks. Node 20 has no zstd, so a node that runs on Node 20 receives no
- * blocks.
- */
+/** A block has the same header as a frame, with the first bit set. The second bit marks a compressed block. */
 export const BLOCK_FLAG = 0x80000000;
 export const COMPRESSED_FLAG = 0x40000000;
 const LENGTH_MASK = 0x3fffffff;
@@ -29,9 +27,9 @@ const BUDGET_MS_MAX = 20;
  */
 const SHORT_BLOCK = { bytes: 8 * 1024, cost: 10 };
 
-export const EMPTY_BLOCK = headerOf(0, false);
+export const EMPTY_BLOCK = encodeBlockHeader(0, false);
 
-function headerOf(length: number, isCompressed: boolean): Buffer {
+function encodeBlockHeader(length: number, isCompressed: boolean): Buffer {
   const header = Buffer.alloc(4);
   header.writeUInt32BE(BLOCK_FLAG + (isCompressed ? COMPRESSED_FLAG : 0) + length);
   return header;
@@ -40,13 +38,13 @@ function headerOf(length: number, isCompressed: boolean): Buffer {
 /** Divides the byte stream to one peer into blocks. */
 export class BlockWriter {
   readonly #clock: Clock;
-  readonly #link: LinkMetrics;
+  readonly #linkMetrics: LinkMetrics;
   #budgetMs = BUDGET_MS_MAX;
   #budgetUpdatedAtMs: number;
 
   constructor(clock: Clock, link: LinkMetrics) {
     this.#clock = clock;
-    this.#link = link;
+    this.#linkMetrics = link;
     this.#budgetUpdatedAtMs = clock.monotonicMs();
   }
 
@@ -56,7 +54,7 @@ export class BlockWriter {
     let block: Uint8Array[] = [];
     let length = 0;
     const close = (): void => {
-      if (length > 0) blocks.push(...this.#blockOf(block, length));
+      if (length > 0) blocks.push(...this.#encodeBlock(block, length));
       block = [];
       length = 0;
     };
@@ -72,7 +70,7 @@ export class BlockWriter {
     return blocks;
   }
 
-  #blockOf(pieces: readonly Uint8Array[], length: number): readonly Uint8Array[] {
+  #encodeBlock(pieces: readonly Uint8Array[], length: number): readonly Uint8Array[] {
     const nowMs = this.#clock.monotonicMs();
     this.#budgetMs = Math.min(BUDGET_MS_MAX, this.#budgetMs + TIME_SHARE_MAX * (nowMs - this.#budgetUpdatedAtMs));
     this.#budgetUpdatedAtMs = nowMs;
@@ -86,11 +84,11 @@ export class BlockWriter {
       );
       this.#budgetMs -= (this.#clock.monotonicMs() - nowMs) * (isShort ? SHORT_BLOCK.cost : 1);
       if (compressed.length < 0.9 * length) {
-        this.#link.bytesSaved += length - compressed.length;
-        return [headerOf(compressed.length, true), compressed];
+        this.#linkMetrics.bytesSaved += length - compressed.length;
+        return [encodeBlockHeader(compressed.length, true), compressed];
       }
     }
-    return [headerOf(length, false), ...pieces];
+    return [encodeBlockHeader(length, false), ...pieces];
   }
 }
 

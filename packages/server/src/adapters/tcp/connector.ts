@@ -1,3 +1,6 @@
+// Opens outgoing connections to peers, and runs the handshake on them. A *relay* is a third node that forwards a
+// connection between two nodes whose direct link is down.
+
 import { connect, type Socket } from 'node:net';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
@@ -49,7 +52,7 @@ export function dial(
  */
 export class Connector {
   readonly #dependencies: ConnectionDependencies;
-  readonly #self: (isSecure: boolean) => HandshakeSelf;
+  readonly #newHandshakeInfo: (isSecure: boolean) => HandshakeSelf;
   readonly #tls: PeerTls | undefined;
   readonly #unauthenticated = new Set<PeerConnection>();
   #isStopped = false;
@@ -60,7 +63,7 @@ export class Connector {
     tls: PeerTls | undefined,
   ) {
     this.#dependencies = dependencies;
-    this.#self = self;
+    this.#newHandshakeInfo = self;
     this.#tls = tls;
   }
 
@@ -112,7 +115,7 @@ export class Connector {
       },
     };
     const tls = usesTls || this.#tls?.mode === 'require' ? this.#tls : undefined;
-    const handshake = dialerHandshake(this.#self(tls !== undefined), address.node, intent);
+    const handshake = dialerHandshake(this.#newHandshakeInfo(tls !== undefined), address.node, intent);
     this.#unauthenticated.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, relaySocket));
   }
 }

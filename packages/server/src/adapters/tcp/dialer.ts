@@ -17,9 +17,10 @@ export interface TcpPeer extends Address {
 export class Dialer {
   readonly node: NodeName;
   /**
-   * Of two nodes, the one with the smaller name connects: A dials B, and B's dialer for A is *passive*. But if A does
-   * not know B, it never dials, and B would never learn why. So B dials too while A has not connected. A always ends
-   * that handshake, but its reason tells B whether A would reject it.
+   * Of two nodes, the one with the smaller name connects: A dials B, and B's dialer for A is *passive*. But if B is
+   * missing from A's layout, A never dials, and B would never learn why. So B dials too while A has not connected.
+   * A always rejects that connection: with `wrong-direction` if nothing else is wrong, and otherwise with the real
+   * cause.
    */
   readonly isPassive: boolean;
   /** Tried in rotation until an address reaches the peer. The first address is tried next. */

@@ -18,7 +18,7 @@ export class FrameReader {
   bytesMax: number;
   /** If unset, a block counts as an oversized frame. */
   takeBlock: TakeBlock | undefined;
-  readonly #takeFrame: TakeFrame;
+  readonly #onFrame: TakeFrame;
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES);
   #headerBytesReceived = 0;
   #frame: Uint8Array | undefined;
@@ -28,7 +28,7 @@ export class FrameReader {
 
   constructor(bytesMax: number, take: TakeFrame) {
     this.bytesMax = bytesMax;
-    this.#takeFrame = take;
+    this.#onFrame = take;
   }
 
   /** @returns the length of a frame that is larger than `bytesMax`. Nothing after it can be read. */
@@ -39,7 +39,7 @@ export class FrameReader {
         const hasWholeHeader = this.#headerBytesReceived === 0 && chunk.length - at >= FRAME_HEADER_BYTES;
         if (!hasWholeHeader) at = this.#fillHeader(chunk, at);
         if (!hasWholeHeader && this.#headerBytesReceived < FRAME_HEADER_BYTES) return undefined;
-        const length = hasWholeHeader ? lengthIn(chunk, at) : lengthIn(this.#header, 0);
+        const length = hasWholeHeader ? readUint32(chunk, at) : readUint32(this.#header, 0);
         if (hasWholeHeader) at += FRAME_HEADER_BYTES;
         this.#headerBytesReceived = 0;
         this.#block = this.takeBlock && blockIn(length);
@@ -47,7 +47,7 @@ export class FrameReader {
         if (size > (this.#block ? BLOCK_BYTES : this.bytesMax)) return length;
         if (at + size <= chunk.length) {
           at += size;
-          if (!this.#pass(chunk, at - size, at, false)) return undefined;
+          if (!this.#deliver(chunk, at - size, at, false)) return undefined;
           continue;
         }
         this.#frame = new Uint8Array(size);
@@ -60,13 +60,13 @@ export class FrameReader {
       if (this.#frameBytesReceived < this.#frame.length) return undefined;
       const frame = this.#frame;
       this.#frame = undefined;
-      if (!this.#pass(frame, 0, frame.length, true)) return undefined;
+      if (!this.#deliver(frame, 0, frame.length, true)) return undefined;
     }
     return undefined;
   }
 
-  #pass(bytes: Uint8Array, from: number, to: number, isOwned: boolean): boolean {
-    if (!this.#block || !this.takeBlock) return this.#takeFrame(bytes, from, to, isOwned);
+  #deliver(bytes: Uint8Array, from: number, to: number, isOwned: boolean): boolean {
+    if (!this.#block || !this.takeBlock) return this.#onFrame(bytes, from, to, isOwned);
     return this.takeBlock(bytes.subarray(from, to), this.#block);
   }
 
@@ -78,7 +78,7 @@ export class FrameReader {
   }
 }
 
-function lengthIn(bytes: Uint8Array, at: number): number {
+function readUint32(bytes: Uint8Array, at: number): number {
   return (
     (bytes[at] as number) * 0x1000000 +
     (((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number))

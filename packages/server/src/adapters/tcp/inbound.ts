@@ -9,15 +9,22 @@ import { SOCKET_OPTIONS } from './limits.ts';
 import { PeerConnection } from './peer-connection.ts';
 import type { TransportContext } from './transport-context.ts';
 
-/** Listens for peers, limits unauthenticated connections, and decides which connections are admitted. */
+/**
+ * The accepting half of the TCP transport. Listens for peers, limits unauthenticated connections, and decides which
+ * connections are admitted. In the handshake, the dialing peer declares the connection's *purpose*:
+ * - `main`: carries urgent messages. A peer is up while it has this connection.
+ * - `bulk`: a second connection, for bulk data. Together with the main connection it forms the peer's *link*.
+ * - `probe`: only tests a route, which is either direct or through a third node.
+ * - `relay`: asks this node to be that third node, and forward the connection.
+ */
 export class Inbound {
   readonly #context: TransportContext;
   readonly #isOutbound: (connection: PeerConnection) => boolean;
   /** Incoming connections that are not authenticated yet, oldest first. */
   readonly #unauthenticated = new Set<PeerConnection>();
   /**
-   * The latest probe (a connection with which a peer tests a route) per peer and route. Each probe closes the previous
-   * one, because on a broken route this node may never see the peer close it.
+   * The latest probe per peer and route. Each probe closes the previous one, because on a broken route this node may
+   * never see the peer close it.
    */
   readonly #probes = new Map<string, PeerConnection>();
   #server: Server | undefined;
@@ -77,31 +84,29 @@ export class Inbound {
    * `decide()` admits the connection, and `decide(rejection)` rejects it with a reason for the peer.
    */
   admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
-    // `purpose` comes from the handshake: the connection's `kind`, and a random id of the dialing process (`session`).
-    // `link` has the peer's open connections: `main` for urgent messages, and a second one for bulk data.
     const { purpose } = connection;
     const link = this.#context.live.get(peer);
-    const existing = link?.main;
-    const isSameProcess = purpose !== undefined && purpose.session === existing?.purpose?.session;
+    const existingMain = link?.main;
+    const isSameProcess = purpose !== undefined && purpose.session === existingMain?.purpose?.session;
     const isRouteAllowed = (): boolean =>
       !purpose?.other || this.#context.relayPolicy.mayRelay(purpose.other as NodeName, peer);
-    // `purpose.other` names the node that relays the connection or, in a request to relay, the destination.
+    // `other` names the node that relays the connection or, in a request to relay, the destination.
     // A main connection is unwanted if a later attempt has already connected. A bulk connection must belong to the
     // current main connection.
     const isWanted = {
       main: () => !link?.supersedes(connection) && isRouteAllowed(),
-      probe: () => (!existing || isSameProcess) && isRouteAllowed(),
+      probe: () => (!existingMain || isSameProcess) && isRouteAllowed(),
       bulk: () => link?.awaits(purpose as Purpose),
       relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.other as NodeName),
     }[purpose?.kind ?? 'main']();
     if (!isWanted) connection.close('this node does not need this connection, or does not allow its route');
-    else if (!existing || isSameProcess || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
+    else if (!existingMain || isSameProcess || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
     else
-      existing.checkLiveness((isAlive) => {
+      existingMain.checkLiveness((isAlive) => {
         if (connection.isClosed) return;
-        if (isAlive) decide(secondNode(this.#context.self(false), peer, existing.remote));
+        if (isAlive) decide(secondNode(this.#context.self(false), peer, existingMain.remote));
         else {
-          existing.close('the peer has connected again');
+          existingMain.close('the peer has connected again');
           this.admit(connection, peer, decide);
         }
       });

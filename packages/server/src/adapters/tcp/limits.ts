@@ -3,7 +3,7 @@ import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Limits of the transport. They hold regardless of what a peer does. */
+/** Limits and timeouts of the TCP transport between nodes. They hold regardless of what a peer does. */
 export interface TcpLimits {
   /** The largest frame from an authenticated peer. */
   readonly frameBytesMax: number;
@@ -21,9 +21,14 @@ export interface TcpLimits {
    * so stay silent after the network has recovered. A new connection works immediately.
    */
   readonly silentMs: number;
-  /** After this shorter silence, a second connection is opened. It replaces the first, unless the first has received data by then. */
+  /**
+   * After this much silence, well before `silentMs`, a second connection is opened. It replaces the first, unless the
+   * first has received data by then.
+   */
   readonly redialMs: number;
-  /** How many connections this node relays for other nodes. Each pair of nodes needs two. */
+  /**
+   * How many connections this node forwards for other nodes whose direct link is down. Each pair of nodes needs two.
+   */
   readonly relayedMax: number;
   /**
    * If a peer reconnects, and its previous connection receives nothing for this long, the new connection replaces it.
@@ -31,8 +36,8 @@ export interface TcpLimits {
    */
   readonly quietMs: number;
   /**
-   * Peers reject a node while its name is already connected, which may just be its own connection from before a
-   * restart. That would have ended within this time, so a node rejected for longer really is a second node of its name.
+   * A peer rejects node A if it is already connected to an A. Just after A restarts, that may be A's own old
+   * connection, which ends within this time. If A is rejected for longer, another node really has the same name.
    */
   readonly secondMs: number;
   /** How long a closing connection may take to send a rejection, or its queued data when this node stops. */
@@ -44,10 +49,9 @@ export interface TcpLimits {
   readonly unprovedMax: number;
   readonly backoffMinMs: number;
   /**
-   * The longest delay between two attempts to connect to a peer. Must be well below `FIRST_HELLO_MS` of
-   * node/runtime/limits.ts, the one second for which a restarted node waits to hear from other nodes. The restarted
-   * node may depend on the others to dial it. If none does so in time, it cannot rule out that its disk was rolled
-   * back, so its store takes a new id.
+   * The longest delay between two attempts to connect to a peer. Must be well below one second (`FIRST_HELLO_MS` in
+   * node/runtime/limits.ts): a restarted peer waits only that long to hear from other nodes, and may depend on being
+   * dialed. If the peer hears from none, it cannot rule out that its disk was rolled back, so its store takes a new id.
    */
   readonly backoffMaxMs: number;
   /**

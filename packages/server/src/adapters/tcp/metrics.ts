@@ -1,3 +1,5 @@
+// The counters of the TCP transport between nodes, and their definitions as exported metrics.
+
 import type { NodeName } from '@meridian/core/base/ids';
 import type { AdapterMetric, LabeledMetric } from '../../ports/adapter-metric.ts';
 

@@ -11,13 +11,14 @@ import type { PeerLink } from './peer-link.ts';
 import { RouteFailover } from './routing/route-failover.ts';
 import type { TransportContext } from './transport-context.ts';
 
-const SESSION_CHARS = 16;
+const PROCESS_ID_CHARS = 16;
 
 type OnRejected = (peer: NodeName, rejection: ConnectionRejection | undefined) => void;
 
 /**
- * Dials the peers in the layout, retries with backoff, and opens the connections that a route change needs. A route is
- * either direct, or `via` a third node that relays. A *probe* is a connection that only tests a route.
+ * The dialing half of the TCP transport. Dials the peers in the layout, with one `Dialer` per peer, retries with
+ * backoff, and opens the connections that a route change needs. A route is either direct, or `via` a third node that
+ * relays. A *probe* is a connection that only tests a route.
  * Of two nodes, the one with the smaller name opens the *main* connection, and then a second one for *bulk* data. The
  * other node's dialer is *passive*: it dials only while the peer has not connected, to learn whether it is rejected.
  */
@@ -28,9 +29,9 @@ export class Outbound {
   readonly #connector: Connector;
   readonly #failover: RouteFailover;
   /** A random id of this process. It lets a peer tell a reconnect from a second node with the same name. */
-  readonly #session: string;
+  readonly #processId: string;
   /** Numbers the main connections. If two attempts succeed, both ends keep the one with the higher number. */
-  #lastNumber = 0;
+  #lastAttemptNumber = 0;
   #isListening = false;
   /** Whether the layout lists this node at another address, in which case it may be a clone of the real node. */
   #isListedAtOtherAddress = false;
@@ -38,7 +39,7 @@ export class Outbound {
   constructor(context: TransportContext, onRejected: OnRejected) {
     this.#context = context;
     this.#onRejected = onRejected;
-    this.#session = context.random.id(SESSION_CHARS);
+    this.#processId = context.random.id(PROCESS_ID_CHARS);
     this.#connector = new Connector(context.parts, (isSecure) => context.self(isSecure), context.tls);
     this.#failover = new RouteFailover({
       clock: context.clock,
@@ -96,7 +97,7 @@ export class Outbound {
   /** Adds the bulk connection, if this node has dialled the main connection. */
   onUp(peer: NodeName, link: PeerLink): void {
     const { purpose } = link.main;
-    if (purpose?.session === this.#session) this.#connectBulk(peer, link, purpose);
+    if (purpose?.session === this.#processId) this.#connectBulk(peer, link, purpose);
   }
 
   /** Records why a dialer's connection has ended, and schedules the next attempt. */
@@ -104,7 +105,7 @@ export class Outbound {
     const isDuplicateName = rejection === 'second-node';
     dialer.secondSinceMs = isDuplicateName ? (dialer.secondSinceMs ?? this.#context.clock.monotonicMs()) : undefined;
     this.#recordRejection(dialer, rejection && rejectionOf(rejection, reason));
-    this.#retry(dialer);
+    this.#scheduleRetry(dialer);
   }
 
   onDown(peer: NodeName): void {
@@ -112,6 +113,7 @@ export class Outbound {
     if (dialer?.isPassive) this.#startDialing(dialer);
   }
 
+  /** Makes these the only peers: dials new ones, updates changed addresses, and disconnects from all others. */
   connectTo(peers: readonly TcpPeer[]): void {
     const self = this.#context.node;
     const addressesByPeer = Map.groupBy(peers, ({ node }) => node);
@@ -121,7 +123,7 @@ export class Outbound {
       if (!addressesByPeer.has(node)) main.finish('it is not in the layout any more');
     for (const [node, addresses] of addressesByPeer) {
       const dialer = this.#dialers.get(node);
-      if (dialer) this.#moveTo(dialer, addresses);
+      if (dialer) this.#updateAddresses(dialer, addresses);
       else this.#add(new Dialer(node, addresses, !isDialer(self, node)));
     }
   }
@@ -144,11 +146,10 @@ export class Outbound {
     this.#dialers.delete(dialer.node);
     this.#failover.forget(dialer);
     dialer.cancelRetry?.();
-    // `provedAtMs` is set once the connection is authenticated.
     if (dialer.provedAtMs === undefined) dialer.connection?.close('it is not in the layout any more');
   }
 
-  #moveTo(dialer: Dialer, addresses: readonly TcpPeer[]): void {
+  #updateAddresses(dialer: Dialer, addresses: readonly TcpPeer[]): void {
     if (isSameList(dialer.addresses, addresses)) return;
     if (dialer.provedAtMs === undefined) dialer.connection?.close('its address has changed');
     dialer.addresses = addresses;
@@ -189,7 +190,7 @@ export class Outbound {
 
   /** What the handshake says about a new main connection. `other` is its relay, or empty if it is direct. */
   #nextMainPurpose(via: NodeName | undefined): Purpose {
-    return { kind: 'main', session: this.#session, number: ++this.#lastNumber, other: via ?? '' };
+    return { kind: 'main', session: this.#processId, number: ++this.#lastAttemptNumber, other: via ?? '' };
   }
 
   /** The target for an additional connection to the node. `undefined` if the node has left the layout. */
@@ -221,7 +222,7 @@ export class Outbound {
   }
 
   #connectProbe(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
-    const purpose = { kind: 'probe', session: this.#session, number: 0, other: via ?? '' } as const;
+    const purpose = { kind: 'probe', session: this.#processId, number: 0, other: via ?? '' } as const;
     this.#connector.connect({
       ...(this.targetOf(peer) as DialTarget),
       relay: via && this.targetOf(via),
@@ -257,7 +258,7 @@ export class Outbound {
     this.#onRejected(dialer.node, rejection);
   }
 
-  #retry(dialer: Dialer): void {
+  #scheduleRetry(dialer: Dialer): void {
     const { clock, random } = this.#context;
     dialer.connection = undefined;
     if (this.#context.isStopping() || this.#isDuplicateNode(dialer)) return;
@@ -267,11 +268,11 @@ export class Outbound {
   }
 
   /**
-   * Whether this node is a duplicate of another node. If a duplicate kept dialing, it would replace the
-   * real node as soon as that node restarts.
+   * Whether this node is a clone: the peer keeps rejecting it because a node of the same name is connected, and the
+   * layout lists that name at another address. A clone stops dialing, or it would replace the real node as soon as that
+   * node restarts.
    */
   #isDuplicateNode({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
-    // `secondSinceMs`: since when the peer has rejected this node because a node of the same name is connected.
     const isDuplicateName = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
     if (!isDuplicateName || !this.#isListedAtOtherAddress) return false;
     this.#context.log.error(

@@ -15,8 +15,9 @@ const CHUNK_BYTES = 64 * 1024;
 const WRITE_BYTES_MAX = 1024 * 1024;
 
 /**
- * The frames queued for one peer, in order. Small messages are packed next to each other into chunks, and
- * large messages into buffers of their own. Both go to the socket without another copy.
+ * The send queue of one connection to a peer. Each message becomes a *frame*: its length, then its bytes. Small
+ * messages are packed next to each other into chunks, and large messages into buffers of their own. Both go to the
+ * socket in order, without another copy.
  */
 export class Outbox {
   readonly #sink: Sink;
@@ -37,8 +38,8 @@ export class Outbox {
   /** Whether the last write ended within a frame. */
   #isMidFrame = false;
   /** The value of `blocks` that has taken effect. */
-  #activeBlocks: BlockWriter | undefined;
-  #bytes = 0;
+  #activeBlockWriter: BlockWriter | undefined;
+  #queuedBytes = 0;
 
   constructor(sink: Sink, onProgress: () => void) {
     this.#sink = sink;
@@ -47,7 +48,7 @@ export class Outbox {
 
   /** The number of bytes that the operating system has not accepted yet. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#queuedBytes;
   }
 
   /** `bytesAtMost` is an upper bound on the message's encoded size. Nothing is sent before `flush`. */
@@ -56,7 +57,7 @@ export class Outbox {
       this.#closeChunk();
       const frame = packLarge(message, bytesAtMost);
       this.#queuedParts.push(frame);
-      this.#bytes += frame.length;
+      this.#queuedBytes += frame.length;
       return;
     }
     const packed = packSmall(message);
@@ -66,7 +67,7 @@ export class Outbox {
     chunk.writeUInt32BE(packed.length, this.#chunkTo);
     chunk.set(packed, this.#chunkTo + FRAME_HEADER_BYTES);
     this.#chunkTo += frameBytes;
-    this.#bytes += frameBytes;
+    this.#queuedBytes += frameBytes;
   }
 
   #newChunk(): void {
@@ -87,11 +88,11 @@ export class Outbox {
     if (this.#isWriting) return;
     this.#closeChunk();
     if (this.#queuedParts.length === 0) return;
-    if (!this.#isMidFrame) this.#activeBlocks = this.blocks;
+    if (!this.#isMidFrame) this.#activeBlockWriter = this.blocks;
     const plainParts = this.#takeParts();
     const total = plainParts.reduce((sum, part) => sum + part.length, 0);
     this.link.bytesWritten += total;
-    const parts = this.#activeBlocks?.write(plainParts) ?? plainParts;
+    const parts = this.#activeBlockWriter?.write(plainParts) ?? plainParts;
     const last = parts.pop() as Uint8Array;
     this.#isWriting = true;
     this.#sink.cork();
@@ -121,10 +122,11 @@ export class Outbox {
 
   #onWritten(total: number): void {
     this.#isWriting = false;
-    if (this.#bytes === 0) return;
-    this.#bytes -= total;
+    // The outbox was discarded during the write.
+    if (this.#queuedBytes === 0) return;
+    this.#queuedBytes -= total;
     this.#onProgress();
-    if (this.#bytes === 0) {
+    if (this.#queuedBytes === 0) {
       this.#chunkFrom = 0;
       this.#chunkTo = 0;
     } else this.flush();
@@ -134,6 +136,6 @@ export class Outbox {
   discard(): void {
     this.#queuedParts = [];
     this.#chunk = undefined;
-    this.#bytes = 0;
+    this.#queuedBytes = 0;
   }
 }

@@ -78,7 +78,7 @@ class TcpNode implements TcpTransport {
   readonly #connectionDependencies: ConnectionDependencies;
   readonly #limitedLog: RateLimitedLog;
   /** The links to the peers that are up. */
-  readonly #live = new Map<NodeName, PeerLink>();
+  readonly #liveLinks = new Map<NodeName, PeerLink>();
   readonly #inbound: Inbound;
   readonly #outbound: Outbound;
   readonly #relays: Relays;
@@ -122,7 +122,7 @@ class TcpNode implements TcpTransport {
 
   #newContext(): TransportContext {
     const { node, listen, clock, random, log, tls, relayRegions } = this.#options;
-    const shared = { node, clock, limits: this.#limits, live: this.#live };
+    const shared = { node, clock, limits: this.#limits, live: this.#liveLinks };
     const relayPolicy = new RelayPolicy({
       ...shared,
       relayRegions,
@@ -140,7 +140,7 @@ class TcpNode implements TcpTransport {
       parts: this.#connectionDependencies,
       open: this.#openConnections,
       isStopping: () => this.#isStopping,
-      self: (isSecure) => this.#self(isSecure),
+      self: (isSecure) => this.#newHandshakeInfo(isSecure),
     };
   }
 
@@ -179,18 +179,18 @@ class TcpNode implements TcpTransport {
   }
 
   send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
-    const isAccepted = this.#live.get(to)?.send(message, lane) ?? false;
+    const isAccepted = this.#liveLinks.get(to)?.send(message, lane) ?? false;
     if (!isAccepted) this.#metrics.sendsRejected++;
     return isAccepted;
   }
 
   isUp(node: NodeName): boolean {
-    return this.#live.has(node);
+    return this.#liveLinks.has(node);
   }
 
   /** The third node that relays the connection to `node`, if it is not direct. */
   detourTo(node: NodeName): NodeName | undefined {
-    return this.#live.get(node)?.via;
+    return this.#liveLinks.get(node)?.via;
   }
 
   /** Whether `node` is reachable, but large data does not get through. */
@@ -200,7 +200,7 @@ class TcpNode implements TcpTransport {
 
   requireVersion(version: number): void {
     this.#oldestVersion = Math.max(this.#oldestVersion, version);
-    for (const { main: connection } of [...this.#live.values()])
+    for (const { main: connection } of [...this.#liveLinks.values()])
       if (connection.version < this.#oldestVersion)
         connection.close(`it uses protocol version ${connection.version}, but the cluster needs ${version}`, 'version');
   }
@@ -209,7 +209,12 @@ class TcpNode implements TcpTransport {
     const tls = this.#options.tls?.mode === 'require' ? this.#options.tls : undefined;
     const versionsByNode = new Map<NodeName, SpokenVersions>();
     const ask = async (address: TcpPeer): Promise<void> => {
-      const versions = await askVersions(address, this.#self(tls !== undefined), this.#connectionDependencies, tls);
+      const versions = await askVersions(
+        address,
+        this.#newHandshakeInfo(tls !== undefined),
+        this.#connectionDependencies,
+        tls,
+      );
       if (versions) versionsByNode.set(address.node, versions);
     };
     await Promise.all([...this.#outbound.dialers.values()].flatMap(({ addresses }) => addresses.map(ask)));
@@ -217,7 +222,7 @@ class TcpNode implements TcpTransport {
   }
 
   bufferedBytes(node: NodeName): number {
-    return this.#live.get(node)?.bufferedBytes ?? 0;
+    return this.#liveLinks.get(node)?.bufferedBytes ?? 0;
   }
 
   metrics(): TcpMetrics {
@@ -225,7 +230,7 @@ class TcpNode implements TcpTransport {
   }
 
   /** This node's side of a new handshake. */
-  #self(isSecure: boolean): HandshakeSelf {
+  #newHandshakeInfo(isSecure: boolean): HandshakeSelf {
     return {
       tls: isSecure ? 'used' : (this.#options.tls?.mode ?? 'off'),
       versions: { oldest: this.#oldestVersion, newest: this.newestVersion },
@@ -235,18 +240,20 @@ class TcpNode implements TcpTransport {
       otherKeys: this.#otherKeys,
       nonce: this.#options.random.id(NONCE_CHARS),
       isKnown: (node) => this.#outbound.dialers.has(node as NodeName),
-      connectedAt: (node) => this.#connectedAt(node as NodeName),
+      connectedAt: (node) => this.#establishedPeerAddress(node as NodeName),
     };
   }
 
-  /** The remote address of the connection that this node dialed to `node`, if it is older than a handshake takes. */
-  #connectedAt(node: NodeName): string | undefined {
+  /**
+   * The remote address of the connection that this node dialed to `node`, if it is older than the handshake timeout.
+   */
+  #establishedPeerAddress(node: NodeName): string | undefined {
     const sinceMs = this.#outbound.dialers.get(node)?.provedAtMs ?? Number.POSITIVE_INFINITY;
     const isOld = this.#options.clock.monotonicMs() - sinceMs >= this.#limits.handshakeMs;
-    return isOld ? this.#live.get(node)?.main.remote : undefined;
+    return isOld ? this.#liveLinks.get(node)?.main.remote : undefined;
   }
 
-  /** Forwards the socket of a peer that has asked this node to relay. `purpose.other` names the destination. */
+  /** Forwards the socket of a peer that has asked this node to relay. `other` names the destination. */
   #relay(connection: PeerConnection, socket: Socket): void {
     this.#inbound.onHandshakeEnded(connection);
     this.#openConnections.delete(connection);
@@ -263,14 +270,14 @@ class TcpNode implements TcpTransport {
       return;
     }
     if (purpose?.kind === 'bulk') {
-      this.#live.get(peer)?.attach(connection);
+      this.#liveLinks.get(peer)?.attach(connection);
       return;
     }
     this.#outbound.onProved(peer);
-    this.#live.get(peer)?.main.close('the peer has connected again');
+    this.#liveLinks.get(peer)?.main.close('the peer has connected again');
     if (connection.isClosed) return;
     const link = new PeerLink(connection, this.#limits.bytesBufferedMax);
-    this.#live.set(peer, link);
+    this.#liveLinks.set(peer, link);
     this.#outbound.onUp(peer, link);
     this.#metrics.connects++;
     if (this.#peersEverUp.has(peer)) this.#metrics.reconnects++;
@@ -298,7 +305,8 @@ class TcpNode implements TcpTransport {
     if (connection.purpose?.kind === 'probe') return;
     const dialer = this.#outbound.dialerOf(connection);
     const { peer, remote } = connection;
-    const link = peer && this.#live.get(peer);
+    const link = peer && this.#liveLinks.get(peer);
+    // A peer needs both connections, so the end of the bulk connection also closes the main one.
     if (peer && connection.purpose?.kind === 'bulk') {
       if (link?.bulk === connection) link.main.finishSoon(reason, peerFault);
       return;
@@ -307,13 +315,13 @@ class TcpNode implements TcpTransport {
     // ends the handshake with `wrong-direction`, which is not an error. A timeout on a connection that this node dialed
     // is not blamed on the peer either.
     const isExpectedClose =
-      peerFault === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
+      peerFault === 'wrong-direction' || (dialer?.isPassive === true && this.#liveLinks.has(dialer.node));
     const rejection = isExpectedClose || (dialer && peerFault === 'timeout') ? undefined : peerFault;
     if (rejection) this.#metrics.rejected[rejection]++;
     else if (peerFault === 'wrong-direction' && !dialer) this.#metrics.rejected[peerFault]++;
     const wasUp = peer !== undefined && link?.main === connection;
     if (wasUp) {
-      this.#live.delete(peer);
+      this.#liveLinks.delete(peer);
       link.bulk?.finish(reason);
       const fields = { peer, remote, ...(rejection ? { rejection } : {}) };
       if (rejection)

@@ -69,15 +69,18 @@ export function checkCertificates(contents: FileContents, isForPeers: boolean, n
   // An expired CA certificate may stay in the file next to its successor. OpenSSL does not trust it.
   const expiredRoots = roots.filter((root) => Date.parse(root.validTo) < nowMs);
   if (roots.length > 0 && expiredRoots.length === roots.length) checkDates('ca', roots[0] as X509Certificate, nowMs);
-  if (isForPeers && !isSignedBy(roots, validChain))
+  if (isForPeers && !chainsToRoot(roots, validChain))
     throw new UnusableFile(
       'certificate',
       `it is not signed by any certificate in the CA file, so other nodes would reject this node. Its issuer is ${inOneLine(leaf.issuer)}`,
     );
-  return { ...contextOf(contents), expiries: [...expiriesOf('certificate', validChain), ...expiriesOf('ca', roots)] };
+  return {
+    ...createTlsContext(contents),
+    expiries: [...expiriesOf('certificate', validChain), ...expiriesOf('ca', roots)],
+  };
 }
 
-function contextOf({ certificate, key, ca }: FileContents): Pick<Certificates, 'options' | 'context'> {
+function createTlsContext({ certificate, key, ca }: FileContents): Pick<Certificates, 'options' | 'context'> {
   const options = { cert: certificate, key, minVersion: 'TLSv1.2' as const, ...(ca === undefined ? {} : { ca }) };
   try {
     return { options, context: createSecureContext(options) };
@@ -122,9 +125,12 @@ function checkKey(leaf: X509Certificate, key: KeyObject): void {
 function checkDates(file: CertificateFile, certificate: X509Certificate, nowMs: number): void {
   const { subject, validFrom, validTo } = certificate;
   const name = `the certificate of ${inOneLine(subject)}`;
-  if (Date.parse(validTo) < nowMs) throw new UnusableFile(file, `${name} expired on ${dateOf(validTo)}`);
+  if (Date.parse(validTo) < nowMs) throw new UnusableFile(file, `${name} expired on ${formatDate(validTo)}`);
   if (Date.parse(validFrom) > nowMs)
-    throw new UnusableFile(file, `${name} is not valid before ${dateOf(validFrom)}. Check the clock of this machine`);
+    throw new UnusableFile(
+      file,
+      `${name} is not valid before ${formatDate(validFrom)}. Check the clock of this machine`,
+    );
 }
 
 function isValid({ validFrom, validTo }: X509Certificate, nowMs: number): boolean {
@@ -142,7 +148,7 @@ function checkUsage({ keyUsage: usages }: X509Certificate, isForPeers: boolean):
 }
 
 /** Whether a chain, which starts with the node's own certificate, leads to one of the CA certificates. */
-function isSignedBy(roots: readonly X509Certificate[], chain: readonly X509Certificate[]): boolean {
+function chainsToRoot(roots: readonly X509Certificate[], chain: readonly X509Certificate[]): boolean {
   return chain.some((certificate) =>
     roots.some((root) => certificate.fingerprint256 === root.fingerprint256 || isIssuer(root, certificate)),
   );
@@ -166,6 +172,6 @@ function inOneLine(name: string | undefined): string {
   return (name ?? 'an unnamed subject').replaceAll('\n', ', ');
 }
 
-function dateOf(text: string): string {
+function formatDate(text: string): string {
   return new Date(text).toISOString().slice(0, 16).replace('T', ' ').concat(' UTC');
 }

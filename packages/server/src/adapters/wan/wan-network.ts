@@ -45,14 +45,17 @@ const LINK_PARAMETERS = {
 /** With higher loss, a link is effectively cut: use `split` instead. */
 const LOSS_MAX = 0.9;
 
-/** The simulated links between regions, as one node sees them. */
+/**
+ * The state of the simulated links between regions, as one node sees it: latency, bandwidth, packet loss and outages.
+ * `WanTransport` delays or drops messages accordingly, and `POST /admin/wan` changes the state.
+ */
 export class WanNetwork {
   readonly region: RegionName;
   #regions: readonly RegionName[];
   readonly #rttMs = new Map<string, number>();
-  readonly #split = new Map<string, Pair>();
-  readonly #oneWay = new Map<string, Pair>();
-  readonly #cut = new Map<string, Pair>();
+  readonly #partitionedLinks = new Map<string, Pair>();
+  readonly #oneWayCuts = new Map<string, Pair>();
+  readonly #cutLinks = new Map<string, Pair>();
   readonly #mbit = new Map<string, number>();
   #loss = 0;
 
@@ -61,7 +64,7 @@ export class WanNetwork {
     this.region = region;
     this.#regions = regions;
     for (const [key, ms] of Object.entries(rtt)) {
-      const pair = this.#pairIn(key);
+      const pair = this.#parseRegionPair(key);
       if (pair) this.#rttMs.set(linkKey(pair), ms);
     }
   }
@@ -69,7 +72,7 @@ export class WanNetwork {
   /** Updates the cluster's set of regions. Links between the remaining regions keep their state. */
   follow(regions: readonly RegionName[], rttMs: (one: RegionName, other: RegionName) => number): void {
     const isGone = (pair: Pair): boolean => pair.some((region) => !regions.includes(region));
-    for (const links of [this.#split, this.#oneWay, this.#cut])
+    for (const links of [this.#partitionedLinks, this.#oneWayCuts, this.#cutLinks])
       for (const [name, pair] of links) if (isGone(pair)) links.delete(name);
     for (const valuesByLink of [this.#rttMs, this.#mbit])
       for (const name of valuesByLink.keys()) if (isGone(name.split('|') as unknown as Pair)) valuesByLink.delete(name);
@@ -95,20 +98,23 @@ export class WanNetwork {
   isLinkUp(one: RegionName, other: RegionName): boolean {
     const name = linkKey([one, other]);
     return (
-      !this.#split.has(name) && !this.#cut.has(name) && !this.isCutOneWay(one, other) && !this.isCutOneWay(other, one)
+      !this.#partitionedLinks.has(name) &&
+      !this.#cutLinks.has(name) &&
+      !this.isCutOneWay(one, other) &&
+      !this.isCutOneWay(other, one)
     );
   }
 
   isLinkCut(other: RegionName): boolean {
-    return this.#cut.has(linkKey([this.region, other]));
+    return this.#cutLinks.has(linkKey([this.region, other]));
   }
 
   isSplit(other: RegionName): boolean {
-    return this.#split.has(linkKey([this.region, other]));
+    return this.#partitionedLinks.has(linkKey([this.region, other]));
   }
 
   isCutOneWay(from: RegionName, to: RegionName): boolean {
-    return this.#oneWay.has(oneWay([from, to]));
+    return this.#oneWayCuts.has(directionKey([from, to]));
   }
 
   status(): WanStatus {
@@ -116,9 +122,9 @@ export class WanNetwork {
       region: this.region,
       regions: this.#regions,
       rtt: Object.fromEntries(this.#rttMs),
-      split: [...this.#split.values()],
-      oneWay: [...this.#oneWay.values()],
-      cut: [...this.#cut.values()],
+      split: [...this.#partitionedLinks.values()],
+      oneWay: [...this.#oneWayCuts.values()],
+      cut: [...this.#cutLinks.values()],
       mbit: Object.fromEntries(this.#mbit),
       loss: this.#loss,
     };
@@ -129,16 +135,16 @@ export class WanNetwork {
     const parsedChange = this.#parseChange(change);
     if (typeof parsedChange === 'string') return parsedChange;
     if (parsedChange.isHeal) {
-      this.#split.clear();
-      this.#oneWay.clear();
-      this.#cut.clear();
+      this.#partitionedLinks.clear();
+      this.#oneWayCuts.clear();
+      this.#cutLinks.clear();
     }
     for (const pair of parsedChange.split) {
-      if (parsedChange.isOneWay) this.#oneWay.set(oneWay(pair), pair);
-      else this.#split.set(linkKey(pair), pair);
+      if (parsedChange.isOneWay) this.#oneWayCuts.set(directionKey(pair), pair);
+      else this.#partitionedLinks.set(linkKey(pair), pair);
     }
     for (const [key, ms] of parsedChange.rtt) this.#rttMs.set(key, ms);
-    for (const pair of parsedChange.cut) this.#cut.set(linkKey(pair), pair);
+    for (const pair of parsedChange.cut) this.#cutLinks.set(linkKey(pair), pair);
     for (const [key, mbit] of parsedChange.mbit) {
       if (mbit === 0) this.#mbit.delete(key);
       else this.#mbit.set(key, mbit);
@@ -188,7 +194,7 @@ export class WanNetwork {
       return `The field "${field}" must contain ${units} for pairs of regions, such as {"us-east|eu-central": ${example}}.`;
     const entries: (readonly [string, number])[] = [];
     for (const [key, value] of Object.entries(valuesByLink)) {
-      const pair = this.#pairIn(key);
+      const pair = this.#parseRegionPair(key);
       if (!pair) {
         const [from, to, ...more] = key.split('|');
         if (to === undefined || more.length > 0)
@@ -202,7 +208,7 @@ export class WanNetwork {
     return entries;
   }
 
-  #pairIn(key: string): Pair | undefined {
+  #parseRegionPair(key: string): Pair | undefined {
     const names = key.split('|');
     return names.length === 2 && !this.#unknownRegionProblem(...names) ? (names as unknown as Pair) : undefined;
   }
@@ -221,7 +227,7 @@ function linkKey(pair: Pair): string {
 }
 
 /** The map key of one direction of a link. */
-function oneWay(pair: Pair): string {
+function directionKey(pair: Pair): string {
   return pair.join('>');
 }
 

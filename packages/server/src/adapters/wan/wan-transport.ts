@@ -37,15 +37,16 @@ const RETRANSMISSION_MS = 200;
 /**
  * Simulates a WAN between regions, for nodes that run on one machine. Each node delays its own outgoing messages:
  * - *Latency.* A message is delayed by half a round trip. Both nodes use the same table, so together they add a full round trip.
- * - *Network partition (`split`).* Nothing passes in either direction, messages in flight are lost, and the peer is reported as
- * down until the link is healed. A one-way partition is not reported: messages in that direction are lost, as on a network that
- * fails silently. If the connection drops meanwhile, the peer stays down until the link is healed, because a connection cannot be
- * established over a one-way link. Otherwise the peer is reported as down and up again after healing, as if TCP had reconnected.
+ * - *Network partition (`split`).* Nothing passes in either direction, messages in flight are lost, and the peer is
+ * reported as down until the link is healed.
+ * - *One-way cut (`oneWay`).* Messages in one direction are lost silently, and the peer stays up. After healing, it is
+ * reported as down and up again, as if TCP had reconnected. If the real connection drops before that, the peer stays
+ * down until healing, because a connection cannot be established over a one-way link.
  * - *Cut.* Only the direct link is down. If a third node reaches both ends and may relay, the peer is reported as down and
  * immediately up again, with the delays and limits of the relayed route. The bytes do not really pass through the third node.
  * - *Bandwidth.* All traffic from this node to a region shares one queue, as at a router. Compression is not taken into account.
  * - *Loss.* TCP retransmits lost packets, which delays later packets. A "lost" message and all messages behind
- * it in its lane are therefore late by 200 ms plus a round trip. Order is preserved.
+ * it in its lane (urgent or bulk) are therefore late by 200 ms plus a round trip. Order is preserved.
  * Messages within a region are delivered immediately, unless the region has a round-trip time of its
  * own. When the transport stops, messages in flight are lost.
  */
@@ -90,16 +91,17 @@ export class WanTransport implements Transport {
         if (this.#canReceiveFrom(from)) handler.onPartialMessage?.(from);
       },
       onMessage: (from, message) => {
-        // A pong may carry a change of the simulated links that was requested at another node (see `apply`).
+        // A pong (the response to a ping) may carry a change of the simulated links that was requested at another node
+        // (see `apply`).
         const links = message[KIND] === PONG ? extraOf(message, EXTRA.links, changedLinks) : undefined;
-        if (links !== undefined) this.#change(JSON.parse(links));
+        if (links !== undefined) this.#applyLocally(JSON.parse(links));
         else if (this.#canReceiveFrom(from)) handler.onMessage(from, message);
       },
     });
   }
 
   stop(): Promise<void> {
-    for (const node of this.#links.keys()) this.#clear(node);
+    for (const node of this.#links.keys()) this.#dropInFlight(node);
     return this.#inner.stop();
   }
 
@@ -160,7 +162,7 @@ export class WanTransport implements Transport {
   apply(change: unknown): string | undefined {
     const { everywhere = false, ...links } = Object(change) as { readonly everywhere?: unknown };
     if (typeof everywhere !== 'boolean') return 'The field "everywhere" must be true or false.';
-    const problem = this.#change(everywhere ? links : change);
+    const problem = this.#applyLocally(everywhere ? links : change);
     if (problem !== undefined || !everywhere) return problem;
     // The change travels as an extra field of a pong, on the real transport, so that no simulated failure can block it.
     const pong: Pong = [PONG, 0];
@@ -169,7 +171,7 @@ export class WanTransport implements Transport {
     return undefined;
   }
 
-  #change(change: unknown): string | undefined {
+  #applyLocally(change: unknown): string | undefined {
     const peersCutOneWayBefore = new Set([...this.#reportedUp].filter((node) => this.#isCutOneWay(node)));
     const problem = this.#network.apply(change);
     if (problem !== undefined) return problem;
@@ -187,17 +189,17 @@ export class WanTransport implements Transport {
   #updateRoutes(): void {
     for (const node of [...this.#connectedVersions.keys()]) {
       const isCut = this.#network.isLinkCut(this.#regionOf(node));
-      const via = isCut ? this.#relayTo(node) : undefined;
+      const via = isCut ? this.#chooseRelay(node) : undefined;
       if (via !== this.#relayByPeer.get(node) || (isCut && !via))
         this.#reportDown(node, isCut ? 'the link is cut' : 'the link is back');
-      if (!this.#isOpen(node) || (isCut && !via)) continue;
+      if (!this.#canConnect(node) || (isCut && !via)) continue;
       if (via) this.#relayByPeer.set(node, via);
       this.#reportUp(node);
     }
   }
 
   /** Both ends choose the same relay, provided that they reach the same nodes. */
-  #relayTo(node: NodeName): NodeName | undefined {
+  #chooseRelay(node: NodeName): NodeName | undefined {
     const ends = [this.#network.region, this.#regionOf(node)] as const;
     return [...this.#connectedVersions.keys()].sort().find((relay) => {
       const region = this.#regionOf(relay);
@@ -230,7 +232,7 @@ export class WanTransport implements Transport {
     return freeAtMs - nowMs;
   }
 
-  #isOpen(node: NodeName): boolean {
+  #canConnect(node: NodeName): boolean {
     return !this.#network.isSplit(this.#regionOf(node)) && !this.#isCutOneWay(node);
   }
 
@@ -253,12 +255,12 @@ export class WanTransport implements Transport {
   }
 
   #reportDown(node: NodeName, reason: string): void {
-    this.#clear(node);
+    this.#dropInFlight(node);
     this.#relayByPeer.delete(node);
     if (this.#reportedUp.delete(node)) this.#handler?.onDown(node, reason);
   }
 
-  #clear(node: NodeName): void {
+  #dropInFlight(node: NodeName): void {
     for (const link of Object.values(this.#links.get(node) ?? {})) link.clear();
   }
 

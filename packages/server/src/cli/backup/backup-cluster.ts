@@ -61,7 +61,10 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
-    /** Creates a namespace that clients do not see until `swap`. `formerIds`: its ids in the backed-up cluster. */
+    /**
+     * Creates a namespace that clients do not see until `swap` makes it the live one. `formerIds` are its ids in the
+     * backed-up cluster.
+     */
     async prepare(name, { formerIds, ...settings }) {
       return client.prepareRestore(name, {
         ...settings,
@@ -82,7 +85,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     roleNames: async () =>
       (await client.health()).access === 'open' ? undefined : (await client.roles()).map(({ name }) => name),
     addAccess: (access) => client.restoreAccess(access),
-    // Requesting the backup status makes each store check whether a second machine writes to its backup.
+    // Requesting the backup status makes each store check whether a second machine, such as a clone, writes its backup.
     checkWriters: async () => void (await client.backups().catch(() => undefined)),
     /** After a restore, resumes the backups in the cluster file, taking their targets over from the former cluster. */
     async continueBackups() {
@@ -90,7 +93,8 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const recordProblem = (error: unknown): undefined => void problems.push(errorLine(error));
       const status = await client.backups().catch(recordProblem);
       const stores = status?.stores ?? [];
-      // A node that has just started has not tried any target yet, and lists its targets only in its health report.
+      // A node that has just started has not tried any target yet (state `none`), and lists its targets only in its
+      // health report.
       const health = stores.some(({ state }) => state === 'none')
         ? await client.health().catch(recordProblem)
         : undefined;

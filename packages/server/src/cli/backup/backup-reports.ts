@@ -1,3 +1,11 @@
+// Turns the warnings and errors of backups and restores into messages for the command line. Terms:
+// - A *copy* is the backup of one store. Each store is backed up separately.
+// - A *cut* is a consistent snapshot across stores, in which no transaction is partial.
+// - A *loss* means that disks failed, and the cluster continued without the writes that only they had.
+// - A *second writer* is another machine, such as a clone, that has written to the backup as the same store.
+// - `doubts` are the risks that restored keys are missing, stale or resurrected.
+// - `ways` are other command-line options with which the restore can be run.
+
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Observer, Warning } from '../../restore/contract/dependencies.ts';
 import { type RestoreAlternative, RestoreInterrupted, RestoreRejected } from '../../restore/contract/restore-errors.ts';
@@ -8,15 +16,6 @@ import { errorLine } from '../failure-text.ts';
 import { printNotice } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
 import { asFailure, secondText } from './backup-target.ts';
-
-/*
- * Formats the warnings and errors that the backup and restore code reports as messages for the command line.
- * Each store is backed up separately, and a store's backup is called its *copy*. A *cut* is a consistent snapshot
- * across stores, in which no transaction is partial. `doubts` are the risks that restored keys are missing, stale or
- * resurrected. `ways` are other options with which the restore can be run. A *second writer* is another machine, such
- * as a clone, that has written to the backup as the same store. A *loss* means that disks failed, and the cluster
- * continued without the writes that only they had.
- */
 
 const REPLACE_EFFECT = 'That drops the current keys, which can be restored like a dropped namespace.';
 const RESTORE_POINT_TEXTS = {
@@ -126,6 +125,7 @@ function keysText({ keys, examples }: RestoreRisk): string {
   return `${plural(keys, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${keys > examples.length ? ', ...' : ''})`;
 }
 
+/** Says which writes the restore omits to avoid this risk. */
 function leftOutText(risk: RestoreRisk): string {
   const [stores, keys] = [[...risk.stores].join(', '), keysText(risk)];
   if (risk.reason === 'written-since-loss')

@@ -56,8 +56,8 @@ export interface Purpose {
    */
   readonly session: string;
   /**
-   * Of two main connections from one process, the connection with the higher number is kept. A bulk
-   * connection has its main connection's number.
+   * Counts the dialer's attempts to open a main connection. If two attempts succeed, the one with the higher number is
+   * kept. A bulk connection has its main connection's number, and a probe has 0.
    */
   readonly number: number;
   /** For `relay`, the destination node. Otherwise the node that relays the connection, or empty if it is direct. */

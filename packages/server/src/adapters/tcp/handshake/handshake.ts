@@ -1,6 +1,7 @@
 // The handshake in which two nodes authenticate each other with the cluster's secret, and agree on a protocol version.
 // The *dialer* is the node that opened the connection, and the *listener* is the node that accepted it. In the failure
-// texts, "it" is the other node.
+// texts, "it" is the other node. A connection's *purpose* says what it is for: urgent messages (`main`), bulk data, a
+// route test, or a request to forward the connection to a third node (`relay`).
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
@@ -35,7 +36,10 @@ export interface HandshakeSelf {
   /** `used` if this connection has TLS. Otherwise the TLS mode from the node's settings. */
   readonly tls: 'used' | 'off' | 'accept' | 'require';
   isKnown(node: string): boolean;
-  /** The remote address of this node's connection to `node`, if that connection is older than a handshake takes. */
+  /**
+   * The remote address of this node's connection to `node`, used to detect two nodes with one name. `undefined` if
+   * there is no connection, or if it is younger than the handshake timeout.
+   */
   connectedAt?(node: string): string | undefined;
 }
 
@@ -90,7 +94,7 @@ export function isDialer(self: string, other: string): boolean {
  * changed, the proofs do not match, because they cover it.
  */
 export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: DialPurpose): DialerHandshake {
-  const opening = helloTo(to, self);
+  const opening = encodeHelloTo(to, self);
   let listenerHello: Uint8Array | undefined;
   let version = 0;
   let purpose: Purpose | undefined;
@@ -98,25 +102,25 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Dial
     opening,
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      const peerRejection = rejectionStep(frame, self);
+      const peerRejection = parsePeerRejection(frame, self);
       if (peerRejection) return peerRejection;
       if (!listenerHello) {
-        if (frame?.kind !== 'hello') return unexpected(frame, self);
-        if (frame.cluster !== self.cluster) return otherCluster(frame, self);
+        if (frame?.kind !== 'hello') return rejectUnexpectedFrame(frame, self);
+        if (frame.cluster !== self.cluster) return rejectOtherCluster(frame, self);
         if (frame.from !== to || frame.to !== self.node)
           return failed('wrong-node', `${quoted(frame.from)} responded instead of ${quoted(to)}`);
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         listenerHello = Uint8Array.from(bytes);
-        version = newestOfBoth(self, frame);
+        version = newestCommonVersion(self, frame);
         if (intent?.mayProve?.() === false) return failed('version', 'the connection is not wanted');
         purpose = intent?.purpose;
         return {
           kind: 'continue',
-          reply: encodeProof(proofOf(self.key, 'dialer', opening, listenerHello, purpose), purpose),
+          reply: encodeProof(computeProof(self.key, 'dialer', opening, listenerHello, purpose), purpose),
         };
       }
-      if (frame?.kind !== 'proof') return unexpected(frame, self);
-      if (!timingSafeEqual(frame.proof, proofOf(self.key, 'listener', opening, listenerHello)))
+      if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
+      if (!timingSafeEqual(frame.proof, computeProof(self.key, 'listener', opening, listenerHello)))
         return failed('secret', `${quoted(to)} does not know the cluster's secret`);
       return { kind: 'proved', peer: to, version, purpose };
     },
@@ -130,34 +134,34 @@ export function listenerHandshake(self: HandshakeSelf): Handshake {
   return {
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
-      const peerRejection = rejectionStep(frame, self);
+      const peerRejection = parsePeerRejection(frame, self);
       if (peerRejection) return peerRejection;
       if (!hello || !opening || !listenerHello) {
-        if (frame?.kind !== 'hello') return unexpected(frame, self);
-        if (frame.cluster !== self.cluster) return otherCluster(frame, self);
+        if (frame?.kind !== 'hello') return rejectUnexpectedFrame(frame, self);
+        if (frame.cluster !== self.cluster) return rejectOtherCluster(frame, self);
         hello = frame;
         opening = Uint8Array.from(bytes);
-        listenerHello = helloTo(frame.from, self);
+        listenerHello = encodeHelloTo(frame.from, self);
         return { kind: 'continue', reply: listenerHello };
       }
-      if (frame?.kind !== 'proof') return unexpected(frame, self);
+      if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
       if (self.tls === 'require')
         return rejectionWithReply(self, 'tls', `${quoted(hello.from)} does not use TLS, which this node requires`);
       const hellos = [opening, listenerHello] as const;
-      const key = keyOf(frame.proof, self, [...hellos, frame.purpose]);
+      const key = findDialerKey(frame.proof, self, [...hellos, frame.purpose]);
       if (!key) return rejectionWithReply(self, 'secret', `${quoted(hello.from)} does not know the cluster's secret`);
-      return admit(self, hello, frame.purpose, () => encodeProof(proofOf(key, 'listener', ...hellos)));
+      return admit(self, hello, frame.purpose, () => encodeProof(computeProof(key, 'listener', ...hellos)));
     },
   };
 }
 
 /** Finds the key that the dialer has used. During a secret rotation, it may be one of `otherKeys`. */
-function keyOf(
+function findDialerKey(
   proof: Uint8Array,
   { key, otherKeys = [] }: HandshakeSelf,
   signedParts: readonly [Uint8Array, Uint8Array, Purpose | undefined],
 ): Uint8Array | undefined {
-  return [key, ...otherKeys].find((one) => timingSafeEqual(proof, proofOf(one, 'dialer', ...signedParts)));
+  return [key, ...otherKeys].find((one) => timingSafeEqual(proof, computeProof(one, 'dialer', ...signedParts)));
 }
 
 /** Checks the node names only after the proof, so that a client without the secret cannot learn which nodes exist. */
@@ -177,9 +181,9 @@ function admit(
     return rejectionWithReply(self, 'unknown-node', `this cluster has no node ${quoted(hello.from)}`);
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
-    return { kind: 'proved', peer, version: newestOfBoth(self, hello), purpose, reply: proof() };
-  // The peer has the larger name, so it dials only to learn whether it would be accepted (`Dialer.isPassive`). No node
-  // does that while it is connected. So if a connection under its name exists, two nodes have that name.
+    return { kind: 'proved', peer, version: newestCommonVersion(self, hello), purpose, reply: proof() };
+  // This node is A, and B has dialed although A is the one that connects. B does that only while it is disconnected,
+  // to learn whether A would accept it. So if A already has a connection to a B, two nodes are named B.
   const existingAddress = self.connectedAt?.(peer);
   if (existingAddress !== undefined) return secondNode(self, peer, existingAddress);
   return rejectionWithReply(
@@ -204,7 +208,7 @@ export function versionQueryHandshake(
   onVersions: (versions: SpokenVersions) => void,
 ): DialerHandshake {
   return {
-    opening: helloTo(to, self),
+    opening: encodeHelloTo(to, self),
     take: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       if (frame?.kind === 'hello' && frame.cluster === self.cluster) onVersions(frame.versions);
@@ -215,15 +219,15 @@ export function versionQueryHandshake(
   };
 }
 
-function helloTo(to: string, { versions, cluster, node, nonce, tls }: HandshakeSelf): Uint8Array {
+function encodeHelloTo(to: string, { versions, cluster, node, nonce, tls }: HandshakeSelf): Uint8Array {
   return encodeHello({ versions, cluster, from: node, to, nonce, offersTls: tls !== 'off' });
 }
 
-function newestOfBoth(self: HandshakeSelf, hello: Hello): number {
+function newestCommonVersion(self: HandshakeSelf, hello: Hello): number {
   return Math.min(self.versions.newest, hello.versions.newest);
 }
 
-function proofOf(
+function computeProof(
   key: Uint8Array,
   role: 'dialer' | 'listener',
   opening: Uint8Array,
@@ -238,13 +242,14 @@ function proofOf(
   return createHmac('sha256', key).update(writer.take()).digest();
 }
 
-function unexpected(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep {
+function rejectUnexpectedFrame(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep {
   // A `foreign-hello` comes from a node that shares no protocol version with this node.
-  if (frame?.kind === 'foreign-hello') return rejectionWithReply(self, 'version', otherVersion(frame.version, self));
+  if (frame?.kind === 'foreign-hello')
+    return rejectionWithReply(self, 'version', versionMismatchText(frame.version, self));
   return failed('garbage', 'it did not send a handshake');
 }
 
-function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
+function rejectOtherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
   return rejectionWithReply(
     self,
     'cluster',
@@ -256,7 +261,7 @@ function otherCluster(hello: Hello, self: HandshakeSelf): HandshakeStep {
 export const PEER_REJECTED = 'the peer refused: ';
 
 const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
-  // Unused: `otherVersion` builds this text.
+  // Unused: `versionMismatchText` builds this text.
   version: '',
   cluster: 'it belongs to another cluster',
   secret: 'this node does not know its secret',
@@ -268,13 +273,13 @@ const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
 };
 
 /** If the frame is a rejection from the peer, returns the failed step with the peer's reason. */
-function rejectionStep(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep | undefined {
+function parsePeerRejection(frame: HandshakeFrame | undefined, self: HandshakeSelf): HandshakeStep | undefined {
   if (frame?.kind !== 'refusal') return undefined;
   const reason = (Object.keys(REJECTION_CODES) as RejectionReason[]).find(
     (name) => REJECTION_CODES[name] === frame.code,
   );
   if (!reason) return failed('garbage', `the peer refused, for reason ${frame.code}`);
-  const because = reason === 'version' ? otherVersion(frame.version, self) : REJECTION_TEXTS[reason];
+  const because = reason === 'version' ? versionMismatchText(frame.version, self) : REJECTION_TEXTS[reason];
   return failed(reason, `${PEER_REJECTED}${because}`);
 }
 
@@ -286,7 +291,7 @@ function rejectionWithReply(self: HandshakeSelf, reason: RejectionReason, text: 
   return { kind: 'failed', reason, text, reply: encodeRejection(self.versions.newest, reason) };
 }
 
-function otherVersion(version: number, self: HandshakeSelf): string {
+function versionMismatchText(version: number, self: HandshakeSelf): string {
   const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.6.0, and finish that upgrade first' : '';
   return `it uses protocol version ${version}, this node ${supportedVersionsText(self)}${advice}`;
 }

@@ -48,10 +48,10 @@ export class LinkTrust {
   #relayedTicks = 0;
   #outages = 0;
   /** The value of `#outages` when the link was first blamed. Infinite if it has not been. */
-  #blamedOutage = Number.POSITIVE_INFINITY;
+  #outagesAtFirstBlame = Number.POSITIVE_INFINITY;
   #longestGoodTicks = 0;
   /** Ticks since an outage last started or a relay last outperformed the link. */
-  #quietTicks = 0;
+  #ticksSinceTrouble = 0;
 
   /** Whether the link has failed repeatedly and has not worked for long enough since. */
   get isAvoided(): boolean {
@@ -61,50 +61,56 @@ export class LinkTrust {
   /** Whether another outage is likely. A short outage ends before new probes can connect, so the probes must already be running. */
   get isSuspect(): boolean {
     if (this.#outages < 2 || this.#badTicks > WATCHED_OUTAGE_TICKS) return false;
-    return this.isAvoided || this.#goodTicks < this.#patternTicks;
+    return this.isAvoided || this.#goodTicks < this.#flappingWaitTicks;
   }
 
   /** Twice the longest time for which the link has worked between two outages, up to the maximum wait. */
-  get #patternTicks(): number {
+  get #flappingWaitTicks(): number {
     return Math.min(2 * this.#longestGoodTicks, STABLE_TICKS.max);
   }
 
   /** Records whether the direct link and a relay worked during one tick. */
-  tick(works: boolean, relayWorks: boolean): void {
-    if (++this.#quietTicks > MEMORY_TICKS) this.#becomeClean();
-    if (works) {
+  tick(linkWorks: boolean, relayWorks: boolean): void {
+    if (++this.#ticksSinceTrouble > MEMORY_TICKS) this.#becomeClean();
+    if (linkWorks) {
       this.#badTicks = 0;
       if (++this.#goodTicks >= this.#requiredGoodTicks && this.#state !== 'clean') this.#state = 'recovered';
       return;
     }
     if (this.#badTicks++ === 0) this.#onOutage();
     if (!relayWorks) return;
-    this.#quietTicks = 0;
+    this.#ticksSinceTrouble = 0;
     const isKnownToFlap = this.#state !== 'clean' && this.#outages >= PATTERN_OUTAGES;
     if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blame();
   }
 
-  /** Records that a relay outperformed the link. The wait is multiplied only if the link had recovered since. */
+  /**
+   * Records that a relay outperformed the link, and sets how long the link must work before it is trusted again. After
+   * an isolated outage that is 4 ticks. After repeated outages it is at least 16, and it is multiplied by 4, up to 240,
+   * each time the link is blamed again after it had recovered.
+   */
   blame(): void {
     const { min, factor, max } = STABLE_TICKS;
-    const isRepeated = this.#outages >= PATTERN_OUTAGES || (this.#outages > 1 && this.#blamedOutage < this.#outages);
+    // Outages are repeated if they form a pattern, or if the link was already blamed for an earlier one.
+    const isRepeated =
+      this.#outages >= PATTERN_OUTAGES || (this.#outages > 1 && this.#outagesAtFirstBlame < this.#outages);
     const scaledWaitTicks = this.#state === 'recovered' ? factor * this.#requiredGoodTicks : this.#requiredGoodTicks;
     this.#requiredGoodTicks = isRepeated
-      ? Math.min(max, Math.max(factor * min, scaledWaitTicks, this.#patternTicks))
+      ? Math.min(max, Math.max(factor * min, scaledWaitTicks, this.#flappingWaitTicks))
       : min;
-    this.#blamedOutage = Math.min(this.#blamedOutage, this.#outages);
+    this.#outagesAtFirstBlame = Math.min(this.#outagesAtFirstBlame, this.#outages);
     this.#state = isRepeated ? 'avoided' : 'probation';
-    [this.#goodTicks, this.#quietTicks] = [0, 0];
+    [this.#goodTicks, this.#ticksSinceTrouble] = [0, 0];
   }
 
   #onOutage(): void {
     if (this.#outages++ > 0) this.#longestGoodTicks = Math.max(this.#longestGoodTicks, this.#goodTicks);
-    [this.#goodTicks, this.#relayedTicks, this.#quietTicks] = [0, 0, 0];
+    [this.#goodTicks, this.#relayedTicks, this.#ticksSinceTrouble] = [0, 0, 0];
   }
 
   #becomeClean(): void {
     this.#state = 'clean';
-    [this.#outages, this.#longestGoodTicks, this.#requiredGoodTicks, this.#quietTicks] = [0, 0, 0, 0];
-    this.#blamedOutage = Number.POSITIVE_INFINITY;
+    [this.#outages, this.#longestGoodTicks, this.#requiredGoodTicks, this.#ticksSinceTrouble] = [0, 0, 0, 0];
+    this.#outagesAtFirstBlame = Number.POSITIVE_INFINITY;
   }
 }

@@ -36,16 +36,16 @@ export class RelayPolicy {
    */
   relaysTo(node: NodeName): readonly NodeName[] {
     const ends = [this.#dependencies.regionOf(this.#dependencies.node), this.#dependencies.regionOf(node)] as const;
-    const isAtEnd = (relay: NodeName): number => Number(ends.includes(this.#dependencies.regionOf(relay)));
+    const isInEndRegion = (relay: NodeName): number => Number(ends.includes(this.#dependencies.regionOf(relay)));
     const { gradeOf } = this.#dependencies;
     return [...this.#dependencies.live.keys()]
-      .filter((relay) => relay !== node && this.#isDirect(relay) && this.mayRelay(relay, node))
-      .sort((one, other) => gradeOf(one) - gradeOf(other) || isAtEnd(one) - isAtEnd(other));
+      .filter((relay) => relay !== node && this.#isUsableHop(relay) && this.mayRelay(relay, node))
+      .sort((one, other) => gradeOf(one) - gradeOf(other) || isInEndRegion(one) - isInEndRegion(other));
   }
 
   /** Whether this node agrees to relay a connection between two other nodes. */
   mayRelayBetween(from: NodeName, to: NodeName): boolean {
-    return this.#dependencies.hasRoom() && this.#isDirect(to) && this.mayRelay(this.#dependencies.node, from, to);
+    return this.#dependencies.hasRoom() && this.#isUsableHop(to) && this.mayRelay(this.#dependencies.node, from, to);
   }
 
   /**
@@ -64,7 +64,7 @@ export class RelayPolicy {
    * Whether the connection to the node can be one hop of a relayed route: it is direct, and either awaits no response
    * or has received data recently.
    */
-  #isDirect(node: NodeName): boolean {
+  #isUsableHop(node: NodeName): boolean {
     const link = this.#dependencies.live.get(node);
     if (!link || link.via) return false;
     const { isAwaitingData, receivedAtMs } = link.main;

@@ -36,12 +36,14 @@ export interface RouteChoiceDependencies {
 export class RouteChoice {
   readonly #dependencies: RouteChoiceDependencies;
   readonly #probes = new Map<Via, RouteProbe>();
-  /** The outage history of the direct link. `isSuspect`: another outage is likely. `blame`: a relay did better. */
-  readonly #trust = new LinkTrust();
+  /** The outage history of the direct link. */
+  readonly #directLinkTrust = new LinkTrust();
   #ticks = 0;
+  /** The open connections to the peer. `undefined` while it is disconnected. */
   #link: PeerLink | undefined;
+  /** The current route or, while the peer is disconnected, the last one. */
   #via: Via;
-  #lastBulkEchoes: number | undefined;
+  #bulkEchoesAtLastTick: number | undefined;
   #bulkStuckTicks = 0;
   #probeUntilTick = 0;
   #disconnectedAtTick = Number.NEGATIVE_INFINITY;
@@ -49,10 +51,11 @@ export class RouteChoice {
   /** For how many ticks the probed relay has delivered while the current route has not. */
   #relayLeadTicks = 0;
   /**
-   * How often the current route's probe has failed. `whileReceiving` counts only the failures during which the main
-   * connection still worked, and is reset when the probe is stable.
+   * How often the current route's probe has failed. `all` is the probe's count at the previous tick, so a higher count
+   * means a new failure. `whileReceiving` counts only the failures during which the main connection still worked, and
+   * is reset when the probe is stable.
    */
-  readonly #failures = { all: 0, whileReceiving: 0 };
+  readonly #probeFailures = { all: 0, whileReceiving: 0 };
 
   constructor(dependencies: RouteChoiceDependencies) {
     this.#dependencies = dependencies;
@@ -60,65 +63,74 @@ export class RouteChoice {
 
   /** Whether data is arriving from the peer, but the current route's probe fails repeatedly. */
   get isFailing(): boolean {
-    return this.#failures.whileReceiving > 1;
+    return this.#probeFailures.whileReceiving > 1;
   }
 
   /**
-   * Returns the route on which a new connection should replace the current one, if any. `mainStuckTicks` is how long
-   * the peer has not responded on the main connection.
+   * Returns the route on which a new connection should replace the current one: `{ via: undefined }` for the direct
+   * link, or `undefined` to keep the connection. `mainStuckTicks` is how long the peer has not responded on the main
+   * connection.
    */
   tick(link: PeerLink | undefined, mainStuckTicks: number): { readonly via: Via } | undefined {
     this.#ticks += 1;
     if (link !== this.#link) this.#onLinkChange(link);
     if (link) this.#watchForStalls(link, mainStuckTicks);
-    const isSuspect = !this.#via && this.#trust.isSuspect && this.#dependencies.relays().length > 0;
+    const isSuspect = !this.#via && this.#directLinkTrust.isSuspect && this.#dependencies.relays().length > 0;
     const shouldProbe = isSuspect || this.#ticks < this.#probeUntilTick;
     const relays = shouldProbe ? this.#dependencies.relays().filter((relay) => relay !== this.#via) : [];
     const relay = relays[this.#relaysTried % relays.length];
     // Probe the direct link, the current route and one other relay. While relayed, always probe the direct link.
     this.#runProbes(shouldProbe ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
     const currentProbe = this.#probes.get(this.#via);
-    const delivers = !currentProbe || isStable(currentProbe);
-    if (delivers) this.#failures.whileReceiving = 0;
-    else if (link && mainStuckTicks < STUCK_TICKS && currentProbe.failures > this.#failures.all)
-      this.#failures.whileReceiving++;
-    this.#failures.all = currentProbe?.failures ?? 0;
+    const isCurrentRouteFine = !currentProbe || isStable(currentProbe);
+    if (isCurrentRouteFine) this.#probeFailures.whileReceiving = 0;
+    else if (link && mainStuckTicks < STUCK_TICKS && currentProbe.failures > this.#probeFailures.all)
+      this.#probeFailures.whileReceiving++;
+    this.#probeFailures.all = currentProbe?.failures ?? 0;
     const relayProbe = relay && this.#probes.get(relay);
-    this.#judgeDirect(mainStuckTicks, relayProbe);
-    if (link?.via && this.#mayReturn(currentProbe)) return { via: undefined };
+    this.#recordDirectLinkHealth(mainStuckTicks, relayProbe);
+    if (link?.via && this.#mayReturnToDirect(currentProbe)) return { via: undefined };
     if (this.#isRelayAhead(relayProbe, currentProbe)) {
-      if (!this.#via) this.#trust.blame();
+      if (!this.#via) this.#directLinkTrust.blame();
       return { via: relay };
     }
     // A reconnect, for example after the relay restarts, can put traffic back on an avoided link. Leave it again.
-    if (!this.#via && this.#trust.isAvoided && isStable(relayProbe) && !relayProbe?.failures) return { via: relay };
-    return delivers && this.#bulkStuckTicks >= REPLACE_TICKS ? { via: this.#via } : undefined;
+    if (!this.#via && this.#directLinkTrust.isAvoided && isStable(relayProbe) && !relayProbe?.failures)
+      return { via: relay };
+    // If the route works but the bulk connection is stuck, reconnect on the same route.
+    return isCurrentRouteFine && this.#bulkStuckTicks >= REPLACE_TICKS ? { via: this.#via } : undefined;
   }
 
   stop(): void {
     this.#runProbes([]);
   }
 
-  /** Tells `#trust` whether the direct link, and a relay, worked during this tick. */
-  #judgeDirect(mainStuckTicks: number, relayProbe: RouteProbe | undefined): void {
+  /** Tells `#directLinkTrust` whether the direct link, and a relay, worked during this tick. */
+  #recordDirectLinkHealth(mainStuckTicks: number, relayProbe: RouteProbe | undefined): void {
     const directProbe = this.#probes.get(undefined);
     const isFlowing = this.#link !== undefined && Math.max(mainStuckTicks, this.#bulkStuckTicks) < STUCK_TICKS;
     if (this.#via) {
       // While traffic moves back to the direct link, there is briefly no connection. That is not an outage.
       if (this.#link || this.#ticks - this.#disconnectedAtTick > STUCK_TICKS)
-        this.#trust.tick(Boolean(directProbe?.goodTicks), isFlowing);
+        this.#directLinkTrust.tick(Boolean(directProbe?.goodTicks), isFlowing);
     } else
-      this.#trust.tick(isFlowing && !directProbe?.isFailing, Boolean(relayProbe?.goodTicks) && !relayProbe?.isWaiting);
+      this.#directLinkTrust.tick(
+        isFlowing && !directProbe?.isFailing,
+        Boolean(relayProbe?.goodTicks) && !relayProbe?.isWaiting,
+      );
   }
 
   /**
    * Whether relayed traffic may return to the direct link. The link's probe must be stable. An avoided link is used
    * only if the current relay is failing. A relay whose probe has no result yet does not count as failing.
    */
-  #mayReturn(currentProbe: RouteProbe | undefined): boolean {
-    return isStable(this.#probes.get(undefined)) && (!this.#trust.isAvoided || currentProbe?.isFailing === true);
+  #mayReturnToDirect(currentProbe: RouteProbe | undefined): boolean {
+    return (
+      isStable(this.#probes.get(undefined)) && (!this.#directLinkTrust.isAvoided || currentProbe?.isFailing === true)
+    );
   }
 
+  /** Starts probing if the connection was lost twice within `PROBING_TICKS`, and ends it if the route has changed. */
   #onLinkChange(link: PeerLink | undefined): void {
     const previousLink = this.#link;
     this.#link = link;
@@ -133,12 +145,13 @@ export class RouteChoice {
   }
 
   /**
-   * Requests an echo on every tick, even while earlier echoes are outstanding. Echoes thus keep arriving
-   * through a queue of any length, as long as the queue moves.
+   * Starts probing if either connection is stuck. The bulk connection is stuck while no echo returns on it. An echo is
+   * requested on every tick, even while earlier ones are outstanding, so echoes keep arriving through a send queue of
+   * any length, as long as the queue moves.
    */
   #watchForStalls({ bulk }: PeerLink, mainStuckTicks: number): void {
-    this.#bulkStuckTicks = bulk && bulk.echoes === this.#lastBulkEchoes ? this.#bulkStuckTicks + 1 : 0;
-    this.#lastBulkEchoes = bulk?.echoes;
+    this.#bulkStuckTicks = bulk && bulk.echoes === this.#bulkEchoesAtLastTick ? this.#bulkStuckTicks + 1 : 0;
+    this.#bulkEchoesAtLastTick = bulk?.echoes;
     bulk?.askForEcho();
     if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS)
       this.#probeUntilTick = this.#ticks + PROBING_TICKS;

@@ -19,13 +19,17 @@ const RELAY_AFTER_TICKS = 7;
  * node. A saturated link may delay a pong by seconds.
  */
 const PONG_TIMEOUT_TICKS = 10;
-/** The delays after an attempt. A relay that cannot help reports that immediately, and the next relay may succeed. */
+/**
+ * The delay after an attempt on each kind of route. It is short between relays, because a relay that cannot help
+ * reports that immediately, and the next relay may succeed.
+ */
 const PAUSE_TICKS = { direct: 4, relay: 1, afterAllRelays: 6 };
 
 export interface RouteFailoverDependencies {
   readonly clock: Clock;
   readonly limits: TcpLimits;
   dialers(): Iterable<Dialer>;
+  /** The open connections to `node`, if it is up. Their `main` connection carries urgent messages and pings. */
   linkTo(node: NodeName): PeerLink | undefined;
   /** The nodes that may relay a connection to `node`, best first. */
   relaysTo(node: NodeName): readonly NodeName[];
@@ -35,7 +39,7 @@ export interface RouteFailoverDependencies {
   connectProbe(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
 }
 
-interface Route {
+interface RetryState {
   /** Ticks until the next attempt. Infinite while an attempt is in progress. */
   pause: number;
 }
@@ -51,8 +55,8 @@ interface FailoverState {
   unansweredTicks: number;
   wasRelayed: boolean;
   relaysTried: number;
-  readonly direct: Route;
-  readonly relayed: Route;
+  readonly direct: RetryState;
+  readonly relayed: RetryState;
   /** Probes the routes to the peer, and picks one that delivers data. Created with the first connection. */
   choice?: RouteChoice;
 }
@@ -110,27 +114,34 @@ export class RouteFailover {
     state.wasRelayed = link?.via !== undefined;
     state.heard = lastReceivedAtMs;
     for (const route of [state.direct, state.relayed]) route.pause -= 1;
-    this.#choose(dialer, link, state);
+    this.#switchToBetterRoute(dialer, link, state);
     if (dialer.isMoving) return;
     // If the peer rejects this node's handshake, another route would not help.
     if (dialer.rejection !== undefined) return;
-    const isUnchanged = (): boolean => {
+    // A redial is abandoned if the old connection has recovered by the time the new one is ready.
+    const isStillSilent = (): boolean => {
       const main = this.#dependencies.linkTo(dialer.node)?.main;
       return isMissingPongs ? main?.pongs === pongs : main?.receivedAtMs === lastReceivedAtMs;
     };
     // If there is no connection, the dialer itself retries the direct route.
     if (link && state.ticks >= REDIAL_TICKS && state.direct.pause <= 0)
-      this.#try(dialer, state.direct, undefined, PAUSE_TICKS.direct, isUnchanged);
+      this.#attemptRoute(dialer, state.direct, undefined, PAUSE_TICKS.direct, isStillSilent);
     if (state.ticks < RELAY_AFTER_TICKS || state.relayed.pause > 0) return;
     const relays = this.#dependencies.relaysTo(dialer.node);
     if (relays.length === 0) return;
     const via = relays[state.relaysTried++ % relays.length];
     const pause = state.relaysTried % relays.length === 0 ? PAUSE_TICKS.afterAllRelays : PAUSE_TICKS.relay;
-    this.#try(dialer, state.relayed, via, pause, () => isUnchanged() || !this.#dependencies.linkTo(dialer.node));
+    this.#attemptRoute(
+      dialer,
+      state.relayed,
+      via,
+      pause,
+      () => isStillSilent() || !this.#dependencies.linkTo(dialer.node),
+    );
   }
 
   /** Moves the connection if `RouteChoice` has found a better route. */
-  #choose(dialer: Dialer, link: PeerLink | undefined, state: FailoverState): void {
+  #switchToBetterRoute(dialer: Dialer, link: PeerLink | undefined, state: FailoverState): void {
     if (link)
       state.choice ??= new RouteChoice({
         relays: () => this.#dependencies.relaysTo(dialer.node),
@@ -150,7 +161,13 @@ export class RouteFailover {
     this.#dependencies.connect(dialer, betterRoute.via, isNeeded, onEnd);
   }
 
-  #try(dialer: Dialer, route: Route, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {
+  #attemptRoute(
+    dialer: Dialer,
+    route: RetryState,
+    via: NodeName | undefined,
+    pause: number,
+    isNeeded: () => boolean,
+  ): void {
     route.pause = Number.POSITIVE_INFINITY;
     this.#dependencies.connect(dialer, via, isNeeded, () => {
       route.pause = pause;

@@ -47,6 +47,7 @@ export class RouteProbe {
     const connection = this.#connection;
     if (connection?.isClosed) this.#fail();
     else if (connection?.echoes === this.#expectedEchoes) {
+      // An echo that was slow, but not late, also counts the tick that was spent waiting for it.
       this.goodTicks += this.goodTicks === 0 ? 1 : 1 + this.#waitedTicks;
       this.#hasDelivered = true;
       this.#requestEcho(connection);
