@@ -1,3 +1,6 @@
+// Validates a Redis hash or set that a client writes over HTTP. Both are stored as JSON objects: a hash as
+// `{"field":"text"}`, and a set as `{"member":true}`.
+
 import { invalidBody } from '@meridian/core/base/errors';
 import { JsonError, JsonScanner } from '@meridian/core/base/json/scanner';
 import type { Collection } from '@meridian/core/record/values/object-types';

@@ -24,7 +24,8 @@ export interface CheckedEdit {
 }
 
 /**
- * The single change that a request specifies. Increments of many fields are validated in time slices, interleaved with other requests.
+ * The single change that a request specifies. Increments of many fields are validated in time slices, interleaved with
+ * other requests.
  * @throws INVALID_BODY, VALUE_TOO_LARGE
  */
 export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
@@ -40,13 +41,13 @@ export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise
       throw invalidBody(
         'An "increment" always creates a key that has no value. To increment only an existing value, use "If-Match: *" in a strong namespace.',
       );
-    if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, body, valueBytesMax));
+    if (increment[0] === BRACE_OPEN) return inTimeSlices(parseFieldIncrement(increment, body, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
     return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(body) };
   }
   if (min !== undefined || max !== undefined)
     throw invalidBody('"min" and "max" can only be used with an "increment".');
-  if (merge !== undefined) return mergeOf(merge, body, valueBytesMax);
+  if (merge !== undefined) return parseMerge(merge, body, valueBytesMax);
   if (create !== undefined)
     throw invalidBody(
       '"create" can only be used with a "merge". A "ttl" alone changes the TTL of a value that exists.',
@@ -58,7 +59,7 @@ export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise
 }
 
 /** `steps` is a JSON object with the amount to add to each field. */
-function* fieldIncrementOf(steps: Buffer, body: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
+function* parseFieldIncrement(steps: Buffer, body: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
   if (body.min !== undefined || body.max !== undefined)
     throw invalidBody(
       '"min" and "max" apply only to a key whose value is a number, not to fields. Keep a number with bounds in a key of its own.',
@@ -68,7 +69,7 @@ function* fieldIncrementOf(steps: Buffer, body: CheckedEdit, valueBytesMax: numb
   return { kind: 'increment-fields', steps, ttlMs: ttlMsOf(body) };
 }
 
-function mergeOf(patch: Buffer, body: CheckedEdit, valueBytesMax: number): Edit {
+function parseMerge(patch: Buffer, body: CheckedEdit, valueBytesMax: number): Edit {
   if (patch[0] !== BRACE_OPEN)
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);

@@ -17,7 +17,10 @@ declare module 'fastify' {
   }
 }
 
-/** The headers that change what a write does. Others, such as the timeout and the session, may differ between duplicates. */
+/**
+ * The headers that change what a write does. Others, such as the timeout and the session, may differ between
+ * duplicates.
+ */
 const HEADERS = ['meridian-context', 'meridian-overlap', 'if-match', 'if-none-match', 'idempotency-key'] as const;
 
 /** Sets `request.bodyFingerprint`. Large JSON is hashed in time slices, interleaved with other requests. */

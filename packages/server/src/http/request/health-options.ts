@@ -3,8 +3,9 @@ import type { RequestListener } from 'node:http';
 const HEALTH_CHECK_PATH = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?)?(?:\?|$)/;
 
 /**
- * Converts HAProxy's `OPTIONS` health check into a `GET` of the same health path, or of `/health/ready` for `/`. Runs first, so
- * that the check needs no token and is neither queued nor rate-limited. A browser's preflight is left unchanged.
+ * Converts HAProxy's `OPTIONS` health check into a `GET` of the same health path, or of `/health/ready` for `/`. Runs
+ * first, so that the check needs no token and is neither queued nor rate-limited. A browser's preflight is left
+ * unchanged.
  */
 export function withOptionsAsHealthCheck(handle: RequestListener): RequestListener {
   return (request, response) => {

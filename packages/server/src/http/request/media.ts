@@ -34,11 +34,11 @@ export function storedType(type: string | undefined): string {
   return type;
 }
 
-const TYPE = /^[!#$%&'*+.^_`|~0-9a-z-]+\/[!#$%&'*+.^_`|~0-9a-z-]+[\t ]*(?:;|$)/i;
+const MEDIA_TYPE_PATTERN = /^[!#$%&'*+.^_`|~0-9a-z-]+\/[!#$%&'*+.^_`|~0-9a-z-]+[\t ]*(?:;|$)/i;
 
 /** Whether a `Content-Type` may have this value: `type/subtype` with optional parameters. */
 export function isMediaType(type: string): boolean {
-  return TYPE.test(type);
+  return MEDIA_TYPE_PATTERN.test(type);
 }
 
 /** `envelope`: a JSON object with the value and its metadata. `bytes`: only the value, as it is stored. */
@@ -54,7 +54,10 @@ export function wantedForm(accept: string | undefined, type: string): WantedForm
   if (accept === ACCEPT_TICKET || accept === OLDER_ACCEPT_TICKET) return 'envelope';
   if (accept === BYTES_MEDIA) return 'bytes';
   const envelope = qualityOf(accept, JSON_MEDIA);
-  const bytes = Math.max(namedQualityOf(accept, BYTES_MEDIA), namedQualityOf(accept, essenceOf(type)));
+  const bytes = Math.max(
+    qualityIgnoringCatchAll(accept, BYTES_MEDIA),
+    qualityIgnoringCatchAll(accept, essenceOf(type)),
+  );
   if (bytes > envelope) return 'bytes';
   if (envelope > 0) return 'envelope';
   if (qualityOf(accept, BYTES_MEDIA) > 0) return 'bytes';
@@ -65,17 +68,22 @@ export function wantedForm(accept: string | undefined, type: string): WantedForm
 }
 
 /** The quality value of a type that `Accept` lists exactly, or by a wildcard such as `image/*`. */
-function namedQualityOf(accept: string, media: string): number {
-  return exactQualityOf(accept, media) ?? exactQualityOf(accept, familyOf(media)) ?? 0;
+function qualityIgnoringCatchAll(accept: string, media: string): number {
+  return exactQualityOf(accept, media) ?? exactQualityOf(accept, subtypeWildcardOf(media)) ?? 0;
 }
 
-function familyOf(media: string): string {
+function subtypeWildcardOf(media: string): string {
   return `${media.slice(0, media.indexOf('/'))}/*`;
 }
 
 /** The most specific matching range applies (RFC 9110, 12.5.1). */
 function qualityOf(accept: string, media: string): number {
-  return exactQualityOf(accept, media) ?? exactQualityOf(accept, familyOf(media)) ?? exactQualityOf(accept, '*/*') ?? 0;
+  return (
+    exactQualityOf(accept, media) ??
+    exactQualityOf(accept, subtypeWildcardOf(media)) ??
+    exactQualityOf(accept, '*/*') ??
+    0
+  );
 }
 
 function exactQualityOf(accept: string, media: string): number | undefined {

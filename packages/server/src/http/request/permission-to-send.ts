@@ -1,3 +1,6 @@
+// An early permission check, which the body parser runs so that a client without permission cannot make the node read
+// a large body.
+
 import type { FastifyRequest } from 'fastify';
 import type { RequiredOnAnyKey, RequiredPermission } from '../../node/service/permissions.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -13,11 +16,11 @@ export function checkPermissionToSend(http: HttpContext, request: FastifyRequest
   if (http.access.isOpen) return;
   const service = serviceOf(http, request);
   const caller = { requestId: request.id, traceId: traceIdOf(request), address: http.addresses.of(request.raw) };
-  for (const permission of permissionsFor(request)) service.checkAhead(permission, caller);
+  for (const permission of minimumPermissionsFor(request)) service.checkAhead(permission, caller);
 }
 
 /** The least that the route requires. `somewhereIn` is satisfied by a permission on any key of that namespace. */
-function permissionsFor(request: FastifyRequest): readonly (RequiredPermission | RequiredOnAnyKey)[] {
+function minimumPermissionsFor(request: FastifyRequest): readonly (RequiredPermission | RequiredOnAnyKey)[] {
   const path = request.routeOptions.url ?? '';
   const namespace = namespaceOf(request);
   if (path.endsWith('/kv/*')) {

@@ -1,4 +1,5 @@
-// Parses and validates the steps of an increment, which are the amounts to add to a number or to fields.
+// Parses and validates the `increment` of a partial update. A *step* is an amount to add: `5` has one step for the
+// key's number, and `{"items":{"tea":2}}` one for the field `items.tea`.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
@@ -34,13 +35,17 @@ export function stepOf(json: Buffer): number | string {
   return Number.isSafeInteger(step) && significantDigits(text) === significantDigits(String(step)) ? step : text;
 }
 
-/** Returns the same digits for `1000`, `1e3` and `1000.0`, but not for `1000.00000000000000001`, which a double rounds to 1000. */
+/**
+ * Returns the same digits for `1000`, `1e3` and `1000.0`, but not for `1000.00000000000000001`, which a double rounds
+ * to 1000.
+ */
 function significantDigits(number: string): string {
   return number.replace(/e.*|[-.]/gi, '').replace(/^0+|0+$/g, '');
 }
 
 /**
- * Validates the steps of a field increment: a JSON object whose members are numbers, or objects of the same form. Pauses with `yield`.
+ * Validates the steps of a field increment: a JSON object whose members are numbers, or objects of the same form.
+ * Pauses with `yield`.
  * @throws INVALID_BODY, VALUE_TOO_LARGE
  */
 export function* checkSteps(json: Buffer): Generator<void, void> {

@@ -2,7 +2,8 @@ import type { IncomingMessage } from 'node:http';
 import type { TraceParent } from '../../ports/spans.ts';
 
 /**
- * Version, trace id, parent id and flags (W3C Trace Context, 3.2). Commas are excluded because Node joins repeated headers with a comma.
+ * Version, trace id, parent id and flags (W3C Trace Context, 3.2). Commas are excluded because Node joins repeated
+ * headers with a comma.
  */
 const TRACE_PARENT = /^(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-[^,]*)?$/;
 const SAMPLED = 1;

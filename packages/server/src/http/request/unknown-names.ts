@@ -1,5 +1,5 @@
-// Builds the errors for unknown fields and parameters, with advice on the correct name or location. An unknown option may be
-// meant as a safeguard, such as a dry run, a condition or a TTL, so the advice never says to omit it.
+// Builds the errors for unknown fields and parameters, with advice on the correct name or location. An unknown option
+// may be meant as a safeguard, such as a dry run, a condition or a TTL, so the advice never says to omit it.
 import { MeridianError } from '@meridian/core/base/errors';
 import { nearest } from '@meridian/core/base/nearest';
 import type { FastifySchema } from 'fastify';
@@ -58,6 +58,7 @@ const CONCEPTS: readonly Concept[] = [
  */
 const IGNORED_FIELDS = ['time', 'region', 'conflict', 'conflicts', 'overruled', 'status', 'version'];
 
+/** Removes `IGNORED_FIELDS` from the fields of a write, which are recognized by including `value`. */
 function withoutIgnored(names: readonly string[]): readonly string[] {
   return names.includes('value') ? names.filter((name) => !IGNORED_FIELDS.includes(name)) : names;
 }
@@ -67,7 +68,7 @@ function normalizeName(name: string): string {
   return name.toLowerCase().replaceAll(/^meridian|[-_ ]/g, '');
 }
 
-const inSamePart = (names: readonly string[]): RequestPart => ({
+const namesAllowedInSamePart = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `It is called "${name}" here.`,
 });
@@ -79,7 +80,7 @@ export const inHeaders = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `Send it as the header "${name}".`,
 });
-const inBody = (names: readonly string[]): RequestPart => ({
+const namesAllowedInBody = (names: readonly string[]): RequestPart => ({
   names,
   advice: (name) => `Send it as "${name}" in the body.`,
 });
@@ -97,7 +98,7 @@ export function spellingOf(unknown: string, parts: readonly RequestPart[]): stri
   if (exactMatch) return exactMatch.advice(exactMatch.name);
   const concept = CONCEPTS.find(({ words }) => words.test(word));
   const synonym = known.find(({ name }) => concept?.names?.includes(name));
-  if (synonym) return sentences(synonym.advice(synonym.name), concept?.remark);
+  if (synonym) return joinSentences(synonym.advice(synonym.name), concept?.remark);
   if (concept) return undefined;
   // Allow only one edit in a short word, because two can make a different word, such as "purge" from "prune".
   const nearestWord = nearest(
@@ -128,17 +129,21 @@ export class UnknownNameError extends MeridianError {
     const { kind, name, problem, hint } = unknown;
     const known = withoutIgnored(unknown.known);
     const advice =
-      spellingOf(name, [inSamePart(known), ...otherParts]) ??
+      spellingOf(name, [namesAllowedInSamePart(known), ...otherParts]) ??
       CONCEPTS.find(({ words }) => words.test(normalizeName(name)))?.otherwise ??
       (known.length === 0 ? `It takes no ${kind}s.` : `Its ${kind}s are: ${known.join(', ')}.`);
-    super(kind === 'field' ? 'INVALID_BODY' : 'INVALID_PARAMETER', sentences(problem, advice, hint), { [kind]: name });
+    super(kind === 'field' ? 'INVALID_BODY' : 'INVALID_PARAMETER', joinSentences(problem, advice, hint), {
+      [kind]: name,
+    });
     this.#unknown = unknown;
   }
 
   /** The same error, with advice that also considers the route's other request parts. */
   atRoute({ querystring, body, headers }: FastifySchema = {}): UnknownNameError {
     const otherPart =
-      this.#unknown.kind === 'field' ? inQuery(namesIn(querystring)) : inBody(withoutIgnored(namesIn(body)));
+      this.#unknown.kind === 'field'
+        ? inQuery(namesIn(querystring))
+        : namesAllowedInBody(withoutIgnored(namesIn(body)));
     return new UnknownNameError(this.#unknown, [inHeaders(namesIn(headers)), otherPart]);
   }
 }
@@ -154,6 +159,6 @@ export function namesIn(schema: unknown): readonly string[] {
   return Object.keys(properties ?? content?.['application/json']?.schema.properties ?? {});
 }
 
-function sentences(...all: readonly (string | undefined)[]): string {
+function joinSentences(...all: readonly (string | undefined)[]): string {
   return all.filter((sentence) => sentence !== undefined).join(' ');
 }

@@ -1,4 +1,5 @@
-// Validates requests against their JSON schemas with Ajv, converts failures to Meridian errors, and parses query strings.
+// Validates requests against their JSON schemas with Ajv, converts failures to Meridian errors, and parses query
+// strings.
 
 import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { orUndefined } from '@meridian/core/base/or-undefined';
@@ -11,7 +12,7 @@ type Check = (data: unknown) => true | { error: MeridianError };
 
 /**
  * The schemas are part of the program, and `openapi.test.ts` validates them. Validating them again would
- * delay every startup. `verbose` attaches the schema to each error, for `messageOf`.
+ * delay every startup. `verbose` attaches the schema to each error, for `describeAjvError`.
  */
 const AJV_OPTIONS = { meta: false, validateSchema: false, verbose: true } as const;
 /** For bodies. JSON has types, so `"1"` is not a number. Unknown fields are rejected, not dropped. */
@@ -47,7 +48,7 @@ export interface CompiledPart {
  */
 export const UNDECODABLE = '\u0000undecodable';
 
-const BEYOND_ASCII = /[\u0080-\uffff]/;
+const NON_ASCII = /[\u0080-\uffff]/;
 const EMPTY_QUERY: Record<string, string | string[]> = Object.freeze(Object.create(null) as Record<string, string>);
 
 /** A cache of compiled schemas. Many routes share a schema, and each compilation costs memory and startup time. */
@@ -68,11 +69,13 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
   if (part === 'body' && contentType !== undefined && contentType !== 'application/json') return () => true;
   // The router passes exactly the route's path parameters, as strings. So plain strings need no validation.
   if (part === 'params' && hasOnlyUnconstrainedStrings(schema as WithProperties)) return () => true;
-  const effectiveSchema = part === 'headers' ? inLowerCase(schema as WithProperties) : (schema as WithProperties);
-  // Compiled lazily on the first request, because compiling the schemas of all routes would take a sixth of a node's startup time.
+  const effectiveSchema =
+    part === 'headers' ? withLowercaseNames(schema as WithProperties) : (schema as WithProperties);
+  // Compiled lazily on the first request, because compiling the schemas of all routes would take a sixth of a node's
+  // startup time.
   let validate: ValidateFunction | undefined;
-  const integerParameters = part === 'body' ? [] : wholeNumbersOf(effectiveSchema);
-  const booleans = part === 'querystring' ? booleansOf(effectiveSchema) : [];
+  const integerParameters = part === 'body' ? [] : findIntegerParameters(effectiveSchema);
+  const booleans = part === 'querystring' ? booleanParameterNames(effectiveSchema) : [];
   /** The last valid input, which is not validated again. Requests often share one headers or query object. */
   let lastValidInput: unknown = {};
   return (data) => {
@@ -82,10 +85,10 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
       return {
         error: new MeridianError(CODES[part], `"${invalidName}" must be a whole number.`, { parameter: invalidName }),
       };
-    for (const name of booleans) lowerBoolean(data as Record<string, unknown>, name);
+    for (const name of booleans) lowercaseBoolean(data as Record<string, unknown>, name);
     validate ??= (part === 'body' ? bodyAjv : parameterAjv).compile(effectiveSchema);
     if (!validate(data)) {
-      const error = errorOf(part, validate, data);
+      const error = toValidationError(part, validate, data);
       // The errors reference the body, which must not stay in memory.
       validate.errors = null;
       return { error };
@@ -113,31 +116,31 @@ interface WithProperties {
 }
 
 /** Converts header names such as `Meridian-Timeout` to lower case, as Node does. */
-function inLowerCase(schema: WithProperties): WithProperties {
+function withLowercaseNames(schema: WithProperties): WithProperties {
   const entries = Object.entries(schema.properties ?? {}).map(([name, of]) => [name.toLowerCase(), of]);
   return { ...schema, properties: Object.fromEntries(entries) };
 }
 
-function booleansOf({ properties = {} }: WithProperties): readonly string[] {
+function booleanParameterNames({ properties = {} }: WithProperties): readonly string[] {
   return Object.entries(properties)
     .filter(([, { type, enum: words }]) => type === 'boolean' || words?.includes('true'))
     .map(([name]) => name);
 }
 
 /** Python writes its booleans into a query as `True` and `False`. */
-function lowerBoolean(query: Record<string, unknown>, name: string): void {
+function lowercaseBoolean(query: Record<string, unknown>, name: string): void {
   const value = query[name];
   if (value === 'True' || value === 'False') query[name] = value.toLowerCase();
 }
 
 /** A parameter that must be a whole number or one of `words`. */
-interface WholeNumber {
+interface IntegerParameter {
   readonly name: string;
   readonly words: readonly string[];
 }
 
 /** The integer parameters, which need an extra check because Ajv also accepts `0x10` and ` 1`. */
-function wholeNumbersOf({ properties = {} }: WithProperties): readonly WholeNumber[] {
+function findIntegerParameters({ properties = {} }: WithProperties): readonly IntegerParameter[] {
   return Object.entries(properties).flatMap(([name, property]) => {
     const { anyOf = [property] } = property;
     const words = anyOf.flatMap((of) => of.enum ?? []);
@@ -145,7 +148,7 @@ function wholeNumbersOf({ properties = {} }: WithProperties): readonly WholeNumb
   });
 }
 
-function findNonInteger(data: unknown, numbers: readonly WholeNumber[]): string | undefined {
+function findNonInteger(data: unknown, numbers: readonly IntegerParameter[]): string | undefined {
   const fields = data as Record<string, unknown>;
   for (const { name, words } of numbers) {
     const value = fields[name];
@@ -154,7 +157,7 @@ function findNonInteger(data: unknown, numbers: readonly WholeNumber[]): string 
   return undefined;
 }
 
-function errorOf(part: HttpPart, validate: ValidateFunction, data: unknown): MeridianError {
+function toValidationError(part: HttpPart, validate: ValidateFunction, data: unknown): MeridianError {
   // Parsing stopped at the undecodable parameter, so Ajv may report later parameters as missing.
   if (part === 'querystring' && UNDECODABLE in (data as object))
     return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
@@ -173,11 +176,12 @@ function errorOf(part: HttpPart, validate: ValidateFunction, data: unknown): Mer
       problem: `${location} has the unknown field "${unknown}".`,
     });
   const hint = error.instancePath === '' && isEnvelope(validate) ? ENVELOPE_HINT : '';
-  return invalidBody(`${location} ${messageOf(error)}.${hint}`);
+  return invalidBody(`${location} ${describeAjvError(error)}.${hint}`);
 }
 
 const ENVELOPE_HINT = ' Send the value in an envelope: {"value": ...}.';
 
+/** Whether the schema describes an *envelope*: the JSON object that wraps a `value` and its metadata. */
 function isEnvelope({ schema }: ValidateFunction): boolean {
   return typeof schema === 'object' && 'value' in ((schema as WithProperties).properties ?? {});
 }
@@ -201,7 +205,7 @@ function parameterError(part: HttpPart, error: ErrorObject, unknown: string | un
     return new MeridianError(CODES[part], `The parameter "${missing}" is missing.`, { parameter: missing });
   }
   const name = shortened(error.instancePath.slice(1));
-  const detail = PARAMETER_MESSAGES.get(error.message) ?? messageOf(error);
+  const detail = PARAMETER_MESSAGES.get(error.message) ?? describeAjvError(error);
   return new MeridianError(CODES[part], `"${name}" ${detail}.`, { parameter: name });
 }
 
@@ -211,7 +215,7 @@ interface SchemaPart {
   readonly maximum?: number;
 }
 
-function messageOf(error: ErrorObject): string {
+function describeAjvError(error: ErrorObject): string {
   if (error.keyword === 'enum')
     return `must be one of ${(error.params.allowedValues as unknown[]).map((value) => (value === '' ? '""' : value)).join(', ')}`;
   if (error.keyword === 'required') return `has no "${error.params.missingProperty}"`;
@@ -260,6 +264,6 @@ function parseUncached(text: string): Record<string, string | string[]> {
 }
 
 function decode(text: string): string | undefined {
-  if (BEYOND_ASCII.test(text)) return undefined;
+  if (NON_ASCII.test(text)) return undefined;
   return orUndefined(() => decodeURIComponent(text.includes('+') ? text.replaceAll('+', ' ') : text));
 }

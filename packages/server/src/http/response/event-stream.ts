@@ -1,3 +1,6 @@
+// The response to `GET /watch`. The node passes a watch's events to an `EventStream`, which writes them to the client's
+// connection as server-sent events.
+
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/base/errors';
@@ -17,9 +20,7 @@ const HEADERS = `Content-Type: text/event-stream\r\nCache-Control: no-cache, no-
  */
 const UNSENT_BYTES_MAX = { plain: 1, tls: 64 * 1024 };
 
-/**
- * Sends the events of a watch to a client as server-sent events. Before the first event, a failure is sent as an ordinary error response.
- */
+/** One client's stream. A failure before the first event is an ordinary error response, and later an `error` event. */
 export class EventStream implements WatchSink {
   /** Authenticates the client again, because its token may expire or be revoked during the watch. */
   readonly reidentify: Reidentify;
@@ -43,6 +44,7 @@ export class EventStream implements WatchSink {
     const end = (): void =>
       this.fail(new MeridianError('SHUTTING_DOWN', 'This node is stopping. Reconnect to another node.'));
     this.#unregister = http.longRequests.begin(this.#socket, end);
+    // `closesConnections` is set once the node is about to stop.
     if (http.closesConnections) end();
     // Treat a half-closed connection as a disconnect, but only once the response has begun. Before that, the client may
     // only be signalling the end of its request. A pipelined response has no `socket` yet.
@@ -65,9 +67,10 @@ export class EventStream implements WatchSink {
     this.#socket.write('', () => this.#hasEnded || callback());
   }
 
+  /** `cursor` is the position from which a client can resume the watch. It becomes the `id` of the last event. */
   send(events: readonly WatchEvent[], cursor: string | undefined): void {
     if (this.#hasEnded) return;
-    if (!this.#response.headersSent) this.#begin();
+    if (!this.#response.headersSent) this.#sendHeaders();
     let text = '';
     for (const [at, event] of events.entries()) {
       const lines = eventText(event, this.#withValues);
@@ -79,7 +82,7 @@ export class EventStream implements WatchSink {
     this.#write(text);
   }
 
-  #begin(): void {
+  #sendHeaders(): void {
     const raw = this.#response;
     raw.shouldKeepAlive = false;
     raw.writeHead(
@@ -96,13 +99,19 @@ export class EventStream implements WatchSink {
     return this.#response.req.httpVersion === '1.1';
   }
 
-  /** Writes directly to the socket. Node's response would use four writes per chunk, and hide whether the kernel has accepted the data. */
+  /**
+   * Writes directly to the socket. Node's response would use four writes per chunk, and hide whether the kernel has
+   * accepted the data.
+   */
   #write(text: string): void {
     if (text === '') return;
     this.#socket.write(this.#isChunked ? `${text.length.toString(16)}\r\n${text}\r\n` : text, 'latin1');
   }
 
-  /** Returns `false` if the node has no memory left for unsent responses. In that case the watch has been ended. */
+  /**
+   * Writes `precedingText`, and then a large event, which is charged to the node's memory budget for unsent responses.
+   * If that budget is exhausted, ends the watch and returns `false`.
+   */
   #writeLarge(precedingText: string, lines: Buffer): boolean {
     const { unsent } = this.#http;
     this.#write(precedingText);

@@ -14,13 +14,16 @@ const [cacheWithValues, cacheWithoutValues] = [
   new WeakMap<WatchEvent, string | Buffer>(),
 ];
 
-/** The `event` and `data` lines of a server-sent event, as binary text. They are rendered once and cached for all watchers. */
+/**
+ * The `event` and `data` lines of a server-sent event, as binary text. They are rendered once and cached for all
+ * watchers.
+ */
 export function eventText(event: WatchEvent, withValues: boolean): string | Buffer {
   if (!('key' in event)) return linesOf(event.type, JSON.stringify({ ...event, type: undefined }));
   const cache = withValues ? cacheWithValues : cacheWithoutValues;
   let text = cache.get(event);
   if (text === undefined) {
-    const lines = linesOf(event.type, dataOf(event, withValues));
+    const lines = linesOf(event.type, renderKeyEventData(event, withValues));
     text = lines.length > TEXT_BYTES_MAX ? Buffer.from(lines, 'latin1') : lines;
     cache.set(event, text);
   }
@@ -31,8 +34,8 @@ export function linesOf(type: string, data: string): string {
   return `event: ${type}\ndata: ${data}\n`;
 }
 
-function dataOf(event: Extract<WatchEvent, { readonly key: string }>, withValues: boolean): string {
-  // A full context can reveal the values of counters. `bareContext` omits them.
+function renderKeyEventData(event: Extract<WatchEvent, { readonly key: string }>, withValues: boolean): string {
+  // A context token can reveal the values of counters. A watch without values gets `bareContext`, which omits them.
   const context = withValues ? event.context : event.bareContext;
   if (event.type === 'delete')
     return `{"key":${jsonString(event.key)},"context":"${context}","expired":${event.isExpired}${versionText(event.version)}}`;

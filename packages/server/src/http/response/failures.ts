@@ -1,10 +1,13 @@
+// Responds to requests that fail outside a route's handler: an unknown path or method, a malformed URL, or a request
+// that Fastify could not parse or validate.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../http-context.ts';
 import { UnknownNameError } from '../request/unknown-names.ts';
 import { ACCEPT_PATCH, headerLine, sendFailure } from './send.ts';
 
-/** Installs handlers that convert Fastify's own errors to those in the `ERRORS` table. */
+/** Installs handlers that convert Fastify's own errors to Meridian's error responses. */
 export function installFailures(app: App, http: HttpContext, paths: PathMethods): void {
   app.setErrorHandler((error: FastifyError, request, reply) => {
     // Fastify's error for the method QUERY at a path without a route for it.
@@ -12,6 +15,7 @@ export function installFailures(app: App, http: HttpContext, paths: PathMethods)
       sendNoRoute(http, request, reply, paths);
       return;
     }
+    // If tracing is enabled, records the route in the request's span.
     http.spans?.of(request.raw)?.onRoute(request);
     const failure =
       error instanceof UnknownNameError ? error.atRoute(request.routeOptions.schema) : toMeridianError(error);
@@ -68,7 +72,8 @@ function sendNoRoute(http: HttpContext, request: FastifyRequest, reply: FastifyR
     return;
   }
   const allow = methods.join(', ');
-  // A browser sends a preflight before a page's cross-origin request. If any origin is allowed, `handleCors` has already responded.
+  // A browser sends a preflight before a page's cross-origin request. If any origin is allowed, `handleCors` has
+  // already responded.
   const isPreflight = request.method === 'OPTIONS' && request.headers['access-control-request-method'] !== undefined;
   const detail = isPreflight
     ? 'This node does not allow requests from pages of other origins. Add the origin of the page to its setting --cors-origins.'

@@ -6,7 +6,9 @@ import { asBuffer, JsonWriter } from '../json/writer.ts';
 
 /** The zstd frame format is defined in RFC 8878, 3.1.1. */
 const MAGIC = '\x28\xb5\x2f\xfd';
-/** The content size field has four bytes, and there is no checksum. The window is 8 MiB, the most that browsers accept. */
+/**
+ * The content size field has four bytes, and there is no checksum. The window is 8 MiB, the most that browsers accept.
+ */
 const DESCRIPTORS = '\x80\x68';
 const BLOCK_HEADER_BYTES = 3;
 const LAST_BLOCK = 1;
@@ -21,11 +23,13 @@ const REPEATED_BYTE = 1;
  * A raw block before them leaves that state unchanged, but another value's compressed blocks would change it.
  */
 export function frameAround(prefix: string, { frame, plainBytes }: Frame, suffix: string): JsonWriter {
-  const { first, last, end } = blocksOf(asBuffer(frame));
+  const { first, last, end } = findBlockOffsets(asBuffer(frame));
   const output = new JsonWriter();
   output.ascii(MAGIC + DESCRIPTORS + littleEndian(prefix.length + plainBytes + suffix.length, 4));
+  // A block header holds `size << 3 | type << 1 | isLast`. Type 0 is a raw block.
   output.ascii(littleEndian(prefix.length << 3, BLOCK_HEADER_BYTES) + prefix);
   output.bytes(frame.subarray(first, last));
+  // The stored frame's last block is now followed by `suffix`, so its flag is cleared.
   output.ascii(String.fromCharCode((frame[last] as number) & ~LAST_BLOCK));
   output.bytes(frame.subarray(last + 1, end));
   output.ascii(littleEndian((suffix.length << 3) | LAST_BLOCK, BLOCK_HEADER_BYTES) + suffix);
@@ -33,7 +37,8 @@ export function frameAround(prefix: string, { frame, plainBytes }: Frame, suffix
 }
 
 /** The offsets at which the first and the last block start, and at which the last block ends. */
-function blocksOf(frame: Buffer): { readonly first: number; readonly last: number; readonly end: number } {
+function findBlockOffsets(frame: Buffer): { readonly first: number; readonly last: number; readonly end: number } {
+  // The frame header: magic number, flags, an optional window byte, and a content size whose length the flags give.
   const flags = frame[MAGIC.length] as number;
   const hasWindow = (flags & 0x20) === 0;
   const sizeBytes = flags >> 6 === 0 ? Number(!hasWindow) : 1 << (flags >> 6);

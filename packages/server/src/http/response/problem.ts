@@ -5,7 +5,10 @@ import { TransactionFailed } from '../../node/service/transactions.ts';
 
 export const PROBLEM_TYPE = 'application/problem+json';
 
-/** How long a client should wait if the error's retry advice in `ERRORS` is `later`, and its details have no `retryAfterSeconds`. */
+/**
+ * How long a client should wait if the error's retry advice in `ERRORS` is `later`, and its details have no
+ * `retryAfterSeconds`.
+ */
 export const RETRY_AFTER_SECONDS = 1;
 
 /** The fields of every problem response. An error's details must not overwrite them. */
@@ -33,7 +36,9 @@ export function renderProblem(error: MeridianError, requestId: string): string {
   return JSON.stringify(problem);
 }
 
-/** The error that clients see. Anything other than a `MeridianError` becomes `INTERNAL`, and its message is not exposed. */
+/**
+ * The error that clients see. Anything other than a `MeridianError` becomes `INTERNAL`, and its message is not exposed.
+ */
 export function publicError(thrown: unknown): MeridianError {
   if (thrown instanceof MeridianError) return thrown;
   return new MeridianError('INTERNAL', 'The node failed unexpectedly. Look for this request id in its log.');

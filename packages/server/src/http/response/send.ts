@@ -70,6 +70,7 @@ export function commonHeaders(requestId: string, type: string): string {
  * once. With 64 connections, this saves a fifth of the CPU time of reads.
  */
 export function send(http: HttpContext, raw: ServerResponse, status: number, headers: string, body?: string): void {
+  // `closesConnections` is set once the node is about to stop.
   if (http.closesConnections || (status === 503 && http.isCutOff?.())) closeAfterResponse(http, raw);
   http.arriving.release(raw.req);
   const response =
@@ -143,8 +144,8 @@ function closeAfterResponse({ isStopping }: HttpContext, raw: ServerResponse): v
 }
 
 /**
- * Sends the response to a read. Large values are rendered in time slices, interleaved with other
- * requests. `deliver` receives the final headers and body.
+ * Sends the response to a read, compressed if worthwhile. Large values are rendered in time slices, interleaved with
+ * other requests. `deliver` receives the final headers and body.
  * @throws RATE_LIMITED
  */
 export function sendRead(
@@ -181,7 +182,7 @@ function sendMaybeCompressed(
       deliver(http, raw, headers, body);
     else deliver(http, raw, withContentEncoding(headers, coding), JsonWriter.of(bytes));
   };
-  const compressed = http.compressor.compress(bytesOf(body), coding);
+  const compressed = http.compressor.compress(concatBody(body), coding);
   return compressed instanceof Promise ? compressed.then(sendSmaller) : sendSmaller(compressed);
 }
 
@@ -199,10 +200,11 @@ function withContentEncoding(headers: string, coding: Coding): string {
   return `${headers.replace(/^ETag: "(.*)"\r$/m, `ETag: "$1-${coding}"\r`)}Content-Encoding: ${coding}\r\n`;
 }
 
-function bytesOf(body: JsonWriter): Buffer {
+function concatBody(body: JsonWriter): Buffer {
   return Buffer.concat(body.take().map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part)));
 }
 
+/** Renders the parts of `body` that were deferred, such as base64 values, interleaved with other requests. */
 export function finishInTimeSlices(body: JsonWriter): JsonWriter | Promise<JsonWriter> {
   return body.isFinished ? body : inTimeSlices(body.finish());
 }
@@ -252,6 +254,7 @@ export function sendFailure(
   extraHeaders = '',
 ): void {
   const error = publicError(thrown);
+  // `retry` is the advice to clients: `retry` and `later` both invite another attempt, `later` after a delay.
   const { status, retry } = ERRORS[error.code];
   logFailure(http, raw.req, requestId, error, thrown);
   http.spans?.of(raw.req)?.onFailure(requestId, error);

@@ -1,5 +1,6 @@
-// Declares routes so that the compiler checks them against their schemas, from which the OpenAPI document and the client's types are
-// generated. Fastify's type provider cannot check the responses, because handlers write them to the socket themselves.
+// Declares routes so that the compiler checks them against their schemas, from which the OpenAPI document and the
+// client's types are generated. Fastify's type provider cannot check the responses, because handlers write them to the
+// socket themselves.
 
 import type { FastifyReply, FastifyRequest, FastifySchema, RouteOptions } from 'fastify';
 import type { Static, TSchema } from 'typebox';
@@ -20,29 +21,34 @@ export interface JsonResponse<Body> {
   /** Default: 200. */
   readonly status?: number;
   readonly body?: Body;
+  /** Additional headers in wire format, each as `Name: value\r\n`. */
   readonly headers?: string;
 }
 
 /** The values that `JSON.stringify` serializes to this JSON type. */
-type Sendable<Json> = Json extends readonly (infer Item)[]
-  ? readonly Sendable<Item>[]
+type Serializable<Json> = Json extends readonly (infer Item)[]
+  ? readonly Serializable<Item>[]
   : Json extends object
-    ? { readonly [Name in keyof Json]: Sendable<Json[Name]> | (undefined extends Json[Name] ? undefined : never) }
+    ? { readonly [Name in keyof Json]: Serializable<Json[Name]> | (undefined extends Json[Name] ? undefined : never) }
     : Json;
 
 /** A value that may be sent in a response that declares this schema. */
-export type JsonOf<Schema extends TSchema> = Sendable<Static<Schema>>;
+export type JsonOf<Schema extends TSchema> = Serializable<Static<Schema>>;
 
+/** The TypeScript type that `Schema` declares for its member `Name`, such as `body`. `unknown` if it has none. */
 type Part<Schema, Name extends string> =
   Schema extends Record<Name, infer PartSchema extends TSchema> ? Static<PartSchema> : unknown;
+/** A request whose body, path parameters and query have the types that a route's schema declares. */
 export type RequestOf<Schema> = RequestWith<{
   body: Part<Schema, 'body'>;
   params: Part<Schema, 'params'>;
   query: Part<Schema, 'querystring'>;
 }>;
+/** The type of the JSON body that one of a route's responses declares. */
 type BodyOf<Response> = Response extends { content: { 'application/json': infer Json } }
-  ? Sendable<Part<Json, 'schema'>>
+  ? Serializable<Part<Json, 'schema'>>
   : never;
+/** A response whose body matches any of the responses in a route's schema. */
 type ResponseOf<Schema extends FastifySchema> = JsonResponse<BodyOf<Schema['response'][keyof Schema['response']]>>;
 
 export interface Route<Schema, Respond> extends Omit<RouteOptions, 'schema' | 'handler'> {

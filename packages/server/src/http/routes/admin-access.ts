@@ -14,7 +14,7 @@ import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
 import { emptyResponse, jsonResponse, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, strictObject, Time, Ttl } from './schemas.ts';
 
-const ROLES_OF_TOKEN_MAX = 50;
+const ROLES_PER_TOKEN_MAX = 50;
 const GRANTS_MAX = 100;
 
 const Name = Type.String({ pattern: NAME_PATTERN, description: '1 to 63 of a-z, 0-9 and "-".' });
@@ -30,7 +30,7 @@ const NewToken = model('CreatedToken', {
 });
 const TokenBody = strictModel('TokenSettings', {
   name: Name,
-  roles: Type.Array(Name, { maxItems: ROLES_OF_TOKEN_MAX }),
+  roles: Type.Array(Name, { maxItems: ROLES_PER_TOKEN_MAX }),
   ttl: Type.Optional(nullable(Ttl)),
 });
 const GrantJson = strictModel('Grant', {
@@ -54,7 +54,7 @@ const RestoredAccess = strictModel('BackedUpAccess', {
       id: Type.String({ pattern: '^[\\w-]{1,63}$' }),
       name: Name,
       sha256: Type.String({ pattern: '^[0-9a-f]{64}$', description: "The hash of the token's text." }),
-      roles: Type.Array(Name, { maxItems: ROLES_OF_TOKEN_MAX }),
+      roles: Type.Array(Name, { maxItems: ROLES_PER_TOKEN_MAX }),
       expiresAtMs: nullable(Type.Integer({ minimum: 0, maximum: TIME_MS_MAX })),
     }),
   ),
@@ -113,18 +113,18 @@ function restoreRoute(app: App, http: HttpContext): void {
       const { roles, tokens } = request.body;
       const checkedRoles = roles.map(({ name, grants }) => ({
         name,
-        grants: grantsOf(grants as readonly SentGrant[]),
+        grants: parseGrants(grants as readonly RequestedGrant[]),
       }));
       return { body: await service.access.restore({ roles: checkedRoles, tokens }, options) };
     },
   });
 }
 
-type SentGrant = Omit<Grant, 'prefix'> & { readonly prefix?: string };
+type RequestedGrant = Omit<Grant, 'prefix'> & { readonly prefix?: string };
 
 /** Validates the key prefix of each grant. An omitted prefix becomes '', which covers all keys. @throws INVALID_BODY */
-function grantsOf(sentGrants: readonly SentGrant[]): readonly Grant[] {
-  const grants = sentGrants.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
+function parseGrants(requestedGrants: readonly RequestedGrant[]): readonly Grant[] {
+  const grants = requestedGrants.map(({ verbs, namespace, prefix = '' }) => ({ verbs, namespace, prefix }));
   for (const { prefix } of grants) checkBound('prefix', prefix, 'INVALID_BODY');
   return grants;
 }
@@ -236,7 +236,7 @@ function roleRoutes(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { name } = request.params;
-      const grants = grantsOf(request.body.grants);
+      const grants = parseGrants(request.body.grants);
       const { isNew } = await service.access.putRole(name, grants, options);
       return { status: isNew ? 201 : 200, body: renderRole({ name, grants }) };
     },

@@ -81,7 +81,7 @@ export function inspectRoute(app: App, http: HttpContext): void {
   });
 }
 
-/** `start` holds the first bytes of the value, and `value.bytes` is its full size. */
+/** Renders a preview of one value. `start` holds the first bytes of the value, and `value.bytes` is its full size. */
 function renderValue({ start, timeMs, expiresAtMs, ...value }: InspectedValue): Static<typeof Value> {
   const isTruncated = start.length < value.bytes;
   // With `stream`, a character that the truncation has split is omitted.

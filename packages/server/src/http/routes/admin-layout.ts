@@ -1,4 +1,5 @@
-// The HTTP routes that read and change the cluster layout, retire or refill a store, accept data loss, and start a node without peers.
+// The HTTP routes that read and change the cluster layout, retire or refill a store, accept data loss, and start a node
+// without peers.
 // To *retire* a store is to declare it lost, so that the others stop waiting for it. To *refill* a store is to copy its
 // keys from the other replicas again.
 
@@ -56,6 +57,10 @@ const LoneStart = model('LoneStart', {
   node: Type.String(),
   wasWaiting: Type.Boolean({ description: '`false` if the node was already serving.' }),
 });
+/**
+ * After a majority of a strong key's replicas has lost its data, requests for the key are rejected until an operator
+ * *accepts* the loss. The key's version is then *raised* above any lost version.
+ */
 const AcceptedLoss = model('AcceptedLoss', {
   stores: Type.Array(Type.String(), { description: 'The stores that lost their data; empty if there was no loss.' }),
   namespaces: Type.Array(Type.String(), { description: 'The namespaces that may be missing acknowledged writes.' }),
@@ -73,9 +78,9 @@ const HEADERS = { ETag: { type: 'string' } };
 const LayoutErrors = ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', 'OUTCOME_UNKNOWN'] as const;
 
 export function layoutRoutes(app: App, http: HttpContext): void {
-  changeRoute(app, http);
-  lossRoute(app, http);
-  loneStartRoute(app, http);
+  putLayoutRoute(app, http);
+  acceptLossRoute(app, http);
+  startWithoutPeersRoute(app, http);
   refillRoute(app, http);
   jsonRoute(app, http, {
     method: 'GET',
@@ -116,7 +121,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
   });
 }
 
-function loneStartRoute(app: App, http: HttpContext): void {
+function startWithoutPeersRoute(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/start',
@@ -169,7 +174,7 @@ function refillRoute(app: App, http: HttpContext): void {
   });
 }
 
-function lossRoute(app: App, http: HttpContext): void {
+function acceptLossRoute(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/loss',
@@ -198,7 +203,7 @@ function lossRoute(app: App, http: HttpContext): void {
 }
 
 /** Like `POST /admin/rebalance`, for clients that read the layout, change it and write it back. */
-function changeRoute(app: App, http: HttpContext): void {
+function putLayoutRoute(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'PUT',
     url: '/admin/layout',
@@ -223,7 +228,7 @@ function changeRoute(app: App, http: HttpContext): void {
       ]),
     },
     respond: async (service, options, request) => {
-      const expectedVersion = versionIn(request.headers['if-match']);
+      const expectedVersion = parseIfMatchVersion(request.headers['if-match']);
       const { version } = await service.layout.agreed(options);
       if (version !== expectedVersion)
         throw new MeridianError(
@@ -237,7 +242,7 @@ function changeRoute(app: App, http: HttpContext): void {
   });
 }
 
-function versionIn(tag: string | undefined): number {
+function parseIfMatchVersion(tag: string | undefined): number {
   const [, digits] = /^"([0-9]{1,15})"$/.exec(tag ?? '') ?? [];
   if (digits !== undefined) return Number(digits);
   throw new MeridianError(

@@ -131,9 +131,9 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
       }
       if (dryRun) {
         const plan = await service.layout.plan(layout && regionsOf(layout), options);
-        return { body: { summary: summaryOf(plan, layout !== undefined), ...planBody(plan) } };
+        return { body: { summary: summarizePlan(plan, layout !== undefined), ...renderPlan(plan) } };
       }
-      const change = await service.layout.change(layout && regionsOf(layout), versionOf(body), options);
+      const change = await service.layout.change(layout && regionsOf(layout), requirePlanVersion(body), options);
       return { status: change.phase === 'stable' ? 200 : 202, body: change };
     },
   });
@@ -154,12 +154,12 @@ function progressRoute(app: App, http: HttpContext): void {
   });
 }
 
-function versionOf({ version }: Static<typeof RebalanceBody>): number {
+function requirePlanVersion({ version }: Static<typeof RebalanceBody>): number {
   if (version !== undefined) return version;
   throw invalidBody('To change the layout, send the "version" from the plan. To get a plan, send "dryRun": true.');
 }
 
-function summaryOf({ moves, version }: LayoutPlanResult, hasLayout: boolean): string {
+function summarizePlan({ moves, version }: LayoutPlanResult, hasLayout: boolean): string {
   const fields = `"dryRun":false,"version":${version}`;
   const howToStart = `send {${fields}}${hasLayout ? ' with the same "layout"' : ''}.`;
   if (moves.length === 0)
@@ -172,7 +172,7 @@ function summaryOf({ moves, version }: LayoutPlanResult, hasLayout: boolean): st
   return `Data would move: ${amount}. This is only a plan: to begin, ${howToStart}`;
 }
 
-function planBody({ regions, ...plan }: LayoutPlanResult): JsonOf<typeof Plan> {
+function renderPlan({ regions, ...plan }: LayoutPlanResult): JsonOf<typeof Plan> {
   return {
     ...plan,
     regions: regions.map(({ name, before = null, after = null }) => ({ name, before, after })),

@@ -28,7 +28,9 @@ import { decodeValue, Vector } from './portable-records.ts';
 import { jsonResponse, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
 
-/** Higher than the number of times that any namespace is dropped, and far below the range where numbers lose precision. */
+/**
+ * Higher than the number of times that any namespace is dropped, and far below the range where numbers lose precision.
+ */
 const GENERATION_MAX = 1_000_000_000;
 /** An idempotency key has at most 256 bytes. */
 const IDEMPOTENCY_RECORD_KEY_LENGTH_MAX = IDEMPOTENCY_RECORD_PREFIX.length + 256;
@@ -85,6 +87,7 @@ const Counts = model('RestoredRecordCounts', {
 });
 const Prepared = model('PreparedNamespace', { id: Type.String() });
 
+/** The settings of the namespace to prepare. The `former…` fields describe the namespace in the backup. */
 const PrepareBody = strictModel('BackedUpNamespace', {
   ...NamespaceBody.properties,
   formerGeneration: Type.Optional(
@@ -165,13 +168,14 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     },
     respond: async (service, options, request) => {
       const { into, records, replace = false, repeated } = request.body;
-      const decodedRecords = await inTimeSlices(decode(records, http.limits.valueBytesMax));
+      const decodedRecords = await inTimeSlices(decodeRecords(records, http.limits.valueBytesMax));
       return { body: await service.backupRestore.write(into, decodedRecords, { replace, repeated }, options) };
     },
   });
 }
 
-function* decode(
+/** Validates the records of a request and decodes their base64. Pauses with `yield`, so that other requests can run. */
+function* decodeRecords(
   records: Static<typeof RestoreBody>['records'],
   valueBytesMax: number,
 ): Generator<void, readonly RestoredRecord[]> {
@@ -190,7 +194,7 @@ function* decode(
     decodedRecords.push({
       key,
       values: decodedValues,
-      past: past === undefined ? undefined : pastIn(past, at),
+      past: past === undefined ? undefined : parseRegisterPast(past, at),
       includes: includes && vectorOf(Object.entries(includes) as [StoreId, Sequence][]),
     });
   }
@@ -204,7 +208,7 @@ function isIdempotencyRecord(key: string): boolean {
 }
 
 /** @throws INVALID_BODY */
-function pastIn(text: string, at: number): RegisterPast {
+function parseRegisterPast(text: string, at: number): RegisterPast {
   try {
     const bytes = decodeBase64(text);
     if (bytes) return decodePast(bytes);

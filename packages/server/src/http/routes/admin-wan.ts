@@ -68,7 +68,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonResponse('The links.', Type.Unknown()) }, ['NO_SUCH_PATH']),
     },
-    respond: (service, options) => ({ body: wanFor(http, service, options).status() }),
+    respond: (service, options) => ({ body: authorizeWanEmulator(http, service, options).status() }),
   });
   jsonRoute(app, http, {
     method: 'POST',
@@ -87,9 +87,9 @@ export function wanRoutes(app: App, http: HttpContext): void {
       ]),
     },
     respond: (service, options, request) => {
-      const wan = wanFor(http, service, options, 'change links');
+      const wan = authorizeWanEmulator(http, service, options, 'change links');
       const change = request.body;
-      checkWan(http, change);
+      checkLinkChange(http, change);
       const problem = wan.apply(change);
       if (problem !== undefined) throw invalidBody(problem);
       return { body: wan.status() };
@@ -101,7 +101,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
  * Checks the admin permission and returns the WAN emulator. `auditAction` names a change for the audit log.
  * @throws FORBIDDEN, UNAUTHENTICATED, NO_SUCH_PATH
  */
-function wanFor(http: HttpContext, service: Service, caller: Caller, auditAction?: string): WanLab {
+function authorizeWanEmulator(http: HttpContext, service: Service, caller: Caller, auditAction?: string): WanLab {
   service.permit('admin', caller, auditAction);
   if (http.wan) return http.wan;
   throw new MeridianError(
@@ -111,14 +111,14 @@ function wanFor(http: HttpContext, service: Service, caller: Caller, auditAction
 }
 
 /** @throws INVALID_BODY */
-function checkWan(http: HttpContext, change: WanChange): void {
+function checkLinkChange(http: HttpContext, change: WanChange): void {
   if (Object.keys(change).length === 0)
     throw invalidBody('The body has no change. Send "split", "cut", "heal", "rtt", "mbit" or "loss".');
-  for (const pair of [...(change.split ?? []), ...(change.cut ?? [])]) checkPair(http, pair);
-  for (const pair of Object.keys({ ...change.rtt, ...change.mbit })) checkPair(http, pair.split('|'));
+  for (const pair of [...(change.split ?? []), ...(change.cut ?? [])]) checkRegionPair(http, pair);
+  for (const pair of Object.keys({ ...change.rtt, ...change.mbit })) checkRegionPair(http, pair.split('|'));
 }
 
-function checkPair(http: HttpContext, pair: readonly string[]): void {
+function checkRegionPair(http: HttpContext, pair: readonly string[]): void {
   if (pair.length !== 2 || pair[0] === pair[1])
     throw invalidBody('A link needs two different regions, such as "us-east|eu-central".');
   for (const region of pair) checkRegion(http, region);

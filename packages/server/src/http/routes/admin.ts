@@ -75,6 +75,7 @@ const Ring = model('KeyPlacement', {
       region: Type.String(),
       nodes: Type.Array(Type.String()),
       reachable: Type.Boolean(),
+      // A human-readable explanation of why the placement chose this store.
       why: Type.String(),
     }),
   ),

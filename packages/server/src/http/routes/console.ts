@@ -15,10 +15,10 @@ import { NoQuery } from './schemas.ts';
 export const CONSOLE_PATH = '/console/';
 
 /** Where bin/bundle-server.mjs puts the page: next to the bundled program, or two directories above the sources. */
-const FILES = ['console/index.html', '../../../dist/console/index.html'];
+const PAGE_LOCATIONS = ['console/index.html', '../../../dist/console/index.html'];
 
 /** An origin that needs no escaping in HTML or in a content security policy. This also excludes `*`. */
-const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+$/;
+const SAFE_ORIGIN = /^https?:\/\/[\w.:-]+$/;
 
 interface Page {
   /** The headers common to the compressed and the uncompressed page. */
@@ -41,7 +41,7 @@ export function consoleRoute(app: App, http: HttpContext): void {
     url: CONSOLE_PATH,
     schema: { hide: true, querystring: NoQuery },
     respond: (_, request, reply) => {
-      page ??= readPage(http.corsOrigins.filter((origin) => PLAIN_ORIGIN.test(origin)));
+      page ??= readPage(http.corsOrigins.filter((origin) => SAFE_ORIGIN.test(origin)));
       // Over plain HTTP, browsers accept no better compression than gzip.
       const isGzipped = wantedCodings(request.headers['accept-encoding'] ?? '').codings.includes('gzip');
       const headers = `${page.headers}ETag: "${page.etag}${isGzipped ? '-gzip' : ''}"\r\nX-Request-Id: ${request.id}\r\n`;
@@ -58,16 +58,21 @@ export function consoleRoute(app: App, http: HttpContext): void {
   });
 }
 
-/** Loads the built page. The page may also connect to other nodes, if the operator has listed them among the trusted `origins`. */
+/**
+ * Loads the built page. The page may also connect to other nodes, if the operator has listed them among the trusted
+ * `origins`.
+ */
 function readPage(origins: readonly string[]): Page {
-  const builtHtml = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
+  const builtHtml = PAGE_LOCATIONS.map((file) => tryReadFile(join(import.meta.dirname, file))).find(
+    (text) => text !== undefined,
+  );
   if (builtHtml === undefined)
     throw new MeridianError('NO_SUCH_PATH', 'The console is not built. Run "npm run build" in the Meridian checkout.');
   const html = builtHtml.replace('data-origins=""', `data-origins="${origins.join(' ')}"`);
-  const etag = hashOf(html).slice(0, 22);
+  const etag = sha256Base64(html).slice(0, 22);
   return {
     headers: [
-      headerLine('Content-Security-Policy', policyOf(html, origins)),
+      headerLine('Content-Security-Policy', buildSecurityPolicy(html, origins)),
       // The browser revalidates the page on every load, because an upgrade changes it.
       headerLine('Cache-Control', 'no-cache'),
       'Vary: Accept-Encoding\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n',
@@ -78,11 +83,13 @@ function readPage(origins: readonly string[]): Page {
   };
 }
 
-/** The content security policy. It allows the page's own script and style, and requests to this node and to `origins`. */
-function policyOf(html: string, origins: readonly string[]): string {
+/**
+ * The content security policy. It allows the page's own script and style, and requests to this node and to `origins`.
+ */
+function buildSecurityPolicy(html: string, origins: readonly string[]): string {
   const hashSourceOf = (element: string): string => {
     const [, text = ''] = new RegExp(`<${element}[^>]*>(.*?)</${element}>`, 's').exec(html) ?? [];
-    return `'sha256-${hashOf(text)}'`;
+    return `'sha256-${sha256Base64(text)}'`;
   };
   return [
     "default-src 'none'",
@@ -97,10 +104,10 @@ function policyOf(html: string, origins: readonly string[]): string {
   ].join('; ');
 }
 
-function hashOf(text: string): string {
+function sha256Base64(text: string): string {
   return createHash('sha256').update(text).digest('base64');
 }
 
-function textOf(file: string): string | undefined {
+function tryReadFile(file: string): string | undefined {
   return orUndefined(() => readFileSync(file, 'utf8'));
 }

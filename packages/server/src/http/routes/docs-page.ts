@@ -16,8 +16,9 @@ const DOCS_POLICY =
 const BUNDLED_PAGE = join(import.meta.dirname, 'swagger-ui');
 
 /**
- * The top bar is hidden because it only opens other servers' API descriptions. Collapsed sections are hidden rather than removed,
- * because Swagger UI reads defaults and the `Accept` header from them. A header with a value stays visible, because it is sent.
+ * The top bar is hidden because it only opens other servers' API descriptions. Collapsed sections are hidden rather
+ * than removed, because Swagger UI reads defaults and the `Accept` header from them. A header with a value stays
+ * visible, because it is sent.
  */
 const DOCS_STYLE = `
 .swagger-ui .topbar { display: none }
@@ -32,9 +33,12 @@ const DOCS_STYLE = `
 .swagger-ui .parameters-col_description p { margin: 0 0 6px }
 `;
 
-const FIRST_GROUP = { name: 'Start here', description: 'The main endpoints. The groups below list all endpoints.' };
+const START_HERE_GROUP = {
+  name: 'Start here',
+  description: 'The main endpoints. The groups below list all endpoints.',
+};
 /** The endpoints in the README's table. */
-const FIRST_OPERATIONS: ReadonlySet<string | undefined> = new Set([
+const START_HERE_OPERATIONS: ReadonlySet<string | undefined> = new Set([
   ...['getHealth', 'createValue', 'getValue', 'putValue', 'deleteValue'],
   ...['replicate', 'syncRegions', 'getMetrics', 'rebalance', 'getRegions'],
 ]);
@@ -47,10 +51,11 @@ interface TaggedDocument {
  * Adds the "Start here" group to the page's own copy of the document. `/openapi.json` keeps its tags,
  * because generated clients name their classes after them.
  */
-function withFirstGroup(document: TaggedDocument): object {
+function withStartHereGroup(document: TaggedDocument): object {
   for (const operation of Object.values(document.paths ?? {}).flatMap((path) => Object.values(path)))
-    if (FIRST_OPERATIONS.has(operation.operationId)) operation.tags = [...(operation.tags ?? []), FIRST_GROUP.name];
-  return { ...document, tags: [FIRST_GROUP] };
+    if (START_HERE_OPERATIONS.has(operation.operationId))
+      operation.tags = [...(operation.tags ?? []), START_HERE_GROUP.name];
+  return { ...document, tags: [START_HERE_GROUP] };
 }
 
 interface SwaggerSystem {
@@ -85,7 +90,7 @@ export async function installDocsPage(app: App): Promise<void> {
     ...(existsSync(BUNDLED_PAGE) ? { baseDir: BUNDLED_PAGE } : {}),
     theme: { title: 'Meridian API', css: [{ filename: 'meridian.css', content: DOCS_STYLE }] },
     routePrefix: '/docs',
-    transformSpecification: withFirstGroup,
+    transformSpecification: withStartHereGroup,
     transformSpecificationClone: true,
     staticCSP: DOCS_POLICY,
     uiConfig: { deepLinking: true, validatorUrl: null, defaultModelsExpandDepth: 0, plugins: [foldingPlugin] },

@@ -6,7 +6,10 @@ import { MERGE_PATCH_MEDIA } from '../request/media.ts';
 import type { OpenApiOperation } from './openapi-models.ts';
 
 interface Example {
-  /** Parameter values by name. The page fills in all of them, so an optional parameter is listed only if the call should send it. */
+  /**
+   * Parameter values by name. The page fills in all of them, so an optional parameter is listed only if the call should
+   * send it.
+   */
   readonly parameters?: Readonly<Record<string, string | boolean>>;
   readonly body?: object;
   /** Bodies that are not plain JSON, by media type. */
@@ -49,7 +52,10 @@ const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 const CREATE_KEY_FIRST = 'Create the key with `POST` or `PUT` first.';
 const SECURE_DEMO = 'Start the demo with `--secure`, and enter its administrator token under "Authorize".';
 
-/** Examples for the calls that exist with and without a namespace. Each variant has its own key to create, get, update and delete. */
+/**
+ * Examples for the calls that exist with and without a namespace. Each variant has its own key to create, get, update
+ * and delete.
+ */
 function keyExamples(suffix: string, user: string, namespace: { ns?: string }): Record<string, Example> {
   const key = `example:cart:${user}`;
   const keyParameters = { ...namespace, key };
@@ -157,7 +163,10 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   },
 };
 
-/** Adds an operation's example to its OpenAPI description. A schema cannot hold the example, because several operations share a schema. */
+/**
+ * Adds an operation's example to its OpenAPI description. A schema cannot hold the example, because several operations
+ * share a schema.
+ */
 export function addExample(operation: OpenApiOperation): void {
   const { parameters, body, otherBodies, first } = EXAMPLES[operation.operationId?.replace(/Head$/, '') ?? ''] ?? {};
   for (const parameter of operation.parameters ?? []) parameter.example = parameters?.[parameter.name];

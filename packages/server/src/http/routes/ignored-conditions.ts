@@ -1,4 +1,6 @@
 // Prevents write routes from silently ignoring a conditional header or a dry run that they do not support.
+// Example: a client sends a batch with `If-Match`, which batches do not check. The client believes that its writes are
+// conditional, so the request is rejected instead of being applied unconditionally.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
@@ -16,13 +18,16 @@ declare module 'fastify' {
      */
     rejectsIdempotencyKey?: boolean;
     /**
-     * Set if a write with a context never replaces values that its client has not seen. The route may then ignore
-     * `Meridian-Overlap`, the header that asks to reject a write if the key was written since the client's read.
+     * The header `Meridian-Overlap` asks to reject a write if the key was written since the client's read. A route may
+     * ignore the header if its writes, given a context, never replace values that the client has not seen.
      */
     keepsUnseenWrites?: boolean;
     /** Advice on where the route accepts conditions, if not in headers. */
     conditionAdvice?: string;
-    /** The error code of the rejection, for routes where earlier releases returned a code other than `INVALID_PARAMETER`. */
+    /**
+     * The error code of the rejection, for routes where earlier releases returned a code other than
+     * `INVALID_PARAMETER`.
+     */
     conditionCode?: 'INVALID_REQUEST';
   }
 }
@@ -39,11 +44,12 @@ const CONDITIONS: Readonly<Record<string, IsHarmless>> = {
   // `If-Match` takes precedence over this header (RFC 9110, 13.1.4).
   'If-Unmodified-Since': (_time, { headers }) => headers['if-match'] !== undefined,
   'Meridian-Context': neverHarmless,
+  // The value `keep` asks for no rejection, so it is no condition.
   'Meridian-Overlap': (overlap, _request, { keepsUnseenWrites = false }) => overlap === 'keep' || keepsUnseenWrites,
   'Idempotency-Key': (_key, request, { isIdempotent = false }) =>
     typeof isIdempotent === 'boolean' ? isIdempotent : isIdempotent(request),
 };
-const KEY_IGNORED = 'The header "Idempotency-Key" was ignored. If this request is retried, it runs again.';
+const IDEMPOTENCY_KEY_WARNING = 'The header "Idempotency-Key" was ignored. If this request is retried, it runs again.';
 const DRY_RUN_HEADERS = ['meridian-dry-run', 'meridian-dryrun', 'dry-run', 'x-dry-run'];
 const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -68,7 +74,7 @@ export function rejectIgnoredConditions(route: RouteOptions): void {
       const value = request.headers[header];
       if (value === undefined || isHarmless(value, request, config)) continue;
       if (name !== 'Idempotency-Key' || config.rejectsIdempotencyKey) throw notSupported(name, config);
-      addWarning(reply.raw, KEY_IGNORED);
+      addWarning(reply.raw, IDEMPOTENCY_KEY_WARNING);
     }
     rejectMisplacedDryRun(request, fields, advice);
     return handler.call(this, request, reply);

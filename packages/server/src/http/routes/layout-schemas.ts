@@ -112,7 +112,7 @@ export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly Re
       `${JSON.stringify(invalidItem.name)} cannot be a name. Names have 1 to 63 of the characters a-z, 0-9 and "-".`,
     );
   return regions.map(({ stores, formerStores = [], nodes, ...region }) => {
-    const storeOf = <Store extends object>(store: Store) => ({
+    const withDefaultsAndRegion = <Store extends object>(store: Store) => ({
       capacity: 1,
       joined: 1,
       ...store,
@@ -120,8 +120,8 @@ export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly Re
     });
     return {
       ...region,
-      stores: stores.map(storeOf),
-      formerStores: formerStores.map(storeOf),
+      stores: stores.map(withDefaultsAndRegion),
+      formerStores: formerStores.map(withDefaultsAndRegion),
       nodes: nodes?.map((node) => ({ ...node, region: region.name })),
     } as unknown as RequestedRegion;
   });

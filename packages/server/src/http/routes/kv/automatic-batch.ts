@@ -8,7 +8,10 @@ import { type BatchContext, performAll } from './batch-operations.ts';
 import { failed, type Result } from './batch-results.ts';
 import type { SentOperation } from './operations.ts';
 
-/** Unfinished reads are abandoned once some reads of their batch have finished, and no further read has finished for this long. */
+/**
+ * Unfinished reads are abandoned once some reads of their batch have finished, and no further read has finished for
+ * this long.
+ */
 const STALLED_MS = 50;
 
 /**
@@ -24,7 +27,10 @@ export function checkAutomatic({ mode, placement }: Namespace, region: string, i
     throw invalidBody('"automatic" reads need a replica in this region. Send each read as a separate request.');
 }
 
-/** Like `performAll`, but the read of a slow key does not delay the others. That read gets status 408, and the client retries it. */
+/**
+ * Runs a batch of reads, without letting a slow key delay the response for the others. A read that is abandoned (see
+ * `STALLED_MS`) gets status 408, and the client retries it.
+ */
 export async function performReads(
   batch: BatchContext,
   operations: readonly SentOperation[],

@@ -1,4 +1,5 @@
-// Executes the operations of a batch, and collects their results.
+// Executes the operations of `POST /kv/batch`, and collects their results. Throughout this file, `at` is an operation's
+// index in the batch.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
@@ -50,8 +51,8 @@ export interface BatchContext {
 
 /**
  * Runs all operations. Those on the same key run in order: in `put a, get a`, the get waits for the put, and uses the
- * session token that the put returned. Writes to keys that occur only once are grouped into *runs*, and each run is
- * passed to the node in one call.
+ * session token that the put returned. Writes to keys that occur only once are collected into *groups*, and each group
+ * is passed to the node in one call.
  */
 export async function performAll(
   batch: BatchContext,
@@ -63,44 +64,47 @@ export async function performAll(
   return results;
 }
 
-/** Starts all operations, and pauses with `yield` after large values. `results` is complete once the returned promises have resolved. */
+/**
+ * Starts all operations, and pauses with `yield` after large values. `results` is complete once the returned promises
+ * have resolved.
+ */
 function* beginAll(
   batch: BatchContext,
   operations: readonly SentOperation[],
   options: RequestOptions,
   results: Result[],
 ): Generator<void, readonly Promise<unknown>[]> {
-  const chainsByKey = repeatedKeysOf(operations);
+  const chainsByKey = chainsForRepeatedKeys(operations);
   const pendingOperations: Promise<unknown>[] = [];
-  let run: PlannedWrite[] = [];
-  let bytes = 0;
-  const beginRun = (): void => {
-    if (run.length > 0) pendingOperations.push(performRun(batch, run, options, results));
-    run = [];
-    bytes = 0;
+  let group: PlannedWrite[] = [];
+  let bytesSincePause = 0;
+  const beginGroup = (): void => {
+    if (group.length > 0) pendingOperations.push(performWriteGroup(batch, group, options, results));
+    group = [];
+    bytesSincePause = 0;
   };
   for (let at = 0; at < operations.length; at++) {
-    if (bytes >= PAUSE_BYTES) {
-      beginRun();
+    if (bytesSincePause >= PAUSE_BYTES) {
+      beginGroup();
       yield;
     }
     const operation = operations[at] as SentOperation;
     const chain = chainsByKey.get(operation.key);
     if (chain) pendingOperations.push(performInOrder(batch, chain, operation, at, options, results));
     else {
-      const planned = plan(batch, operation, at, options);
+      const planned = readOrPlanWrite(batch, operation, at, options);
       if (planned instanceof Promise)
         pendingOperations.push(
           planned.then((plannedOperation) => performAlone(batch, plannedOperation, options, results)),
         );
-      else if ('action' in planned) run.push(planned);
+      else if ('action' in planned) group.push(planned);
       else results[at] = planned.result;
     }
-    if (operation.op === 'put') bytes += operation.value.length;
-    else if (operation.op === 'merge') bytes += operation.merge?.length ?? 0;
-    else if (operation.op === 'increment') bytes += operation.increment?.length ?? 0;
+    if (operation.op === 'put') bytesSincePause += operation.value.length;
+    else if (operation.op === 'merge') bytesSincePause += operation.merge?.length ?? 0;
+    else if (operation.op === 'increment') bytesSincePause += operation.increment?.length ?? 0;
   }
-  beginRun();
+  beginGroup();
   return pendingOperations;
 }
 
@@ -112,7 +116,8 @@ interface Chain {
   seen: WithSession | undefined;
 }
 
-function repeatedKeysOf(operations: readonly SentOperation[]): KeyMap<Chain> {
+/** Creates an empty chain for each key that occurs more than once. */
+function chainsForRepeatedKeys(operations: readonly SentOperation[]): KeyMap<Chain> {
   const [seenKeys, chainsByKey] = [new KeyMap<true>(), new KeyMap<Chain>()];
   // `KeyMap.set` returns the previous value, so the condition holds from a key's second occurrence on.
   for (const { key } of operations)
@@ -130,14 +135,14 @@ function performInOrder(
 ): Promise<unknown> {
   const perform = async (): Promise<void> => {
     const options = chain.seen ? { ...batchOptions, session: chain.seen.session } : batchOptions;
-    await performAlone(batch, await plan(batch, operation, at, options), options, results);
+    await performAlone(batch, await readOrPlanWrite(batch, operation, at, options), options, results);
     chain.seen = results[at]?.seen ?? chain.seen;
   };
   chain.last = chain.last?.then(perform) ?? perform();
   return chain.last;
 }
 
-/** A write that is ready to be passed to the node. Throughout this file, `at` is an operation's index in the batch. */
+/** A write that is ready to be passed to the node. */
 interface PlannedWrite extends KeyMutation {
   readonly at: number;
 }
@@ -149,7 +154,7 @@ interface FinishedOperation {
 }
 
 /** Performs a read, or prepares a write. Never throws or rejects. */
-function plan(
+function readOrPlanWrite(
   batch: BatchContext,
   operation: SentOperation,
   at: number,
@@ -157,8 +162,7 @@ function plan(
 ): PlannedWrite | FinishedOperation | Promise<PlannedWrite | FinishedOperation> {
   try {
     const key = checkKey(operation.key);
-    const planned =
-      operation.op === 'get' ? performGet(batch, key, options, at) : plannedWrite(batch, key, operation, at);
+    const planned = operation.op === 'get' ? performGet(batch, key, options, at) : planWrite(batch, key, operation, at);
     if (!(planned instanceof Promise)) return planned;
     return planned.catch((thrown: unknown) => ({ at, result: failed(batch.http, thrown, options) }));
   } catch (thrown) {
@@ -166,7 +170,7 @@ function plan(
   }
 }
 
-function plannedWrite(
+function planWrite(
   { http }: BatchContext,
   key: string,
   operation: Exclude<SentOperation, { readonly op: 'get' }>,
@@ -190,35 +194,36 @@ async function performAlone(
   options: RequestOptions,
   results: Result[],
 ): Promise<void> {
-  if ('action' in planned) await performRun(batch, [planned], options, results);
+  if ('action' in planned) await performWriteGroup(batch, [planned], options, results);
   else results[planned.at] = planned.result;
 }
 
-/** Never rejects. */
-async function performRun(
+/** Passes a group of writes to the node, and stores their results. Never rejects. */
+async function performWriteGroup(
   batch: BatchContext,
-  run: readonly PlannedWrite[],
+  group: readonly PlannedWrite[],
   options: RequestOptions,
   results: Result[],
 ): Promise<void> {
   const { http, writes, namespace, writeId } = batch;
   if (batch.failure) return;
   try {
-    checkTime(batch);
-    // All runs share the batch's `writeId`. `batchPart`, the index of a run's first write, tells them apart.
-    const optionsWithId = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
-    const outcomes = await writes.writeEach(namespace, run, optionsWithId);
-    run.forEach((planned, indexInRun) => {
-      const outcome = outcomes[indexInRun] as Outcome<KeyWriteResult>;
+    checkStartDeadline(batch);
+    // All groups share the batch's `writeId`. `batchPart`, the index of a group's first write, tells them apart.
+    const optionsWithId = writeId ? { ...options, writeId, batchPart: group[0]?.at } : options;
+    const outcomes = await writes.writeEach(namespace, group, optionsWithId);
+    group.forEach((planned, indexInGroup) => {
+      const outcome = outcomes[indexInGroup] as Outcome<KeyWriteResult>;
       results[planned.at] =
         outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
     });
   } catch (thrown) {
+    // The batch's id was already used for a different request.
     if (thrown instanceof ReusedWriteId) batch.failure = thrown;
     // The client asked what became of an earlier attempt, and the lookup failed. That attempt may have succeeded, so
     // the whole batch reports an unknown outcome instead of this error.
     if (writes instanceof ResultLookup) batch.failure ??= new UnknownWrite();
-    for (const { at } of run) results[at] ??= failed(http, thrown, options);
+    for (const { at } of group) results[at] ??= failed(http, thrown, options);
   }
 }
 
@@ -227,7 +232,7 @@ async function performRun(
  * written the key again, and a delayed write would replace the newer value.
  * @throws SHUTTING_DOWN, RATE_LIMITED
  */
-function checkTime({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: BatchContext): void {
+function checkStartDeadline({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: BatchContext): void {
   if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done.');
   if (performance.now() <= beginsUntilMs) return;
   throw new MeridianError(
@@ -260,7 +265,7 @@ function performGet(
     return body instanceof Promise ? body.then(withBody) : withBody(body);
   };
   const readResult = reads.get(({ onDecompress, onSmallRead }) => {
-    checkTime(batch);
+    checkStartDeadline(batch);
     return service.keyValues.get(namespace, key, { ...options, onDecompress, onSmallRead });
   });
   return readResult instanceof Promise ? readResult.then(toFinishedOperation) : toFinishedOperation(readResult);

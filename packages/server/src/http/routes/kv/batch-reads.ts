@@ -1,3 +1,5 @@
+// Limits the concurrency and the memory of the reads in one `POST /kv/batch` request.
+
 import { type Coroutine, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { valueForm } from '@meridian/core/base/media-types';
 import { WorkQueue } from '../../../admission/time-slices.ts';
@@ -7,10 +9,12 @@ import { jsonStringLength } from '../../json/text.ts';
 import { overruledText } from '../../response/envelope.ts';
 
 /** The concurrency of a batch's reads: the initial limit, and the limit once its values have proved small. */
-const READS_MIN = 8;
-const READS_MAX = 32;
-const QUOTES = 2;
+const CONCURRENT_READS_MIN = 8;
+const CONCURRENT_READS_MAX = 32;
+/** The two quotation marks around a JSON string. */
+const QUOTE_BYTES = 2;
 
+/** Reads one key. The node calls `onDecompress` with the size that it needs in order to decompress the key's values. */
 type Read = (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => KeyReadResult | Promise<KeyReadResult>;
 /** `undefined` if the key's values do not fit in the batch response. */
 type ResultIfFits = KeyReadResult | undefined;
@@ -23,7 +27,7 @@ type ResultIfFits = KeyReadResult | undefined;
  */
 export class BatchReads {
   readonly #bytesMax: number;
-  #admit: (bytes: number) => void;
+  #checkMemoryBudget: (bytes: number) => void;
   /** Reads from the local store are synchronous, so the queue yields to other requests between them. */
   readonly #queue = new WorkQueue();
   /** The size of the values that were accepted for the response. */
@@ -32,16 +36,19 @@ export class BatchReads {
   #reservedBytes = 0;
   #isFull = false;
   #runningReads = 0;
-  #concurrencyLimit = READS_MIN;
+  #concurrencyLimit = CONCURRENT_READS_MIN;
   #waitingReads: (() => void)[] = [];
 
   /** `admit` receives the total size of all values so far, and throws if the node has no memory for them. */
   constructor(bytesMax: number, admit: (bytes: number) => void) {
-    this.#admit = admit;
+    this.#checkMemoryBudget = admit;
     this.#bytesMax = bytesMax;
   }
 
-  /** The result of `read`, or `undefined` if it does not fit in the batch response. In that case `read` may never be called. */
+  /**
+   * The result of `read`, or `undefined` if it does not fit in the batch response. In that case `read` may never be
+   * called.
+   */
   get(read: Read): ResultIfFits | Promise<ResultIfFits> {
     if (this.#isFull) return undefined;
     if (this.#runningReads >= this.#concurrencyLimit)
@@ -51,13 +58,13 @@ export class BatchReads {
     const releaseSlot = (): void => {
       if (holdsSlot) this.#runningReads--;
       holdsSlot = false;
-      this.#wake();
+      this.#wakeWaitingReads();
     };
     // The memory that this read has reserved while its values are decompressed and measured.
     let reservedBytes = 0;
     const reserve = (bytes: number): void => {
       if (bytes <= reservedBytes) return;
-      this.#admit(this.#bytes + this.#reservedBytes + bytes - reservedBytes);
+      this.#checkMemoryBudget(this.#bytes + this.#reservedBytes + bytes - reservedBytes);
       this.#reservedBytes += bytes - reservedBytes;
       reservedBytes = bytes;
     };
@@ -67,7 +74,7 @@ export class BatchReads {
     };
     const measure = (result: ResultIfFits): ResultIfFits | Promise<ResultIfFits> => {
       if (!result) return undefined;
-      reserve(plainBytesOf(result.values));
+      reserve(sumBodyBytes(result.values));
       const bytes = this.#queue.run(bytesInEnvelope(result.values, this.#bytesMax - this.#bytes));
       const resultIfFits = (measuredBytes: number): ResultIfFits => (this.#tryAdd(measuredBytes) ? result : undefined);
       return bytes instanceof Promise ? bytes.then(resultIfFits) : resultIfFits(bytes);
@@ -91,25 +98,27 @@ export class BatchReads {
   /** Called if the response does not wait for all reads. No further read starts or reserves memory. */
   close(): void {
     this.#isFull = true;
-    this.#admit = () => undefined;
-    this.#wake();
+    this.#checkMemoryBudget = () => undefined;
+    this.#wakeWaitingReads();
   }
 
   /** Adds a value's size to the response, or returns `false` if it does not fit. Also adapts the concurrency limit. */
   #tryAdd(bytes: number): boolean {
-    // Small enough that `READS_MAX` values of this size fit in the response.
-    const isSmall = bytes * READS_MAX <= this.#bytesMax;
-    this.#concurrencyLimit = isSmall ? Math.min(this.#concurrencyLimit + 1, READS_MAX) : READS_MIN;
+    // Small enough that `CONCURRENT_READS_MAX` values of this size fit in the response.
+    const isSmall = bytes * CONCURRENT_READS_MAX <= this.#bytesMax;
+    this.#concurrencyLimit = isSmall
+      ? Math.min(this.#concurrencyLimit + 1, CONCURRENT_READS_MAX)
+      : CONCURRENT_READS_MIN;
     if (this.#bytes + bytes > this.#bytesMax) {
       this.#isFull = true;
       return false;
     }
-    this.#admit(this.#bytes + bytes);
+    this.#checkMemoryBudget(this.#bytes + bytes);
     this.#bytes += bytes;
     return true;
   }
 
-  #wake(): void {
+  #wakeWaitingReads(): void {
     if (this.#waitingReads.length === 0) return;
     const count = this.#isFull ? this.#waitingReads.length : Math.max(this.#concurrencyLimit - this.#runningReads, 0);
     for (const resolve of this.#waitingReads.splice(0, count)) resolve();
@@ -122,7 +131,7 @@ export class BatchReads {
  */
 function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Coroutine<number> {
   // No encoding is shorter than the raw value, and measuring text requires scanning all of it.
-  const plainBytes = plainBytesOf(values);
+  const plainBytes = sumBodyBytes(values);
   if (plainBytes > bytesMax) return plainBytes;
   let bytes = values.length > 1 ? yield* bytesInJson(values[0] as SeenValue) : 0;
   // The envelope also lists the fields in conflict, and the deletes that lost to a concurrent write (`overruled`).
@@ -135,7 +144,7 @@ function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Corou
   return bytes;
 }
 
-function plainBytesOf(values: readonly SeenValue[]): number {
+function sumBodyBytes(values: readonly SeenValue[]): number {
   return values.reduce((sum, { body }) => sum + body.length, 0);
 }
 
@@ -143,10 +152,10 @@ function* bytesInJson({ body, contentType }: SeenValue): Coroutine<number> {
   const form = valueForm(contentType);
   if (form === 'json') return body.length;
   if (form !== 'text') return Math.ceil(body.length / 3) * 4;
-  let bytes = QUOTES;
+  let bytes = QUOTE_BYTES;
   for (let at = 0; at < body.length; at += STEP_LENGTH) {
     if (at > 0) yield;
-    bytes += jsonStringLength(body.subarray(at, at + STEP_LENGTH)) - QUOTES;
+    bytes += jsonStringLength(body.subarray(at, at + STEP_LENGTH)) - QUOTE_BYTES;
   }
   return bytes;
 }

@@ -42,12 +42,18 @@ function resultOfPutOrEdit(key: string, writeResult: KeyWriteResult): Result {
   return { body, seen: writeResult.head, head: writeResult.head, hasTag: true };
 }
 
-/** A not-found result. It includes the context of the deletion, which the next write needs in order to supersede the deletion. */
+/**
+ * A not-found result. It includes the context of the deletion, which the next write needs in order to supersede the
+ * deletion.
+ */
 export function notFound(key: string, head: ResultHead, options: RequestOptions): Result {
-  return { body: problemText(keyNotFound({ key, context: head.context }), options.requestId), seen: head, head };
+  return { body: renderErrorResult(keyNotFound({ key, context: head.context }), options.requestId), seen: head, head };
 }
 
-/** The result of a read that does not fit in the response. It keeps the old session token, because the client has not seen this value. */
+/**
+ * The result of a read that does not fit in the response. It keeps the old session token, because the client has not
+ * seen this value.
+ */
 export function noRoom(http: HttpContext, key: string, options: RequestOptions): Result {
   const bytesMax = batchResponseBytesMax(http.limits.valueBytesMax);
   const error = new MeridianError(
@@ -56,7 +62,7 @@ export function noRoom(http: HttpContext, key: string, options: RequestOptions):
     { key, bytesMax },
   );
   return {
-    body: problemText(error, options.requestId),
+    body: renderErrorResult(error, options.requestId),
     seen: options.session ? { session: options.session } : undefined,
   };
 }
@@ -68,10 +74,10 @@ export function failed(http: HttpContext, thrown: unknown, options: RequestOptio
       { event: 'http.batch_operation_failed', requestId: options.requestId, traceId: options.traceId, err: thrown },
       'an operation in a batch failed with an internal error; please report this as a bug',
     );
-  return { body: problemText(error, options.requestId) };
+  return { body: renderErrorResult(error, options.requestId) };
 }
 
-function problemText(error: MeridianError, requestId: string): JsonWriter {
+function renderErrorResult(error: MeridianError, requestId: string): JsonWriter {
   const body = new JsonWriter();
   body.ascii(binaryText(renderProblem(error, requestId)));
   return body;

@@ -1,4 +1,5 @@
-// `POST /kv/`: creates a value for a key that has none.
+// `POST /kv/`: creates a value for a key that has none. The body is an *envelope*: a JSON object with the key, the
+// value and its metadata.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -28,7 +29,7 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
   writeRoute(app, http, {
     method: 'POST',
     url: `${base}/kv/`,
-    // `keepsUnseenWrites`: a create never replaces a value that its client has not seen.
+    // The header `Meridian-Overlap` protects values that the client has not seen, and a create never replaces those.
     config: { body: 'envelope', keepsUnseenWrites: true },
     schema: {
       tags: ['Keys and values'],

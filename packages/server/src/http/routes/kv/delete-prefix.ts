@@ -76,7 +76,7 @@ async function deletePrefix(
   const service = serviceOf(http, request);
   const options = optionsOf(http, request);
   const namespace = namespaceOf(request);
-  const pageOf = async (range: KeyRange): Promise<DeletedPage> => {
+  const deleteOrCountPage = async (range: KeyRange): Promise<DeletedPage> => {
     if (!dryRun) return service.listing.deletePage(namespace, range, options);
     const { items, cursor, session } = await service.listing.list(namespace, range, options);
     return { deleted: items.length, cursor, session };
@@ -89,7 +89,7 @@ async function deletePrefix(
       // Charge the previous page's keys to the client's rate limit. On arrival, the request counted as one operation.
       if (page) countOperations(http, service, options, page.deleted);
       const range = { prefix, cursor: page?.cursor, limit: Math.min(LIST_LIMIT_MAX, limit - deleted) };
-      page = await pageOf({ ...range, withBodies: false });
+      page = await deleteOrCountPage({ ...range, withBodies: false });
       deleted += page.deleted;
       if (page.failure !== undefined) throw page.failure;
     } while (page.cursor !== undefined && deleted < limit && !hasClientClosed(request.raw.socket));

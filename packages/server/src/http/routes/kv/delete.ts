@@ -15,6 +15,7 @@ export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase)
   writeRoute(app, http, {
     method: 'DELETE',
     url: `${base}/kv/*`,
+    // Selects the parser for an optional body, which may hold the context of the values to delete.
     config: { body: 'context' },
     schema: {
       tags: ['Keys and values'],

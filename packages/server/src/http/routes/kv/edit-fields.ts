@@ -1,4 +1,6 @@
-// The schemas of the fields of a partial update.
+// The schemas of the fields of a partial update, for `PATCH` requests, batches and transactions.
+// The body parser leaves an increment or a merge as a `Buffer` of raw JSON, which these schemas accept as an object.
+// `editOf` validates its content afterwards.
 
 import { Type } from 'typebox';
 import { model, nullable, Ttl } from '../schemas.ts';
@@ -7,10 +9,6 @@ import { model, nullable, Ttl } from '../schemas.ts';
 const SafeInteger = (description: string) =>
   Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER, description });
 
-/**
- * The schemas below are used in single requests and in batches. The body parser leaves an increment or a merge as a
- * `Buffer` of raw JSON, which the schema accepts as an object. `editOf` validates its content afterwards.
- */
 export const Increment = Type.Union(
   [
     Type.Number({

@@ -70,7 +70,7 @@ const RAW_POLICY = "Content-Security-Policy: sandbox; default-src 'none'\r\n";
 const VARY = 'Vary: Accept, Accept-Encoding\r\n';
 /** A long poll compares each result with at most this many tags from `If-None-Match`. */
 const TAGS_MAX = 8;
-const ETAG = /^ETag: "(.*)"\r$/m;
+const ETAG_HEADER = /^ETag: "(.*)"\r$/m;
 
 export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   rawRoute(app, http, {
@@ -108,7 +108,7 @@ function read(
   const codings = request.headers['accept-encoding'];
   // Whether a value of this type can be sent as it is stored, without decompressing it.
   const takesCompressed = (type: string): boolean =>
-    (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&
+    (type === JSON_MEDIA || requestedFormOf(request, type) === 'bytes') &&
     wantedCodings(codings as string).codings[0] === 'zstd';
   const readOptions = codings === undefined ? options : { ...options, takesCompressed };
   const { wait } = request.query;
@@ -130,7 +130,8 @@ async function readWhenChanged(
   options: RequestOptions,
 ): Promise<LongPollResult> {
   const ifNoneMatch = request.headers['if-none-match'];
-  // `turn` is the header `Meridian-Turn`, which requests a reservation of a hot key.
+  // `turn` is the header `Meridian-Turn`, which requests a reservation of a hot key. With it, a long poll may only wait
+  // until the key has no value (`If-None-Match: *`).
   if (options.turn !== undefined && ifNoneMatch !== '*' && waitMs > 0)
     throw new MeridianError(
       'INVALID_PARAMETER',
@@ -169,9 +170,9 @@ function sendReadResult(
   if (result.isBehind) {
     // Example: the client has version 5, and this replica still had version 4 when the long poll ended. The client
     // keeps version 5, so it gets neither the ETag nor the context of version 4.
-    const [knownTag = ''] = tagsIn(request.headers['if-none-match'] ?? '');
+    const [cachedEtag = ''] = tagsIn(request.headers['if-none-match'] ?? '');
     const { session, receipt } = result.head;
-    const headers = headersWithoutBody(request, knownTag) + VARY + keyHeaders(request, { session, receipt });
+    const headers = headersWithoutBody(request, cachedEtag) + VARY + keyHeaders(request, { session, receipt });
     return send(http, reply.raw, 304, headers);
   }
   const winner = result.values[0];
@@ -179,7 +180,7 @@ function sendReadResult(
     sendKeyNotFound(http, request, reply, key, result.head);
     return;
   }
-  const form = formOf(request, winner.contentType);
+  const form = requestedFormOf(request, winner.contentType);
   const etag = form === 'bytes' ? rawTag(result.head.etag) : result.head.etag;
   const head = form === 'bytes' ? headOfWinner(result.head, winner) : result.head;
   // The uncompressed size. It is set only if the value is still compressed.
@@ -189,10 +190,10 @@ function sendReadResult(
     // A 304 needs the `Vary` and the `ETag` of the full response (RFC 9110, 15.4.5).
     const sendUnchanged = (tag: string): void =>
       send(http, reply.raw, 304, headersWithoutBody(request, tag) + VARY + keyHeaders(request, head));
-    const knownTag = plainBytes === undefined ? tagWithoutCompressing(http, request, etag) : `${etag}-zstd`;
-    if (knownTag !== undefined) return sendUnchanged(knownTag);
+    const cachedEtag = plainBytes === undefined ? tagWithoutCompressing(http, request, etag) : `${etag}-zstd`;
+    if (cachedEtag !== undefined) return sendUnchanged(cachedEtag);
     // Build and compress the full response only to learn its ETag, and send a 304 in its place.
-    deliver = (_http, _raw, headers) => sendUnchanged(ETAG.exec(headers)?.[1] ?? etag);
+    deliver = (_http, _raw, headers) => sendUnchanged(ETAG_HEADER.exec(headers)?.[1] ?? etag);
   }
   if (form === 'envelope') {
     const headers = valueHeaders(request, head) + VARY;
@@ -212,9 +213,9 @@ function sendReadResult(
 }
 
 /**
- * The ETag of the full response, if the request alone determines it: the client accepts no
- * compression, or already has this version in its preferred encoding. Otherwise the ETag depends on
- * whether compression is worthwhile, which is known only after compressing.
+ * The ETag that a 200 response would have. A compressed response appends its encoding, as in `abc-gzip`, and a body is
+ * compressed only if that saves enough. So the result is `undefined`, meaning that only compressing can tell, unless
+ * the client accepts no compression, or already has this version in its preferred encoding.
  */
 function tagWithoutCompressing(
   { compressor }: HttpContext,
@@ -228,17 +229,23 @@ function tagWithoutCompressing(
 }
 
 /** @throws NOT_ACCEPTABLE */
-function formOf({ query, headers }: FastifyRequest, contentType: string): ReturnType<typeof wantedForm> {
+function requestedFormOf({ query, headers }: FastifyRequest, contentType: string): ReturnType<typeof wantedForm> {
   const { raw = 'false' } = query as { raw?: string };
   return raw === 'false' ? wantedForm(headers.accept, contentType) : 'bytes';
 }
 
-/** A raw response contains only the winner of a conflict, so its context must not let the next write replace the other values. */
+/**
+ * A raw response contains only the winner of a conflict, so its context must not let the next write replace the other
+ * values.
+ */
 function headOfWinner(head: ResultHead, { context }: SeenValue): ResultHead {
   return context === undefined ? head : { context, etag: head.etag, session: head.session, receipt: head.receipt };
 }
 
-/** Whether the client already has this version in this form. @throws CONDITION_FAILED if `If-Match` names another version */
+/**
+ * Whether the client already has this version in this form.
+ * @throws CONDITION_FAILED if `If-Match` names another version
+ */
 function isUnchanged(request: FastifyRequest, { head }: KeyReadResult, etag: string): boolean {
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
   if (match !== undefined && !namesVersion(match, head.etag)) {

@@ -1,4 +1,5 @@
-// The operations that batches and transactions share.
+// The schemas and types of the operations in a batch or a transaction, and helpers that both routes share.
+// The operation `touch` changes only a key's TTL.
 
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { type TProperties, Type } from 'typebox';
@@ -37,7 +38,7 @@ export const Results = Type.Array(Result, {
 });
 
 /** The amount that an increment adds if none is specified. */
-const ONE = Buffer.from('1');
+const DEFAULT_INCREMENT = Buffer.from('1');
 
 /**
  * Builds the schema of an operation. `namePrefix` starts the names of its OpenAPI models, as in `BatchPut`.
@@ -77,10 +78,16 @@ export function operationSchema<Sent>(
 
 /** @throws INVALID_BODY, VALUE_TOO_LARGE */
 export function editOfOperation(operation: SentEditOperation, valueBytesMax: number): Edit | Promise<Edit> {
-  return editOf(operation.op === 'increment' ? { increment: ONE, ...operation } : operation, valueBytesMax);
+  return editOf(
+    operation.op === 'increment' ? { increment: DEFAULT_INCREMENT, ...operation } : operation,
+    valueBytesMax,
+  );
 }
 
-/** Starts the JSON object for an operation's result with its status. The caller adds the other fields and closes the object. */
+/**
+ * Starts the JSON object for an operation's result with its status. The caller adds the other fields and closes the
+ * object.
+ */
 export function statusText(status: number): JsonWriter {
   const body = new JsonWriter();
   body.ascii(`{"status":${status},`);

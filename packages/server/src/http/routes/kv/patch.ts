@@ -123,14 +123,15 @@ async function patch(
 ): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
-  const editOrPromise = editOf(sentEditOf(request), http.limits.valueBytesMax);
+  const editOrPromise = editOf(combineBodyAndQuery(request), http.limits.valueBytesMax);
   const edit = editOrPromise instanceof Promise ? await editOrPromise : editOrPromise;
-  if (!options.rejectsOverlap) rejectContext(request, edit);
-  // The header `Meridian-Overlap` asks to reject the update if the key was written since the client's read.
-  // - `refuse` (`rejectsOverlap` is `true`) is checked only for a merge. Programs may send it with every write, and
-  //   releases up to 0.5.0 ignored it for an increment or a TTL change.
-  // - `refuse-region` and `refuse-all` (`'region'`, `'all'`) are checked for every update. The first considers only
-  //   this region's writes, and the second every write that has reached the replica.
+  if (!options.rejectsOverlap) rejectMergeWithContext(request, edit);
+  // `rejectsOverlap` comes from the header `Meridian-Overlap`, which asks to reject the update if the key was written
+  // since the client's read:
+  // - `'all'` (header `refuse-all`): by any write that has reached the replica.
+  // - `'region'` (`refuse-region`): by a write in this region.
+  // - `true` (`refuse`): like `'region'`, but only for a merge. Programs may send it with every write, and releases up
+  //   to 0.5.0 ignored it for an increment or a TTL change.
   const checksOverlap = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
   const result = await (checksOverlap
     ? editIfUnchanged(writes, request, edit, options)
@@ -143,6 +144,9 @@ async function patch(
   sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
 }
 
+/**
+ * Applies the update unless the key was written since the client's read. Only `writeEach` takes that read's context.
+ */
 async function editIfUnchanged(
   writes: WriteCalls,
   request: FastifyRequest,
@@ -163,7 +167,7 @@ async function editIfUnchanged(
  * `application/merge-patch+json` contains only the fields to merge.
  * @throws INVALID_PARAMETER
  */
-function sentEditOf({ body, query }: FastifyRequest): CheckedEdit {
+function combineBodyAndQuery({ body, query }: FastifyRequest): CheckedEdit {
   const bodyEdit: CheckedEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as CheckedEdit | undefined) ?? {});
   const { create, ttl } = query as { create?: boolean; ttl?: number | 'null' };
   if (create === undefined && ttl === undefined) return bodyEdit;
@@ -191,7 +195,7 @@ function fromQueryOrBody<Value>(
  * That is harmless for an increment or a TTL change, which never replace other writes. A merge does replace
  * them, and its writer may be relying on the context to prevent that.
  */
-function rejectContext(request: FastifyRequest, { kind }: Edit): void {
+function rejectMergeWithContext(request: FastifyRequest, { kind }: Edit): void {
   if (kind !== 'merge' || contextOf(request) === undefined) return;
   throw new MeridianError(
     'INVALID_PARAMETER',

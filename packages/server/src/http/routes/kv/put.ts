@@ -1,4 +1,5 @@
-// `PUT /kv/{key}`: creates or replaces a value, sent as an envelope or as raw bytes.
+// `PUT /kv/{key}`: creates or replaces a value, sent as raw bytes or as an *envelope*: a JSON object with the value and
+// its metadata.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
@@ -89,7 +90,7 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
       'INVALID_REQUEST',
       'Part of a value cannot be written. Send the whole value without "Content-Range".',
     );
-  const valueOrPromise = putValueOf(http, request, key);
+  const valueOrPromise = parsePutValue(http, request, key);
   const value = valueOrPromise instanceof Promise ? await valueOrPromise : valueOrPromise;
   const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
   warnOfIgnoredFields(request, reply, [request.body]);
@@ -97,7 +98,7 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
   sendWritten(http, request, reply, result.existed ? 200 : 201, key, result);
 }
 
-function putValueOf(http: HttpContext, request: Request, key: string): PutValue | Promise<PutValue> {
+function parsePutValue(http: HttpContext, request: Request, key: string): PutValue | Promise<PutValue> {
   const { ttl } = request.query;
   const ttlSeconds = ttl === 'null' ? null : ttl;
   const body = request.body as Buffer | (SentEnvelope & { readonly key?: string }) | undefined;

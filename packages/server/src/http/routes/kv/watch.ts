@@ -69,7 +69,7 @@ export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void
 type Request = RequestWith<{ query: Static<typeof WatchQuery> }>;
 
 async function watch(http: HttpContext, request: Request, reply: FastifyReply): Promise<void> {
-  const watchRequest = watchRequestOf(request);
+  const watchRequest = parseWatchRequest(request);
   const options = { ...optionsOf(http, request), timeoutMs: http.limits.operationTimeoutMs };
   const stream = new EventStream(
     http,
@@ -85,7 +85,7 @@ async function watch(http: HttpContext, request: Request, reply: FastifyReply): 
   }
 }
 
-function watchRequestOf({ query, headers }: Request): WatchRequest {
+function parseWatchRequest({ query, headers }: Request): WatchRequest {
   const { prefix, key, cursor, values, progress } = query;
   if (key !== undefined && prefix !== undefined)
     throw new MeridianError('INVALID_PARAMETER', 'A watch has either "key" or "prefix", not both.', {

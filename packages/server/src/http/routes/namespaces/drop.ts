@@ -1,3 +1,6 @@
+// The routes that drop and restore namespaces. A dropped namespace keeps its data for a while, so that it can be
+// restored. To *purge* it is to delete that data immediately.
+
 import { Type } from 'typebox';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
@@ -36,7 +39,6 @@ const RestoreBody = strictModel('RestoreOptions', {
   ),
 });
 
-/** Declares the routes that drop and restore namespaces. */
 export function dropRoutes(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'DELETE',

@@ -118,14 +118,14 @@ async function putNamespace(
       'The "name" in the body is not the name in the path. A namespace cannot be renamed. Check which one you want to set, and name it in both.';
     throw invalidBody(detail, { name });
   }
-  if (createsOnly(request))
+  if (isCreateOnly(request))
     return { status: 201, body: renderNamespace(await service.namespaces.create(name, fromApi(settings), options)) };
   const { namespace, isNew } = await service.namespaces.put(name, fromApi(settings), options);
   return { status: isNew ? 201 : 200, body: renderNamespace(namespace) };
 }
 
 /** @throws INVALID_PARAMETER */
-function createsOnly({ headers: { 'if-none-match': tags } }: FastifyRequest): boolean {
+function isCreateOnly({ headers: { 'if-none-match': tags } }: FastifyRequest): boolean {
   if (tags === undefined || tags === '*') return tags === '*';
   const detail = 'A namespace has no entity tags, so "If-None-Match" can only be "*". Nothing was changed.';
   throw new MeridianError('INVALID_PARAMETER', detail, { parameter: 'If-None-Match' });

@@ -1,4 +1,5 @@
-// The route that lists the partitions that this node serves locally, so that clients can route requests without an extra hop.
+// The route that lists the partitions that this node serves locally, so that clients can route requests without an
+// extra hop.
 
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
