@@ -7,7 +7,7 @@ import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
 /** The message with which nodes before 0.8.0 reject `localReads: home`. */
-const HOME_IS_UNKNOWN = '"localReads" must be one of none, all.';
+const OLD_NODE_REJECTS_HOME = '"localReads" must be one of none, all.';
 
 /** The password in a URL, with the user before it. The word `password` is a placeholder in our own advice. */
 const URL_PASSWORD = /(:\/\/[^\s/:]*:)(?!password@)[^\s/]*@/gi;
@@ -42,10 +42,10 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
     return ' Name the file of a valid token with --token-file.';
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
     return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has an extra path, such as /docs.';
-  if (error instanceof MeridianRequestError && error.detail === HOME_IS_UNKNOWN)
+  if (error instanceof MeridianRequestError && error.detail === OLD_NODE_REJECTS_HOME)
     return ' "home" needs release 0.8.0. Upgrade all nodes, and run "meridian upgrade finish".';
-  const isRefused = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
-  if (!isRefused) return '';
+  const couldNotConnect = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
+  if (!couldNotConnect) return '';
   const mayBeDemo = !hasClusterFile && URL.canParse(error.endpoint) && isLoopback(new URL(error.endpoint).hostname);
   return mayBeDemo
     ? '. Start nodes with "meridian demo", or name a running one with --endpoint.'

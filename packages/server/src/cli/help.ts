@@ -1,3 +1,5 @@
+// Groups and orders the commands and options in the output of `--help`, which the library Commander generates.
+
 import { type Command, Help, type HelpConfiguration } from 'commander';
 import { CONNECTION_OPTIONS, REQUEST_OPTIONS } from './input/options.ts';
 
@@ -18,25 +20,25 @@ const LAST_OPTIONS = ['json', 'help'];
 
 export const HELP_COMMAND = ['help [command]', 'print help about a command'] as const;
 
-const standard = new Help();
+const defaultHelp = new Help();
 
 /** Sorts and shortens the lists in `--help`. By default, Commander prints everything in definition order. */
 export const HELP_LAYOUT: HelpConfiguration = {
   groupItems: (all, visible, groupOf) =>
-    new Map(inOrder([...standard.groupItems(all, visible, groupOf)], HEADINGS, ([heading]) => heading)),
+    new Map(inOrder([...defaultHelp.groupItems(all, visible, groupOf)], HEADINGS, ([heading]) => heading)),
   visibleCommands: (command) =>
-    inOrder(standard.visibleCommands(command), command.parent ? [] : COMMANDS, (one) => one.name()),
-  visibleOptions: (command) => inOrder(standard.visibleOptions(command), LAST_OPTIONS, (option) => option.name()),
+    inOrder(defaultHelp.visibleCommands(command), command.parent ? [] : COMMANDS, (one) => one.name()),
+  visibleOptions: (command) => inOrder(defaultHelp.visibleOptions(command), LAST_OPTIONS, (option) => option.name()),
   // List the top-level commands without their arguments, which would take half of each line.
   subcommandTerm: (command) =>
-    command.parent?.parent ? standard.subcommandTerm(command) : [command.name(), ...command.aliases()].join('|'),
+    command.parent?.parent ? defaultHelp.subcommandTerm(command) : [command.name(), ...command.aliases()].join('|'),
 };
 
 /** Puts each top-level command under its heading from `TASKS`. Call this after all commands have been added. */
 export function groupCommands(root: Command): void {
   // Subcommands have inherited the root's `help` command, and would show it under the root's heading. The root therefore gets a new one.
   root.helpCommand(...HELP_COMMAND);
-  for (const command of standard.visibleCommands(root))
+  for (const command of defaultHelp.visibleCommands(root))
     for (const [heading, names] of Object.entries(TASKS))
       if (names.includes(command.name())) command.helpGroup(heading);
 }

@@ -56,8 +56,9 @@ export function flagHint(command: Command, message: string): string {
     ? command.args[command.registeredArguments.length]
     : /^unknown option '-(\w[\w-]*)/.exec(message)?.[1];
   if (!word) return '';
-  const meant = word.length === 1 ? flags.filter((flag) => flag.startsWith(word)) : [nearest(word, flags) ?? []].flat();
-  return didYouMean(meant.map((flag) => `--${flag}`));
+  const suggestedFlags =
+    word.length === 1 ? flags.filter((flag) => flag.startsWith(word)) : [nearest(word, flags) ?? []].flat();
+  return didYouMean(suggestedFlags.map((flag) => `--${flag}`));
 }
 
 function unknownCommand(name: string, parent: Command, root: Command): CommandFailure {
@@ -72,14 +73,14 @@ function commandHint(word: string, parent: Command, root: Command): string {
     const nestedMatches = parent.commands.flatMap((command) => commandsNamed(word, command));
     return didYouMean([suggestion]) + (nestedMatches.length > 0 ? ` There is also ${nestedMatches.join(' or ')}.` : '');
   }
-  const withFlag = treeOf(parent).filter((command) => flagsOf(command).includes(word));
+  const withFlag = withAllSubcommands(parent).filter((command) => flagsOf(command).includes(word));
   return (
     didYouMean(commandsNamed(word, root)) || didYouMean(withFlag.map((command) => `"${pathOf(command)} --${word}"`))
   );
 }
 
 function commandsNamed(word: string, under: Command): readonly string[] {
-  return treeOf(under)
+  return withAllSubcommands(under)
     .filter((command) => subcommand(command, word))
     .map((command) => `"${pathOf(command)} ${word}"`);
 }
@@ -92,8 +93,8 @@ function subcommand({ commands }: Command, name: string): Command | undefined {
   return commands.find((one) => one.name() === name || one.aliases().includes(name));
 }
 
-function treeOf(command: Command): readonly Command[] {
-  return [command, ...command.commands.flatMap(treeOf)];
+function withAllSubcommands(command: Command): readonly Command[] {
+  return [command, ...command.commands.flatMap(withAllSubcommands)];
 }
 
 function pathOf(command: Command): string {

@@ -12,9 +12,11 @@ const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [
 ];
 
 /**
- * Builds the output of `backup drill --compare`, and the failure that the command then ends with, if any.
- * In `recoveredNamespaces`, the backup has writes that the cluster lost when disks failed. Clusters that have used the
- * backup target one after another are numbered from 1, and `clusterNumber` is the one that was read.
+ * Builds the output of `backup drill --compare`, which compares a backup with the running cluster, and the failure that
+ * the command then ends with, if any.
+ * @param recoveredNamespaces the namespaces for which the backup has writes that the cluster lost when disks failed
+ * @param clusterNumber whose backup was read, if several clusters have used the backup target one after another.
+ * The first cluster is 1.
  */
 export function comparisonReport(
   { namespaces, notCompared }: LiveComparison,
@@ -28,7 +30,7 @@ export function comparisonReport(
     namespaces.reduce((keys, { counts }) => keys + counts[finding], 0);
   const lines = [
     `Compared with the running cluster: ${plural(sum('equal'), 'key')} equal, ${plural(sum('changed'), 'key')} changed since.`,
-    ...namespaces.flatMap(linesOf),
+    ...namespaces.flatMap(formatFindings),
   ];
   if (sum('perhapsDeleted') > 0)
     lines.push(
@@ -42,7 +44,8 @@ export function comparisonReport(
     lines.push(
       `This is the backup of cluster ${clusterNumber}. It does not show whether all of cluster ${clusterNumber - 1} was restored.`,
     );
-  // Every cluster has the namespace `default`, so a namespace that is empty, or has only keys written after the backup, proves nothing.
+  // If some namespaces were not compared, at least one key must be equal. A shared namespace alone proves nothing,
+  // because even an unrelated cluster has the namespace `default`.
   const hasEqualKeys = sum('equal') > 0;
   const hasCompared = hasEqualKeys || (namespaces.length > 0 && notCompared.length === 0);
   const differingNamespaces = namespaces.filter(
@@ -54,18 +57,18 @@ export function comparisonReport(
   const problem =
     namespacesWithLostWrites.length > 0
       ? `The backup differs from the cluster, and has writes to ${namespacesWithLostWrites.join(', ')} that the cluster lost with its disks. Keep the backup, bring them back with "meridian backup restore", and compare again.`
-      : problemOf(sum('missing') + sum('extra') + sum('different'), sum('undecided'), hasCompared);
+      : describeProblem(sum('missing') + sum('extra') + sum('different'), sum('undecided'), hasCompared);
   return { lines, failure: problem === undefined ? undefined : new CommandFailure(EXIT.failed, problem) };
 }
 
-function linesOf({ namespace, counts, examples }: ComparedNamespace): readonly string[] {
+function formatFindings({ namespace, counts, examples }: ComparedNamespace): readonly string[] {
   return FINDINGS.flatMap(([finding, text]) => {
     const keys = examples[finding]?.map((key) => JSON.stringify(key)).join(', ');
     return keys ? `${namespace}: ${plural(counts[finding], 'key')} ${text}, such as ${keys}.` : [];
   });
 }
 
-function problemOf(wrongKeys: number, undecided: number, hasCompared: boolean): string | undefined {
+function describeProblem(wrongKeys: number, undecided: number, hasCompared: boolean): string | undefined {
   if (wrongKeys > 0)
     return `The backup differs from the cluster in ${plural(wrongKeys, 'key')} that no client has changed since. Keep this backup, create another in an empty location, and compare the new one.`;
   if (undecided > 0)

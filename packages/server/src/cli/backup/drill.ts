@@ -43,7 +43,7 @@ export function drill(targetArgument: string, flags: DrillFlags, dependencies: D
     };
     const { node, access } = await startCluster(directory, dependencies).catch(explainFull);
     try {
-      await drillAt(access, directory, targetArgument, flags, dependencies).catch(explainFull);
+      await runDrill(access, directory, targetArgument, flags, dependencies).catch(explainFull);
     } finally {
       await node.stop();
     }
@@ -56,9 +56,9 @@ function isStoreFull(error: unknown): boolean {
   return ('code' in error && error.code === 'STORE_FULL') || isStoreFull(error.cause);
 }
 
-/** Runs the drill. `access` has the endpoint and token of the temporary cluster, and `flags` those of the real one. */
-async function drillAt(
-  access: ClientFlags,
+/** Runs the drill. `drillFlags` has the temporary cluster's endpoint and token, and `flags` the real cluster's. */
+async function runDrill(
+  drillFlags: ClientFlags,
   directory: string,
   targetArgument: string,
   flags: DrillFlags,
@@ -70,12 +70,13 @@ async function drillAt(
   const storeStatuses = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
   // The running stores' reports on their latest backups. They reveal whether the target has lost its newest objects.
   const reports = storeStatuses.filter(({ target }) => target === targetText(targetArgument, dependencies));
-  const cluster = restoreClusterOf(access, dependencies);
+  const cluster = restoreClusterOf(drillFlags, dependencies);
   const basePrinter = printingObserver(flags, dependencies);
   let clusterNumber = source.clusterNumber ?? 1;
   const observer: Observer = {
     ...basePrinter,
     async warn(warning) {
+      // Several clusters have used this backup target one after another. The warning says whose backup is read.
       if (warning.kind === 'one-of-several') clusterNumber = warning.number;
       // The warning about restoring keys that may be locks is omitted, because no client uses the drill's cluster.
       if (warning.kind !== 'locks') await basePrinter.warn(warning);
@@ -101,7 +102,7 @@ async function drillAt(
     // The cluster belongs to the drill, so no confirmation is needed, and only the result of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
     const tookMs = Math.round(readMs + performance.now() - restoreStartedMs);
-    const readBack = await compareReads(plan, readingClusterOf(access, dependencies), observer);
+    const readBack = await compareReads(plan, readingClusterOf(drillFlags, dependencies), observer);
     if (!readBack.isEqual)
       throw new CommandFailure(
         EXIT.failed,
@@ -136,9 +137,12 @@ async function drillAt(
   }
 }
 
-/** The cluster requires a token, because other users of this machine can connect to its port. */
+/**
+ * Starts the temporary cluster, with the setup code of `meridian demo`. Returns its node, and the flags with which to
+ * `access` it. The cluster requires a token, because other users of this machine can connect to its port.
+ */
 async function startCluster(directory: string, dependencies: Dependencies) {
-  const basePort = await freeBasePort();
+  const basePort = await findFreePortPair();
   const places = [placeOf('us-east')];
   const { clusterFile } = withTokensOfFiles(
     prepareDemo({ places, basePort, dataDir: directory, nodesPerRegion: 1, engine: 'leveldb', isSecure: true }),
@@ -151,7 +155,7 @@ async function startCluster(directory: string, dependencies: Dependencies) {
 }
 
 /** Finds a free HTTP port whose corresponding peer port is also free. */
-async function freeBasePort(): Promise<number> {
+async function findFreePortPair(): Promise<number> {
   for (;;) {
     const port = await freePort(0);
     if (port !== undefined && port < 60_000 && (await freePort(port + PEER_PORT_OFFSET)) !== undefined) return port;

@@ -11,13 +11,13 @@ import { secondText } from './backup-target.ts';
 
 /* Formats a restore plan: what the restore writes, what else it changes, and what it omits. */
 
-const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
+const SKIP_REASON_TEXTS: Readonly<Record<Skipped['reason'], string>> = {
   restored: 'skipped, because it has all keys of this restore point already. Its settings stay as they are.',
   'never-held': 'left out, because it was never backed up to this target. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
 
-const NOT_COUNTED = { slow: 'that takes too long', unreadable: 'they cannot be read' };
+const NOT_COUNTED_REASON_TEXTS = { slow: 'that takes too long', unreadable: 'they cannot be read' };
 
 /**
  * `liveKeys` counts, per namespace, how the restore would change the keys that the cluster has now. It is absent if the
@@ -28,10 +28,18 @@ export interface CountedPlan extends RestorePlan {
 }
 
 export async function printPlan(output: Output, plan: CountedPlan): Promise<void> {
-  for (const line of linesOf(plan)) await printLine(output, line);
+  for (const line of formatPlan(plan)) await printLine(output, line);
 }
 
-function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKeys }: CountedPlan): Generator<string> {
+function* formatPlan({
+  atMs,
+  namespaces,
+  skipped,
+  access,
+  withAccess,
+  rows,
+  liveKeys,
+}: CountedPlan): Generator<string> {
   // Stores are backed up at different times. All are covered up to `atMs`, and some up to `rows.atMs`.
   const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
   yield `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`;
@@ -53,7 +61,8 @@ function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKey
 }
 
 function keyChangesText(changes: KeyChanges): string {
-  if ('notCounted' in changes) return `Live keys: not counted, because ${NOT_COUNTED[changes.notCounted]}.`;
+  if ('notCounted' in changes)
+    return `Live keys: not counted, because ${NOT_COUNTED_REASON_TEXTS[changes.notCounted]}.`;
   const counts = Object.entries(changes).map(([change, keys]) => `${countText(keys)} ${change}`);
   return `Live keys: ${counts.join(', ')}.`;
 }
@@ -75,7 +84,7 @@ function* remarksOn(planned: PlannedNamespace): Generator<string> {
 
 export function skippedText({ namespace, reason, otherKeys }: Skipped): string {
   const others = otherKeys ? ` It also keeps ${plural(otherKeys, 'other key')}, unless you add --replace.` : '';
-  return `${namespace}: ${SKIPPED[reason]}${others}`;
+  return `${namespace}: ${SKIP_REASON_TEXTS[reason]}${others}`;
 }
 
 export const ledgerText = (keys: number): string =>

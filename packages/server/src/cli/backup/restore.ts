@@ -43,9 +43,9 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
  */
 export function restoreBackup(targetArgument: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   // If the restore is interrupted, this tells the user how to continue it.
-  const unfinished = new UnfinishedRestore(flags, dependencies);
+  const interruptionReporter = new UnfinishedRestore(flags, dependencies);
   const inDirectory = async (directory: string): Promise<void> => {
-    const wanted = wantedOf(flags);
+    const wanted = parseWantedRestore(flags);
     const source = await openSource(targetArgument, directory, flags, dependencies);
     const cluster = restoreClusterOf(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
@@ -56,18 +56,22 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
       await showPlan(await withLiveKeyCounts(plan, clusterIfReachable, flags), flags, dependencies);
       await showAssumedRestorePoint(plan, flags, dependencies);
       if (flags.plan) return;
-      // Postponed keys are left out for now (see `postponedFailure`).
+      // Postponed keys cannot be restored while a store is unreachable (see `postponedFailure`).
       let [postponedKeys, precedingMs] = [0, 0];
       const addedAccess = await restore(plan, {
         cluster,
         observer,
         time: REAL_TIME,
         confirm: async () => {
-          await confirm(questionOf(wanted), flags, dependencies);
-          unfinished.onStarted(targetArgument, source.atMs ?? Math.max(source.nowMs, plan.rows.atMs), plan.namespaces);
+          await confirm(confirmationQuestion(wanted), flags, dependencies);
+          interruptionReporter.onStarted(
+            targetArgument,
+            source.atMs ?? Math.max(source.nowMs, plan.rows.atMs),
+            plan.namespaces,
+          );
         },
         onRestored: async (restored) => {
-          unfinished.onRestored(restored.namespace);
+          interruptionReporter.onRestored(restored.namespace);
           postponedKeys += restored.counts.postponed ?? 0;
           await showRestored(restored, precedingMs, flags, dependencies);
           precedingMs = restored.tookMs;
@@ -86,7 +90,7 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
       await plan.rows.close();
     }
   };
-  return unfinished
+  return interruptionReporter
     .run(() => inScratchDirectory(dependencies.signals, inDirectory))
     .catch(explainBackupErrors(targetArgument, flags));
 }
@@ -159,7 +163,7 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
 }
 
 /** Validates the flags, and returns what to restore. The kind `none` restores no keys, only roles and tokens. */
-function wantedOf({
+function parseWantedRestore({
   all,
   at,
   resume = false,
@@ -222,7 +226,7 @@ async function showPlan(plan: CountedPlan, flags: RestoreFlags, { stdout, stderr
   );
 }
 
-function questionOf(wanted: WantedRestore): string {
+function confirmationQuestion(wanted: WantedRestore): string {
   if (wanted.kind === 'keys')
     return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Existing values are replaced.' : 'Keys that have a value keep it.'}`;
   if (wanted.kind === 'namespace')

@@ -78,6 +78,7 @@ async function storeAt(client: MeridianClient): Promise<RunningStore | undefined
   return {
     id: String(health.store.id),
     read: (namespace, keys) => readValues(client, namespace, keys),
+    // Reads a page of the store's change feed. Returns `undefined` if the feed no longer reaches back to `since`.
     async changes(namespace, since) {
       const page = await undefinedOnError('CHANGES_FORGOTTEN', () => client.changes(namespace, since));
       if (!page) return undefined;

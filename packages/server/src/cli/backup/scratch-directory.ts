@@ -8,7 +8,7 @@ import { beforeSignalExit } from '../input/stop-signals.ts';
 /** The file system type that `statfs` returns on Linux for tmpfs. */
 const TMPFS = 0x01021994;
 /** The disk-full messages of the operating system, LevelDB and a store. They share no error code. */
-const NO_ROOM = /no space left on device|quota exceeded|ENOSPC|EDQUOT|too little room|is full/i;
+const DISK_FULL_MESSAGE = /no space left on device|quota exceeded|ENOSPC|EDQUOT|too little room|is full/i;
 const ADVICE = 'Set TMPDIR to a directory with enough free space.';
 
 /**
@@ -71,5 +71,5 @@ function newDirectory(places: readonly string[]): string {
 
 function isFull(error: unknown, directory: string): boolean {
   if (!(error instanceof Error)) return false;
-  return (NO_ROOM.test(error.message) && error.message.includes(directory)) || isFull(error.cause, directory);
+  return (DISK_FULL_MESSAGE.test(error.message) && error.message.includes(directory)) || isFull(error.cause, directory);
 }

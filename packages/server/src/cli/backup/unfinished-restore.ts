@@ -46,8 +46,8 @@ export class UnfinishedRestore {
   }
 
   /**
-   * Builds the resume command. It uses an absolute time, because an age or the latest restore point
-   * would have shifted by the time it runs.
+   * Called just before the restore starts writing. Builds the resume command, with the restore point as an absolute
+   * time: a relative time, or "the latest", would mean another restore point by the time that command runs.
    */
   onStarted(target: string, atMs: number, namespaces: readonly PlannedNamespace[]): void {
     const { endpoint, all, placement } = this.#flags;
@@ -83,28 +83,35 @@ export class UnfinishedRestore {
     if (error instanceof NamespaceUnreadable) {
       const { namespace, cause } = error;
       if (!isUnavailable(cause)) return cause;
-      const live = await findNamespace(clientOf(this.#flags, this.#dependencies), namespace).catch(() => undefined);
-      return this.#failure(`The current keys of ${namespace} cannot be read`, cause, live?.placement, NOT_BEGUN);
+      const liveNamespace = await findNamespace(clientOf(this.#flags, this.#dependencies), namespace).catch(
+        () => undefined,
+      );
+      return this.#buildFailure(
+        `The current keys of ${namespace} cannot be read`,
+        cause,
+        liveNamespace?.placement,
+        NOT_BEGUN,
+      );
     }
     const [current] = this.#remainingNamespaces;
-    const failed = `The restore${current ? ` of ${current.into}` : ''} has failed`;
+    const failedText = `The restore${current ? ` of ${current.into}` : ''} has failed`;
     if (error instanceof RestoreInterrupted) {
       const advice = `Clients see no change of ${error.namespace} yet. ${this.#advice}`;
-      return this.#failure(failed, error.cause, current?.placement, advice);
+      return this.#buildFailure(failedText, error.cause, current?.placement, advice);
     }
     return this.#resumeCommand && isTemporary(error)
-      ? this.#failure(failed, error, current?.placement, this.#advice)
+      ? this.#buildFailure(failedText, error, current?.placement, this.#advice)
       : error;
   }
 
-  async #failure(what: string, cause: unknown, placement: Placement | undefined, advice: string): Promise<Error> {
-    const nodes = isUnavailable(cause) ? await this.#unreachableIn(placement ?? 'all') : [];
+  async #buildFailure(what: string, cause: unknown, placement: Placement | undefined, advice: string): Promise<Error> {
+    const nodes = isUnavailable(cause) ? await this.#findUnreachableNodes(placement ?? 'all') : [];
     const unreachableText = nodes.length > 0 ? ` ${nodes.join(', ')} cannot be reached.` : '';
     const text = `${what}: ${errorLine(cause).replace(/\.?$/, '.')}${unreachableText} ${advice}`;
     return new CommandFailure(exitCodeOf(cause), text, jsonFields(cause));
   }
 
-  async #unreachableIn(placement: Placement): Promise<readonly string[]> {
+  async #findUnreachableNodes(placement: Placement): Promise<readonly string[]> {
     const regions = await clientOf(this.#flags, this.#dependencies)
       .regions()
       .catch(() => []);

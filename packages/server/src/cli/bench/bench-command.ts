@@ -22,7 +22,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     )
     .addOption(
       new Option('--workload <LETTER>', 'a to f, see below')
-        .argParser(parsed({ expected: 'a letter from a to f', parse: workloadOf }))
+        .argParser(argumentParser({ expected: 'a letter from a to f', parse: parseWorkload }))
         .default('a', 'a'),
     )
     .addOption(timeOption('--duration <TIME>', 'how long to measure', 1).default(10_000, '10s'))
@@ -30,18 +30,18 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     .option(
       '--rate <COUNT>',
       'operations per second, divided among the endpoints; latency is measured from each scheduled start (default: unlimited)',
-      parsed(integer(1, 1_000_000)),
+      argumentParser(integer(1, 1_000_000)),
     )
     .option(
       '--connections <COUNT>',
       'maximum concurrent operations per endpoint (default: 32, or 256 with --rate)',
-      parsed(integer(1, 10_000)),
+      argumentParser(integer(1, 10_000)),
     )
-    .option('--records <COUNT>', 'how many records to load first', parsed(integer(1, 100_000_000)), 10_000)
+    .option('--records <COUNT>', 'how many records to load first', argumentParser(integer(1, 100_000_000)), 10_000)
     .option(
       '--record-size <SIZE>',
       'total size of the ten fields of a record, in bytes or KiB',
-      parsed(bytes(10, 512 * 1024)),
+      argumentParser(bytes(10, 512 * 1024)),
       1_000,
     )
     .option('--write-all-fields', 'let an update replace the record with PUT, instead of one field with PATCH')
@@ -67,12 +67,13 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
       ),
     )
     .action(async ({ endpoint = [], ...flags }) => (await import('./bench.ts')).bench(endpoint, flags, dependencies));
+  // Unlike in other commands, the shared `--endpoint` option takes several nodes here.
   const endpoint = command.options.find(({ long }) => long === '--endpoint') as Option;
   endpoint.description = endpoint.description.replace(/^.* \(/, 'the nodes to send requests to, separated by commas (');
   endpoint.argParser((text, earlier: readonly string[] | undefined) => [...(earlier ?? []), ...text.split(/\s*,\s*/)]);
 }
 
-function parsed<Value>(kind: SettingKind<Value>): (text: string) => Value {
+function argumentParser<Value>(kind: SettingKind<Value>): (text: string) => Value {
   return (text) => {
     const value = kind.parse(text);
     if (value === undefined) throw new InvalidArgumentError(`Expected ${kind.expected}.`);
@@ -80,20 +81,22 @@ function parsed<Value>(kind: SettingKind<Value>): (text: string) => Value {
   };
 }
 
-function workloadOf(text: string): string | undefined {
+function parseWorkload(text: string): string | undefined {
   return Object.keys(WORKLOADS).find((name) => name === text.toLowerCase());
 }
 
-const MS_OF: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
 /** Makes an option that takes a duration such as `30s`, and parses it to milliseconds. */
 function timeOption(flags: string, description: string, msMin: number): Option {
   const parse = (text: string): number | undefined => {
     const [, count, unit = 's'] = /^(\d{1,6})(ms|s|m|h)?$/.exec(text) ?? [];
-    const ms = Number(count) * (MS_OF[unit] as number);
+    const ms = Number(count) * (MS_PER_UNIT[unit] as number);
     return ms >= msMin ? ms : undefined;
   };
-  return new Option(flags, description).argParser(parsed({ expected: 'seconds, or a time such as 30s or 5m', parse }));
+  return new Option(flags, description).argParser(
+    argumentParser({ expected: 'seconds, or a time such as 30s or 5m', parse }),
+  );
 }
 
 function rejectNamespace(name: string): never {

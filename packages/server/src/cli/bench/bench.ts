@@ -64,8 +64,8 @@ export async function bench(
     () => stopping.abort(new CommandFailure(EXIT.failed, 'The run was interrupted.')),
     // A second signal exits at once, without removing the namespace.
     () => {
-      const left = new Error(`The namespace ${namespace.name} may still exist. ${namespace.removalAdvice}`);
-      if (namespace.mayExist) dependencies.stderr.write(failureText(left, flags.json === true));
+      const leftoverError = new Error(`The namespace ${namespace.name} may still exist. ${namespace.removalAdvice}`);
+      if (namespace.mayExist) dependencies.stderr.write(failureText(leftoverError, flags.json === true));
       release();
       process.kill(process.pid, 'SIGINT');
     },
@@ -88,7 +88,9 @@ async function runAndRemove(run: Run): Promise<void> {
       throw new CommandFailure(EXIT.failed, `${plural(unsuccessful, 'operation')} did not succeed.`);
   } catch (error) {
     // If the cleanup fails too, both errors are shown, and the original error decides the exit code.
-    await remove(run).catch((left) => dependencies.stderr.write(failureText(left, flags.json === true)));
+    await remove(run).catch((removalError) =>
+      dependencies.stderr.write(failureText(removalError, flags.json === true)),
+    );
     throw namespace.explainError(error);
   }
   await remove(run);
@@ -106,7 +108,7 @@ async function runBenchmark(run: Run): Promise<BenchReport> {
   const { maxStalenessMs } = readOptionsOf(flags);
   const { workload, rate, writeAllFields = false } = flags;
   const { connections = CONNECTIONS_DEFAULT[rate === undefined ? 'withoutRate' : 'withRate'] } = flags;
-  const targets = await Promise.all(clients.map(targetOf));
+  const targets = await Promise.all(clients.map(fetchTarget));
   const model = flags.like === undefined ? {} : await clients[0].namespace(flags.like);
   stop.throwIfAborted();
   const created = await namespace.create(settingsLike(model, flags));
@@ -162,7 +164,7 @@ function levelOfReads(
 }
 
 /** Looks up the node's region. If the token lacks permission to see the region, the node's address is used as the label instead. */
-async function targetOf(client: MeridianClient): Promise<Target> {
+async function fetchTarget(client: MeridianClient): Promise<Target> {
   const { endpoint } = client;
   try {
     return { endpoint, region: (await client.health()).region };
@@ -175,7 +177,7 @@ async function targetOf(client: MeridianClient): Promise<Target> {
 /** Loads the records, and waits until each endpoint has them. A missing permission fails here, before anything is measured. */
 async function preload({ flags, dependencies, clients, namespace }: Run, loading: LoadOptions): Promise<void> {
   const { stderr } = dependencies;
-  const shown = { stderr, json: flags.json === true };
+  const output = { stderr, json: flags.json === true };
   const namespaceClients = clients.map(({ endpoint }) => clientAt(endpoint, flags, dependencies, namespace.name));
   const first = namespaceClients[0] as MeridianClient;
   await printNotice(
@@ -186,18 +188,18 @@ async function preload({ flags, dependencies, clients, namespace }: Run, loading
   // Scans need the `list` permission, which loading the records would not check.
   if (WORKLOADS[flags.workload].mix.some(([kind]) => kind === 'scan')) await first.listPage({ limit: 1 });
   let written = 0;
-  const loaded = () => ({ share: written / loading.count, text: `${countText(written)} records` });
-  await withProgress(shown, 'Loading', loaded, () =>
+  const loadingProgress = () => ({ share: written / loading.count, text: `${countText(written)} records` });
+  await withProgress(output, 'Loading', loadingProgress, () =>
     loadRecords(first, loading, (count) => {
       written = count;
     }),
   );
   let ready = 0;
-  const arrived = () => ({
+  const replicationProgress = () => ({
     share: ready / namespaceClients.length,
     text: `${ready} of ${plural(namespaceClients.length, 'endpoint')}`,
   });
-  const laggingEndpoints = await withProgress(shown, 'Replicating', arrived, async () => {
+  const laggingEndpoints = await withProgress(output, 'Replicating', replicationProgress, async () => {
     const endpoints: string[] = [];
     for (const client of namespaceClients) {
       if (!(await waitUntilReplicated(client, loading))) endpoints.push(client.endpoint);

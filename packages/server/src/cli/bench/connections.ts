@@ -14,6 +14,7 @@ export interface BenchFailure {
 
 /** A simulated user, who waits for each response before sending the next request. */
 export interface User {
+  /** The session token from the user's last response. */
   session?: string | undefined;
 }
 

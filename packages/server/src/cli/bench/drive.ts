@@ -88,6 +88,7 @@ async function sendWhenDue(run: Run, rate: number): Promise<number> {
   const { startMs, durationMs, overtimeMs, users, start, tally, stop } = run;
   const total = Math.ceil((durationMs * rate) / 1_000);
   let sentMs = startMs;
+  // When the last wait for a free connection ended. An operation that was due before then counts as queued.
   let busyUntilMs = Number.NEGATIVE_INFINITY;
   for (let sent = 0; sent < total; sent++) {
     const dueMs = startMs + (sent * 1_000) / rate;

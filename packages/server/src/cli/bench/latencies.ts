@@ -31,10 +31,10 @@ export class Latencies {
 
   /** Returns the nearest-rank percentile in milliseconds, or `null` if nothing was recorded. `share` must be above 0 and at most 1. */
   percentile(share: number): number | null {
-    let left = this.#count * share;
+    let remainingCount = this.#count * share;
     for (const [micros, count] of this.#sorted()) {
-      left -= count;
-      if (left <= 0) return micros / 1_000;
+      remainingCount -= count;
+      if (remainingCount <= 0) return micros / 1_000;
     }
     return null;
   }

@@ -50,14 +50,14 @@ export async function loadRecords(
 
 async function writeBatch(client: MeridianClient, puts: readonly string[], signal: AbortSignal): Promise<void> {
   const retryPolicy = new RetryPolicy();
-  let left = puts;
+  let unwrittenPuts = puts;
   for (;;) {
     try {
-      const results = await sendSplittingIfTooLarge(left, (part) => client.batchTexts(part, { signal }));
-      left = left.filter((_, at) => (results[at] as BatchResult).status >= 300);
+      const results = await sendSplittingIfTooLarge(unwrittenPuts, (part) => client.batchTexts(part, { signal }));
+      unwrittenPuts = unwrittenPuts.filter((_, at) => (results[at] as BatchResult).status >= 300);
       return throwFirstFailure(results);
     } catch (error) {
-      const pauseMs = isTemporary(error) ? retryPolicy.after(error, left.length) : undefined;
+      const pauseMs = isTemporary(error) ? retryPolicy.after(error, unwrittenPuts.length) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs, signal);
     }

@@ -1,3 +1,5 @@
+// Runs the warm-up and the measured phase of `meridian bench`, and collects the results per region.
+
 import { setMaxListeners } from 'node:events';
 import { countText } from '@meridian/client/reports/figures';
 import type { Output } from '../dependencies.ts';
@@ -43,20 +45,20 @@ export async function measure(measureOptions: MeasureOptions): Promise<Measureme
     warmUp: new BenchTally(),
     tally: new BenchTally(),
   }));
-  let records = operation.loaded;
-  const options = { ...operation, nextRecord: () => records++ };
+  let recordCount = operation.loaded;
+  const options = { ...operation, nextRecord: () => recordCount++ };
   const senders = regions.flatMap((region) =>
     region.endpoints.map((endpoint) => {
       const connections = new Connections(endpoint, connection);
       return { region, connections, operations: new Operations(options, connections.send.bind(connections)) };
     }),
   );
-  const phase = (title: string, counted: 'warmUp' | 'tally', phaseLoad: Load): Promise<unknown> => {
-    const tallies = regions.map((region) => region[counted]);
+  const runPhase = (title: string, tallyName: 'warmUp' | 'tally', phaseLoad: Load): Promise<unknown> => {
+    const tallies = regions.map((region) => region[tallyName]);
     return withProgress(shown, title, progressOf(tallies, phaseLoad.durationMs), () =>
       Promise.all(
         senders.map(({ region, operations }) =>
-          drive((user) => operations.next(user), phaseLoad, region[counted], stop),
+          drive((user) => operations.next(user), phaseLoad, region[tallyName], stop),
         ),
       ),
     );
@@ -68,9 +70,9 @@ export async function measure(measureOptions: MeasureOptions): Promise<Measureme
   setMaxListeners(0, stop);
   stop.addEventListener('abort', close);
   try {
-    if (warmUpMs > 0) await phase('Warming up', 'warmUp', { ...load, durationMs: warmUpMs, overtimeMs: 0 });
+    if (warmUpMs > 0) await runPhase('Warming up', 'warmUp', { ...load, durationMs: warmUpMs, overtimeMs: 0 });
     stop.throwIfAborted();
-    return { regions, ownLoad: await ownLoadDuring(() => phase('Measuring', 'tally', load)) };
+    return { regions, ownLoad: await ownLoadDuring(() => runPhase('Measuring', 'tally', load)) };
   } finally {
     stop.removeEventListener('abort', close);
     close();

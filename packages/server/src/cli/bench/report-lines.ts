@@ -1,3 +1,5 @@
+// Formats the report of `meridian bench` as text: the parameters, a latency table and histogram per region, and totals.
+
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { placementText } from '../input/placement.ts';
@@ -7,10 +9,14 @@ import type { BenchReport, BenchStats, RegionReport, Setup } from './report.ts';
 import { WORKLOADS, workloadText } from './workloads.ts';
 
 const BAR_COLUMNS = 36;
+/** The last character of a histogram bar, by how many eighths of a column it fills. */
 const EIGHTHS = ['', '▏', '▎', '▍', '▌', '▋', '▊', '▉'];
-const right = (title: string): Column => ({ title, align: 'right' });
-const OPERATION_COLUMNS = [{ title: 'OPERATION' }, ...['PER SECOND', 'P50', 'P90', 'P99', 'P99.9', 'MAX'].map(right)];
-const HISTOGRAM_COLUMNS = [right('UP TO'), right('COUNT'), right('SHARE'), { title: '' }];
+const rightAligned = (title: string): Column => ({ title, align: 'right' });
+const OPERATION_COLUMNS = [
+  { title: 'OPERATION' },
+  ...['PER SECOND', 'P50', 'P90', 'P99', 'P99.9', 'MAX'].map(rightAligned),
+];
+const HISTOGRAM_COLUMNS = [rightAligned('UP TO'), rightAligned('COUNT'), rightAligned('SHARE'), { title: '' }];
 
 /** Formats the report as human-readable text. */
 export function reportLines(report: BenchReport, style: Style): readonly string[] {
@@ -20,12 +26,12 @@ export function reportLines(report: BenchReport, style: Style): readonly string[
     '',
     totalLine(report, style),
     ...(report.interrupted ? [style('yellow', 'The run ended early.')] : []),
-    ...report.warnings.flatMap(wrapped).map((line) => style('yellow', line)),
+    ...report.warnings.flatMap(wordWrap).map((line) => style('yellow', line)),
   ];
 }
 
 /** Word-wraps a text for an 80-column terminal. */
-function wrapped(text: string): readonly string[] {
+function wordWrap(text: string): readonly string[] {
   return text.match(/\S.{0,78}(?= |$)|\S+/g) ?? [];
 }
 

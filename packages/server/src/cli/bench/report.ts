@@ -18,7 +18,7 @@ export interface Setup {
   readonly writeAllFields: boolean;
   /** The number of connections to each endpoint. */
   readonly connections: number;
-  /** The target rate in operations per second, for all endpoints together. */
+  /** The target rate in operations per second, for all endpoints together. `null` means unlimited. */
   readonly rate: number | null;
 }
 
@@ -81,7 +81,8 @@ export function reportOf(
     seconds: Math.round(Math.max(...regions.map(({ tally }) => tally.measuredMs))) / 1_000,
     interrupted,
     ...statsOf(latencies, 0),
-    // Add up the rates of the regions, because their durations differ: a region that falls behind the target rate sends for longer.
+    // This overrides the placeholder rate of 0 from the line above. The regions' rates are added up, because their
+    // durations differ: a region that falls behind the target rate sends for longer.
     perSecond: rounded(sumOf(reports, ({ perSecond }) => perSecond)),
     failed: sumOf(regions, ({ tally }) => tally.failed),
     notSent: sumOf(regions, ({ tally }) => tally.notSent),

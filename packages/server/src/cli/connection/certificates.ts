@@ -19,7 +19,7 @@ export function certificatesFor(
   const { caFile, certificateFile, certificateKeyFile = certificateFile } = settings;
   if (certificateFile === undefined && certificateKeyFile !== undefined)
     throw new SettingError('--certificate-file', 'required when --certificate-key-file is set');
-  const read = (file: string, what: string, kind: string): string => pemOf(resolve(directory, file), what, kind);
+  const read = (file: string, what: string, kind: string): string => readPemFile(resolve(directory, file), what, kind);
   const ca = caFile === undefined ? {} : { ca: read(caFile, 'CA file', 'CERTIFICATE') };
   if (certificateFile === undefined || certificateKeyFile === undefined) return ca;
   const certificate = read(certificateFile, 'certificate file', 'CERTIFICATE');
@@ -36,7 +36,7 @@ function keyMatchesCertificate(certificate: string, key: string): boolean {
   return orUndefined(() => new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key))) ?? false;
 }
 
-function pemOf(path: string, what: string, kind: string): string {
+function readPemFile(path: string, what: string, kind: string): string {
   let text: string;
   try {
     text = readFileSync(path, 'utf8');

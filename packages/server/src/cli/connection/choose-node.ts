@@ -18,13 +18,14 @@ const READY_MS_MAX = 1_000;
  */
 export async function chooseNode(command: Command, dependencies: Dependencies): Promise<void> {
   const flags = command.opts<ClientFlags>();
-  const reportsNodes = ['meridian status', 'meridian doctor'].includes(nameOf(command));
+  // These two commands report which nodes are down, so they need no notice about being redirected.
+  const isDiagnostic = ['meridian status', 'meridian doctor'].includes(nameOf(command));
   if (!canUseAnyNode(command) || flags.endpoint !== undefined || dependencies.env.MERIDIAN_ENDPOINT) return;
-  if (!reportsNodes && hasSettingsOfOneNode(dependencies)) return;
+  if (!isDiagnostic && hasSettingsOfOneNode(dependencies)) return;
   const file = localClusterFile(flags, dependencies);
   // There is no cluster file for this endpoint, or the file cannot be read.
   if (typeof file !== 'object') return;
-  const [defaultNode, ...others] = inOrder(file, endpointOf(flags, dependencies));
+  const [defaultNode, ...others] = nodesByPreference(file, endpointOf(flags, dependencies));
   if (!defaultNode || others.length === 0) return;
   const first = await probe(defaultNode, flags, dependencies);
   if (first.unreachableReason === undefined) return;
@@ -35,8 +36,8 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   if (chosen) {
     command.setOptionValue('endpoint', chosen.client.endpoint);
     const note = `${defaultNode.name} does not respond, so this command goes to ${chosen.name}.`;
-    if (!reportsNodes) await printNotice(dependencies.stderr, note, flags);
-  } else if (reportsNodes) {
+    if (!isDiagnostic) await printNotice(dependencies.stderr, note, flags);
+  } else if (isDiagnostic) {
     const reasons = [first, ...probed].map(({ name, unreachableReason }) => `${name}: ${unreachableReason}`);
     throw new CommandFailure(EXIT.unreachable, `No node responds. ${reasons.join('; ')}`);
   }
@@ -51,6 +52,7 @@ function canUseAnyNode(command: Command): boolean {
   const { jobs, compare, cluster } = command.opts();
   if (command.parent?.name() === 'wan') return cluster === undefined;
   switch (nameOf(command)) {
+    // The results of `bench` depend on the node, and `start-alone` acts on the node that receives it.
     case 'meridian bench':
     case 'meridian layout start-alone':
       return false;
@@ -78,7 +80,7 @@ function hasSettingsOfOneNode(dependencies: Dependencies): boolean {
  * The nodes in order of preference: the node at `endpoint`, then the other nodes of its region, which receive its
  * writes first, and then the rest.
  */
-function inOrder({ regions }: ClusterFile, endpoint: string): ClusterNode[] {
+function nodesByPreference({ regions }: ClusterFile, endpoint: string): ClusterNode[] {
   const isDefaultNode = ({ http }: ClusterNode): boolean => http === endpoint.split('/')[2];
   const sameRegionNodes = regions.find(({ nodes }) => nodes.some(isDefaultNode))?.nodes ?? [];
   return [

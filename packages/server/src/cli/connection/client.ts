@@ -37,6 +37,7 @@ export interface ClientFlags {
   readonly json?: boolean;
 }
 
+/** Reads the `wanted` settings. Each comes from its flag, else the environment, the settings file, or its default. */
 export function settingsFor<Name extends SettingName>(
   wanted: readonly Name[],
   flags: object,
@@ -45,6 +46,7 @@ export function settingsFor<Name extends SettingName>(
   return readSettings(wanted, { flags, env, folder: directory });
 }
 
+/** Replaces the client's JSON parser for responses, for example to keep the precision of long numbers. */
 type Parse = (text: string) => unknown;
 
 /**
@@ -127,7 +129,7 @@ export async function findNamespace(client: MeridianClient, name: string): Promi
 }
 
 /** The commands that have already printed the token file's warnings. Some commands create several clients. */
-const warned = new WeakSet<Dependencies>();
+const warnedCommands = new WeakSet<Dependencies>();
 
 /** The token of a client command: from `--token-file`, else `MERIDIAN_TOKEN`, else the setting `token-file`. */
 export function tokenFor(flags: ClientFlags, dependencies: Dependencies): string | undefined {
@@ -140,9 +142,9 @@ export function tokenFor(flags: ClientFlags, dependencies: Dependencies): string
   const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder: directory });
   if (tokenFile === undefined) return undefined;
   const { token, warnings } = readTokenFile(resolve(directory, tokenFile));
-  if (!warned.has(dependencies)) {
+  if (!warnedCommands.has(dependencies)) {
     for (const warning of warnings) stderr.write(`${flags.json ? JSON.stringify({ warning }) : warning}\n`);
   }
-  warned.add(dependencies);
+  warnedCommands.add(dependencies);
   return token;
 }

@@ -7,7 +7,8 @@ import { NAMES } from '../setup/new-files.ts';
 import { type ClientFlags, endpointOf } from './client.ts';
 
 /**
- * Returns the cluster file in the working directory, if the endpoint is one of its nodes. If the file cannot be read, returns the reason.
+ * Returns the cluster file in the working directory, if the command's endpoint is one of its nodes. Returns an error
+ * message if the file cannot be read, and `undefined` if there is no file or it does not list the endpoint.
  */
 export function localClusterFile(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
   const path = join(dependencies.folder, NAMES.cluster);

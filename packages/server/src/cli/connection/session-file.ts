@@ -1,3 +1,5 @@
+// Reads and writes the file named by `--session`, which keeps the session token from one command to the next.
+
 import { closeSync, openSync, readFileSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { SettingError } from '../../config/setting-error.ts';
 
@@ -28,14 +30,14 @@ export function writeSessionToken(file: string, token: string): void {
  * device, for another user's file, and in a directory that accepts no new files: the caller writes those in place.
  */
 function replaceFile(file: string, text: string): boolean {
-  const found = statSync(file, { throwIfNoEntry: false });
-  if (!found?.isFile() || found.uid !== process.geteuid?.()) return false;
+  const stats = statSync(file, { throwIfNoEntry: false });
+  if (!stats?.isFile() || stats.uid !== process.geteuid?.()) return false;
   // Follow a symbolic link, so that the rename replaces the file and not the link.
   const target = realpathSync(file);
   const partial = `${target}.${process.pid}.partial`;
   try {
     // 'wx' fails if the path exists: in a shared directory, it could be another user's symlink.
-    writeFileSync(partial, text, { mode: found.mode, flush: true, flag: 'wx' });
+    writeFileSync(partial, text, { mode: stats.mode, flush: true, flag: 'wx' });
     renameSync(partial, target);
     return true;
   } catch (error) {

@@ -14,7 +14,7 @@ interface Flags {
   readonly basePort?: string;
 }
 
-/** Asks the running demo to add a node, and prints how to move keys to it. */
+/** Implements `meridian demo add-node`: asks the running demo to add a node, and prints how to move keys to it. */
 export async function addNode(region: string | undefined, flags: Flags, dependencies: Dependencies): Promise<void> {
   const control = findDemo(flags, dependencies);
   const { out } = styles(dependencies);
@@ -54,9 +54,9 @@ function findDemo(flags: Flags, dependencies: Dependencies): Control {
       'The demo is not ready. Wait until it prints "ready", or restart it if an earlier release started it.',
     );
   const { basePort } = settingsFor(['basePort'], flags, dependencies);
-  const [only] = ready.length === 1 && flags.basePort === undefined ? ready : [];
-  const found = only ?? ready.find((control) => control.basePort === basePort);
-  if (found) return found;
+  const [onlyDemo] = ready.length === 1 && flags.basePort === undefined ? ready : [];
+  const chosenDemo = onlyDemo ?? ready.find((control) => control.basePort === basePort);
+  if (chosenDemo) return chosenDemo;
   const choices = ready.map((control) => `--base-port ${control.basePort}`).join(' or ');
   throw new CommandFailure(
     EXIT.usage,

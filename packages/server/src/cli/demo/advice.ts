@@ -16,7 +16,7 @@ function isRunByNpmStart(env: Environment): boolean {
 }
 
 /** The current `make run` command with additional flags. `make` exports its command-line variables to the environment. */
-function makeRun({ ENGINE, CACHE, FLAGS = '' }: Environment, flags: string): string {
+function makeRunCommand({ ENGINE, CACHE, FLAGS = '' }: Environment, flags: string): string {
   const all = `${FLAGS} ${flags}`.trim().replaceAll(/["$`\\]/g, '\\$&');
   return `make run ${ENGINE ? `ENGINE=${ENGINE} ` : ''}${CACHE ? `CACHE=${CACHE} ` : ''}FLAGS="${all}"`;
 }
@@ -27,7 +27,7 @@ export async function adviceOnPorts(addresses: readonly string[], basePort: numb
   if (free === undefined) return 'Choose other ports with --base-port.';
   const flag = `--base-port ${free}`;
   if (isRunByNpmStart(env)) return `To use free ports, run: npm start -- ${flag}`;
-  return isRunByMake(env) ? `To use free ports, run: ${makeRun(env, flag)}` : `To use free ports, add ${flag}`;
+  return isRunByMake(env) ? `To use free ports, run: ${makeRunCommand(env, flag)}` : `To use free ports, add ${flag}`;
 }
 
 /** If a message mentions a flag, appends how to pass flags through `make run` or `npm start`. */
@@ -35,5 +35,5 @@ export function withAdviceOnFlags(message: string, env: Environment): string {
   if (!message.includes(' --') || /make run|npm start/.test(message)) return message;
   const sentence = message.replace(/\.$/, '');
   if (isRunByNpmStart(env)) return `${sentence}. With npm, flags follow two dashes: npm start -- ...`;
-  return isRunByMake(env) ? `${sentence}. With make, flags go into a variable: ${makeRun(env, '...')}` : message;
+  return isRunByMake(env) ? `${sentence}. With make, flags go into a variable: ${makeRunCommand(env, '...')}` : message;
 }

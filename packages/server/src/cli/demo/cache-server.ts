@@ -20,7 +20,8 @@ const CACHE_PORT_OFFSET = 2_099;
 
 /**
  * A shell script that execs the server, and kills it when its standard input closes. The server thus
- * never outlives the demo, even if the demo is killed.
+ * never outlives the demo, even if the demo is killed. A background `cat` reads a copy of standard input (descriptor 4)
+ * to its end, and then kills the shell's process id (`$$`), which `exec` has passed to the server.
  */
 const KILL_ON_STDIN_CLOSE = 'exec 4<&0; (cat <&4; kill $$) > /dev/null 2>&1 3<&- & exec "$0" "$@" 4<&-';
 

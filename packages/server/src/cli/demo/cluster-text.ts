@@ -31,13 +31,14 @@ const TOKENS = Object.entries(TOKEN_FILES).map(([role, file]) => ({
 }));
 
 /**
- * Generates the cluster file for these nodes. It preserves the user's additions and comments from `before`, the previous valid file.
+ * Generates the cluster file for these nodes. It preserves the user's additions and comments from `previousText`, the
+ * previous valid file.
  * @throws SettingError if the user's additions need `--secure`
  */
-export function clusterText(nodes: readonly PlannedNode[], settings: DemoSettings, before?: string): string {
-  const body = before?.split('\n').filter((line) => !line.startsWith(HEADING_START));
+export function clusterText(nodes: readonly PlannedNode[], settings: DemoSettings, previousText?: string): string {
+  const body = previousText?.split('\n').filter((line) => !line.startsWith(HEADING_START));
   const document: Document = parseDocument(body?.join('\n') ?? `cluster: ${CLUSTER}\nsecretFile: ./${SECRET_FILE}\n`);
-  const written = document.toJS() as Partial<ClusterDocument>;
+  const previous = document.toJS() as Partial<ClusterDocument>;
   const order = nodes.map(({ region }) => region);
   const places = settings.places.toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name));
   const regions = places.map(({ name, latitude, longitude }) => {
@@ -45,9 +46,9 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
     return { name, latitude, longitude, nodes: regionNodes.map((node) => nodeEntry(node, regionNodes, settings)) };
   });
   document.set('regions', regions);
-  document.set('wan', { rtt: roundTrips(places, byLinkName(written.wan?.rtt ?? {})) });
-  setTokens(document, written.access, settings);
-  if (!settings.isSecure && (written.limits?.perToken ?? written.limits?.roles))
+  document.set('wan', { rtt: roundTrips(places, byLinkName(previous.wan?.rtt ?? {})) });
+  setTokens(document, previous.access, settings);
+  if (!settings.isSecure && (previous.limits?.perToken ?? previous.limits?.roles))
     throw new SettingError(
       settings.dataDir,
       'has limits for tokens or roles in its cluster file; add --secure, or remove those limits',
@@ -59,10 +60,10 @@ export function clusterText(nodes: readonly PlannedNode[], settings: DemoSetting
  * Builds a node's entry in the cluster file. With PostgreSQL, a region's initial nodes share a database, and each node
  * added later has its own. `joined` is the revision of the cluster file that added the node, counted from 1.
  */
-function nodeEntry(node: PlannedNode, ofRegion: readonly PlannedNode[], settings: DemoSettings) {
+function nodeEntry(node: PlannedNode, regionNodes: readonly PlannedNode[], settings: DemoSettings) {
   const { basePort, dataDir, engine, hasCache, nodesPerRegion } = settings;
   const { name, offset, joined } = node;
-  const initialNodes = firstNodesOf({ nodes: ofRegion });
+  const initialNodes = firstNodesOf({ nodes: regionNodes });
   const databasePort =
     basePort + DATABASE_PORT_OFFSET + (initialNodes.includes(node) ? (initialNodes[0] ?? node) : node).offset;
   const password = `password_file=${encodeURIComponent(join(dataDir, PASSWORD_FILE))}`;
@@ -73,18 +74,18 @@ function nodeEntry(node: PlannedNode, ofRegion: readonly PlannedNode[], settings
     store:
       engine === 'leveldb' ? `./${name}` : `postgres://${SUPERUSER}@${LOOPBACK}:${databasePort}/postgres?${password}`,
     ...(hasCache ? { cache: `redis://${cacheAddress(basePort)}/0?${password}` } : {}),
-    ...(engine === 'leveldb' && nodesPerRegion > 1 ? { zone: ZONES[ofRegion.indexOf(node) % ZONES.length] } : {}),
+    ...(engine === 'leveldb' && nodesPerRegion > 1 ? { zone: ZONES[regionNodes.indexOf(node) % ZONES.length] } : {}),
     ...(joined > 1 ? { joined } : {}),
   };
 }
 
 /** Round-trip times in milliseconds: the values from the previous file, or else measured values. */
-function roundTrips(places: readonly WanPlace[], written: ReadonlyMap<string, number>): Record<string, number> {
+function roundTrips(places: readonly WanPlace[], previous: ReadonlyMap<string, number>): Record<string, number> {
   return Object.fromEntries(
     places.flatMap(({ name: one }, at) =>
       places.slice(at + 1).map(({ name: other }) => {
         const link = linkName(one, other);
-        return [link, written.get(link) ?? measuredRttMs(one, other) ?? 0];
+        return [link, previous.get(link) ?? measuredRttMs(one, other) ?? 0];
       }),
     ),
   );

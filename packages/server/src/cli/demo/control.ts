@@ -38,10 +38,10 @@ export async function serveControl(
   add: (region: string | undefined) => Promise<AddedNode>,
 ): Promise<{ close(): Promise<void> }> {
   const token = randomBytes(18).toString('base64url');
-  let last: Promise<unknown> = Promise.resolve();
+  let lastRequest: Promise<unknown> = Promise.resolve();
   const server = createServer(({ headers, url = '' }, response) => {
     if (headers.authorization !== `Bearer ${token}`) return void response.writeHead(401).end();
-    last = last
+    lastRequest = lastRequest
       .then(() => add(new URL(url, 'http://demo').searchParams.get('region') ?? undefined))
       .then(
         (added): Reply => ({ added }),
@@ -56,7 +56,7 @@ export async function serveControl(
     close: async () => {
       rmSync(join(dataDir, CONTROL_FILE), { force: true });
       server.close();
-      await last;
+      await lastRequest;
       server.closeAllConnections();
     },
   };

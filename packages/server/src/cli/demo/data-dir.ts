@@ -15,9 +15,9 @@ interface Flags {
 }
 
 /**
- * Chooses the demo's data directory and storage engine. `wanted` is the engine that the user specified, and `isGiven`
- * says whether the user specified the directory. If the default directory is for another engine than `wanted`, the
- * demo uses a per-engine directory instead.
+ * Chooses the data directory and storage engine of `meridian demo`. `wanted` is the engine that the user specified, and
+ * `isGiven` says whether the user specified the directory. The default directory belongs to the engine whose data it
+ * holds, or to LevelDB if it holds none. If the user wants the other engine, a per-engine directory is used instead.
  */
 export function chooseDataDir(
   wanted: Engine | undefined,

@@ -66,7 +66,7 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
 }
 
 async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
-  const { settings, options } = settingsOf(flags, dependencies);
+  const { settings, options } = parseDemoFlags(flags, dependencies);
   const { dataDir } = settings;
   checkIsForDemo(dataDir);
   makeDirectory(dataDir, '--data-dir');
@@ -77,11 +77,11 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
   }
   try {
     if (flags.reset) resetDemo(dataDir);
-    const isNew = settings.engine === 'postgres' && !hasPassword(dataDir);
+    const isFirstPostgresStart = settings.engine === 'postgres' && !hasPassword(dataDir);
     const file = prepareDemo(settings);
     // A killed demo leaves this file behind.
     rmSync(join(dataDir, CONTROL_FILE), { force: true });
-    if (isNew) await deleteOrphanedDatabases(file, dataDir);
+    if (isFirstPostgresStart) await deleteOrphanedDatabases(file, dataDir);
     await checkAddresses(file, settings, dependencies);
     await runCluster(file, settings, options, dependencies);
   } finally {
@@ -89,9 +89,9 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
   }
 }
 
-function settingsOf(flags: DemoFlags, dependencies: Dependencies): { settings: DemoSettings; options: RunOptions } {
-  const wanted = engineOf(flags.engine);
-  const nodesPerRegion = nodeCountOf(flags.nodesPerRegion);
+function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { settings: DemoSettings; options: RunOptions } {
+  const wanted = parseEngine(flags.engine);
+  const nodesPerRegion = parseNodeCount(flags.nodesPerRegion);
   const {
     regions,
     basePort,
@@ -123,8 +123,8 @@ async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }
 }
 
 /**
- * Deletes PostgreSQL data that an earlier demo stored outside its directory, if that directory was deleted since.
- * Such a database is unusable, because its password was in the directory.
+ * If PostgreSQL cannot use the demo's directory, its data is stored elsewhere, and survives when the user deletes that
+ * directory. This function deletes such leftover data, which is unusable because its password was in the directory.
  */
 async function deleteOrphanedDatabases(file: ClusterFile, directory: string): Promise<void> {
   const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, directory));
@@ -162,7 +162,8 @@ async function runCluster(
     );
     onParentGone(dependencies.signals, () => stopping.abort());
     for (const [at, node] of nodes.entries()) processes.startNode(node, file, redis[at]);
-    // Wait first for the nodes of the demo's first start (`joined` is 1). Later nodes may still have to join.
+    // `joined` is the revision of the cluster file that added a node, from 1. Wait for the original nodes first,
+    // because the later ones may still have to be added to the layout.
     await processes.waitUntilReady(
       nodes.filter(({ joined }) => joined === 1),
       signal,
@@ -174,7 +175,7 @@ async function runCluster(
       dependencies.stdout.write(`${added.node} has joined at ${added.url}\n`);
       return added;
     });
-    if (!signal.aborted) welcome(running, redis, options, dependencies);
+    if (!signal.aborted) printWelcome(running, redis, options, dependencies);
     await stopped;
     dependencies.stdout.write('stopping\n');
     await control.close();
@@ -185,7 +186,7 @@ async function runCluster(
   }
 }
 
-function welcome(
+function printWelcome(
   { file, protection, processes }: RunningDemo,
   redis: readonly string[],
   { wan, console, hasOwnDataDir }: RunOptions,
@@ -219,13 +220,13 @@ function isCacheWanted(cache: string | undefined, engine: Engine): boolean {
   return true;
 }
 
-function nodeCountOf(text = '1'): number {
+function parseNodeCount(text = '1'): number {
   if (!/^[1-6]$/.test(text))
     throw new SettingError('--nodes-per-region', `expected a number from 1 to 6, found '${text}'`);
   return Number(text);
 }
 
-function engineOf(engine: string | undefined): Engine | undefined {
+function parseEngine(engine: string | undefined): Engine | undefined {
   if (engine === undefined || engine === 'leveldb' || engine === 'postgres') return engine;
   // Earlier releases had a different embedded engine, and scripts may still specify it.
   if (engine === 'lmdb') return 'leveldb';

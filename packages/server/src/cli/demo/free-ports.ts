@@ -1,3 +1,5 @@
+// Checks and finds free TCP ports for `meridian demo`, all of whose ports are offsets from one base port.
+
 import { type AddressInfo, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

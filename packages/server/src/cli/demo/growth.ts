@@ -31,15 +31,15 @@ export interface RunningDemo {
 
 const REGION_NODES_MAX = 6;
 /**
- * A store's `correction` scales its share of the keys. An additional store in a region joins with 1% of its share, and
- * a rebalance moves the rest. With a smaller start, one rebalance would not reach the full share.
+ * A store's `correction` is a factor on its share of the keys. A store that joins an existing region starts with 1% of
+ * its share, and a later rebalance moves the rest. From a smaller factor, one rebalance would not reach the full share.
  */
 const JOINING_CORRECTION = 0.01;
 /**
  * How long a rejected layout change is retried. A change may be rejected at first, because stores report the
  * completion of the previous change with a short delay.
  */
-const BEGIN_MS_MAX = { atStart: 60_000, whileRunning: 5_000 };
+const START_RETRY_MS_MAX = { atStart: 60_000, whileRunning: 5_000 };
 const CHANGE_MS_MAX = 120_000;
 const POLL_MS = 250;
 
@@ -50,9 +50,9 @@ const POLL_MS = 250;
 export async function growDemo(demo: RunningDemo, regionName: string | undefined): Promise<AddedNode> {
   const { settings, protection, processes, signal } = demo;
   const { dataDir, basePort } = settings;
-  const before = readDemoFile(dataDir)?.text;
-  const planned = withAddedNode(demo.file, regionOf(demo.file, regionName));
-  const { file, write } = claimCluster(clusterText(planned, settings, before), settings);
+  const previousFileText = readDemoFile(dataDir)?.text;
+  const planned = withAddedNode(demo.file, findRegionToGrow(demo.file, regionName));
+  const { file, write } = claimCluster(clusterText(planned, settings, previousFileText), settings);
   const node = nodesOf(file).at(-1) as ClusterNode;
   await checkPorts(addressesOf([node], settings), 0, () => `Free that port: the demo needs it for ${node.name}.`);
   await checkOpenToFetch([node.http]);
@@ -64,9 +64,10 @@ export async function growDemo(demo: RunningDemo, regionName: string | undefined
     // Write the cluster file first. If the demo is killed at this point, its next start adds the node,
     // whether or not the layout change has started.
     write();
-    await startJoining(demo, file, BEGIN_MS_MAX.whileRunning);
+    await startJoining(demo, file, START_RETRY_MS_MAX.whileRunning);
   } catch (error) {
-    if (before !== undefined && !signal.aborted) claimCluster(before, settings).write();
+    // Restore the previous cluster file, unless the demo is stopping: its next start then adds the node.
+    if (previousFileText !== undefined && !signal.aborted) claimCluster(previousFileText, settings).write();
     await processes.stopDatabase(node.name);
     throw error;
   }
@@ -87,7 +88,7 @@ export async function joinLateNodes(demo: RunningDemo, say: (text: string) => vo
   const late = nodesOf(demo.file).filter(({ joined }) => joined > 1);
   if (late.length === 0) return;
   try {
-    if (await startJoining(demo, demo.file, BEGIN_MS_MAX.atStart)) {
+    if (await startJoining(demo, demo.file, START_RETRY_MS_MAX.atStart)) {
       say('adding the new nodes to the layout, which takes up to a minute');
       await waitUntilStable(demo, late.at(-1) as ClusterNode);
     }
@@ -97,7 +98,7 @@ export async function joinLateNodes(demo: RunningDemo, say: (text: string) => vo
   }
 }
 
-function regionOf({ regions }: ClusterFile, name = regions[0]?.name ?? ''): ClusterRegion {
+function findRegionToGrow({ regions }: ClusterFile, name = regions[0]?.name ?? ''): ClusterRegion {
   const region = regions.find((one) => one.name === name);
   const names = regions.map((one) => one.name);
   if (!region)
@@ -114,14 +115,15 @@ function regionOf({ regions }: ClusterFile, name = regions[0]?.name ?? ''): Clus
 }
 
 /** Starts the layout change that adds the nodes of `file`. Returns false if the layout already has them all. */
-async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number): Promise<boolean> {
+async function startJoining(demo: RunningDemo, file: ClusterFile, retryMs: number): Promise<boolean> {
   const client = clientOf(demo);
-  for (const deadlineMs = performance.now() + forMs; ; await pause(demo)) {
+  for (const deadlineMs = performance.now() + retryMs; ; await pause(demo)) {
     try {
       const layout = await client.layout();
       if (nodesOf(file).every(({ name }) => hasNode(layout, name))) return false;
       // The nodes reject the change while they are still agreeing on the layout from their cluster file.
       await client.changeLayout(grownLayout(layout, file), layout.version);
+      // The agreed layout now holds the nodes' addresses, so later starts must use the same ports.
       pinPorts(demo.settings.dataDir);
       return true;
     } catch (error) {
@@ -139,11 +141,11 @@ async function startJoining(demo: RunningDemo, file: ClusterFile, forMs: number)
  * user may have changed the layout in ways that the demo's cluster file does not reflect.
  */
 function grownLayout(layout: LayoutInfo, file: ClusterFile): WantedLayout {
-  const ofFile = layoutOf(file).regions;
-  const names = new Set([...layout.regions, ...ofFile].map(({ name }) => name));
+  const fileRegions = layoutOf(file).regions;
+  const names = new Set([...layout.regions, ...fileRegions].map(({ name }) => name));
   const regions = [...names].map((name) => {
     const present = layout.regions.find((region) => region.name === name);
-    const wanted = ofFile.find((region) => region.name === name);
+    const wanted = fileRegions.find((region) => region.name === name);
     const stores = (wanted?.stores ?? [])
       .filter((store) => !present?.stores.some((known) => known.name === store.name))
       .map(({ name, capacity, joined = 1, zone }) => ({

@@ -12,13 +12,14 @@ const LEVEL_NUMBERS: Readonly<Record<string, number>> = {
   fatal: 60,
 };
 const WARNING = 40;
+/** For each level: its lowest number, and the label and color with which it is shown. */
 const LEVELS: readonly (readonly [number, string, Parameters<Style>[0]])[] = [
   [50, 'error', 'red'],
   [WARNING, 'warn', 'yellow'],
   [30, 'info', 'green'],
   [0, 'debug', 'dim'],
 ];
-const HIDDEN = new Set(['level', 'time', 'msg', 'pid', 'hostname', 'node', 'region', 'name']);
+const HIDDEN_FIELDS = new Set(['level', 'time', 'msg', 'pid', 'hostname', 'node', 'region', 'name']);
 
 /**
  * Formats a node's JSON log line for humans, as `node │ level message fields`. Returns `undefined` for
@@ -32,7 +33,7 @@ export function formatLogLine(node: string, line: string, isVerbose: boolean, st
   if (level < WARNING && !isVerbose) return undefined;
   const [, name, color] = LEVELS.find(([from]) => level >= from) ?? [0, 'info', 'green' as const];
   const fields = Object.entries(event)
-    .filter(([field]) => !HIDDEN.has(field))
+    .filter(([field]) => !HIDDEN_FIELDS.has(field))
     .map(([field, value]) => style('dim', `${field}=`) + escapeControls(fieldText(value)));
   return [start + style(color, name.padEnd(5)), escapeControls(fieldText(event.msg ?? '')), ...fields].join(' ');
 }

@@ -1,3 +1,5 @@
+// Assigns names and ports to the nodes of `meridian demo`. The first node's HTTP port is the demo's base port.
+
 import type { ClusterFile, ClusterNode, ClusterRegion } from '../../config/cluster-file.ts';
 import type { WanPlace } from '../../config/wan-places.ts';
 
@@ -9,27 +11,27 @@ export interface PlannedNode {
   readonly name: string;
   /** The offset of this node's ports from those of the first node. */
   readonly offset: number;
-  /** The revision of the cluster file that added this node. */
+  /** The revision of the cluster file that added this node, counted from 1. */
   readonly joined: number;
 }
 
 /**
- * Plans the nodes of the `old` regions and of the new regions in `places`. Existing nodes keep their order and ports, because a
- * layout that was changed online stores their addresses. Among the new nodes, the first node of each region gets the lowest
- * ports.
+ * Plans the nodes of the `old` regions, and of the regions in `places` that are new. Existing nodes keep their order
+ * and ports, because a layout that was changed online stores their addresses. New nodes get the next ports, alternating
+ * between regions: a-1, b-1, a-2, b-2.
  */
 export function plannedNodes(
   old: readonly ClusterRegion[],
   { places, nodesPerRegion }: { readonly places: readonly WanPlace[]; readonly nodesPerRegion: number },
 ): readonly PlannedNode[] {
-  const kept = presentNodes({ regions: old });
+  const kept = existingNodes({ regions: old });
   const added = places.filter(({ name }) => !old.some((region) => region.name === name));
-  const { offset, joined } = nextAfter(kept);
-  const nodes = added.flatMap(({ name: region }, at) =>
-    Array.from({ length: nodesPerRegion }, (_none, place) => ({
+  const { offset, joined } = nextOffsetAndRevision(kept);
+  const nodes = added.flatMap(({ name: region }, regionIndex) =>
+    Array.from({ length: nodesPerRegion }, (_none, nodeIndex) => ({
       region,
-      name: `${region}-${place + 1}`,
-      offset: offset + place * added.length + at,
+      name: `${region}-${nodeIndex + 1}`,
+      offset: offset + nodeIndex * added.length + regionIndex,
       joined,
     })),
   );
@@ -38,18 +40,18 @@ export function plannedNodes(
 
 /** The nodes of a cluster file, followed by one additional node in the given region. */
 export function withAddedNode(file: Regions, { name: region, nodes }: ClusterRegion): readonly PlannedNode[] {
-  const present = presentNodes(file);
-  return [...present, { region, name: `${region}-${nodes.length + 1}`, ...nextAfter(present) }];
+  const present = existingNodes(file);
+  return [...present, { region, name: `${region}-${nodes.length + 1}`, ...nextOffsetAndRevision(present) }];
 }
 
-function presentNodes(file: Regions): readonly PlannedNode[] {
+function existingNodes(file: Regions): readonly PlannedNode[] {
   const basePort = basePortOf(file);
   return file.regions.flatMap(({ name: region, nodes }) =>
     nodes.map(({ name, http, joined }) => ({ region, name, offset: portOf(http) - basePort, joined })),
   );
 }
 
-function nextAfter(nodes: readonly PlannedNode[]): Pick<PlannedNode, 'offset' | 'joined'> {
+function nextOffsetAndRevision(nodes: readonly PlannedNode[]): Pick<PlannedNode, 'offset' | 'joined'> {
   return {
     offset: Math.max(-1, ...nodes.map(({ offset }) => offset)) + 1,
     joined: Math.max(0, ...nodes.map(({ joined }) => joined)) + 1,

@@ -21,9 +21,9 @@ const ENTRY = /^(tls\/)?[a-z0-9][a-z0-9.-]*\*?$/;
 export class OwnFiles {
   readonly #dataDir: string;
   /** The entries of the list file. */
-  readonly #listed: Set<string>;
+  readonly #listedNames: Set<string>;
   /** All entries that belong to the demo, including those not yet written to the list file. */
-  readonly #known: Set<string>;
+  readonly #ownedNames: Set<string>;
 
   /**
    * Writes nothing. `inferred` are files that a demo of an earlier release created without listing them.
@@ -34,8 +34,8 @@ export class OwnFiles {
     const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [HEADING];
     if (lines[0] !== HEADING) throw foreignFile(path);
     this.#dataDir = dataDir;
-    this.#listed = new Set(lines.filter((line) => ENTRY.test(line)));
-    this.#known = new Set([...this.#listed, ...inferred]);
+    this.#listedNames = new Set(lines.filter((line) => ENTRY.test(line)));
+    this.#ownedNames = new Set([...this.#listedNames, ...inferred]);
   }
 
   static isListed(dataDir: string): boolean {
@@ -47,24 +47,29 @@ export class OwnFiles {
    * @throws SettingError, before writing anything, if one of the files exists and does not belong to the demo
    */
   claim(names: readonly string[]): void {
-    const [foreign] = names.filter((name) => !this.#known.has(name)).flatMap((name) => this.#pathsOf(name));
+    const [foreign] = names.filter((name) => !this.#ownedNames.has(name)).flatMap((name) => this.#pathsOf(name));
     if (foreign !== undefined) throw foreignFile(foreign);
-    for (const name of names) this.#known.add(name);
-    const added = [...this.#known].filter((name) => !this.#listed.has(name));
+    for (const name of names) this.#ownedNames.add(name);
+    const added = [...this.#ownedNames].filter((name) => !this.#listedNames.has(name));
     const lines = [...(OwnFiles.isListed(this.#dataDir) ? [] : [HEADING]), ...added];
     appendFileSync(join(this.#dataDir, LIST_FILE), lines.map((line) => `${line}\n`).join(''));
-    for (const name of added) this.#listed.add(name);
+    for (const name of added) this.#listedNames.add(name);
     const gitignoreItself = existsSync(join(this.#dataDir, '.gitignore')) ? [] : ['.gitignore'];
-    const ignored = [...gitignoreItself, LIST_FILE, LOCK_FILE, `${LOCK_FILE}-journal`, ...this.#known];
+    const ignored = [...gitignoreItself, LIST_FILE, LOCK_FILE, `${LOCK_FILE}-journal`, ...this.#ownedNames];
     keepOutOfGit(
       this.#dataDir,
       ignored.map((name) => `/${name}`),
     );
   }
 
-  /** Deletes all the demo's files. `last` and then the list are deleted at the end, so that an interrupted reset can be repeated. */
-  deleteAll(last: string): void {
-    const names = [...this.#known].sort((one, other) => Number(one === last) - Number(other === last));
+  /**
+   * Deletes all the demo's files. The file `deletedLast` and then the list file go at the end, so that an interrupted
+   * reset can be repeated.
+   */
+  deleteAll(deletedLast: string): void {
+    const names = [...this.#ownedNames].sort(
+      (one, other) => Number(one === deletedLast) - Number(other === deletedLast),
+    );
     for (const path of names.flatMap((name) => this.#pathsOf(name))) rmSync(path, { recursive: true, force: true });
     // Remove the `tls` directory too, unless the user has files in it.
     if (names.some((name) => name.startsWith('tls/'))) orUndefined(() => rmdirSync(join(this.#dataDir, 'tls')));
@@ -93,9 +98,9 @@ export function foreignFile(path: string): SettingError {
 
 /** A node's log, its store, and the files that a repair or a first start leaves next to the store. */
 export function filesOfNode(node: string, engine: Engine): readonly string[] {
-  const ofStore =
+  const storeSuffixes =
     engine === 'leveldb'
       ? ['', '-salvaging', '-salvaged', '-damaged*']
       : ['.postgres', '.postgres.log', '.postgres.partial-*'];
-  return ['.log', '.pid', ...ofStore].map((ending) => node + ending);
+  return ['.log', '.pid', ...storeSuffixes].map((ending) => node + ending);
 }

@@ -20,7 +20,10 @@ import type { DemoSettings, Engine } from './settings.ts';
 
 const CLUSTER_FILE = 'cluster.yaml';
 const PARTIAL_FILE = `${CLUSTER_FILE}.partial`;
-/** This file exists once the demo has changed its layout online. The nodes then take their peers' addresses from the agreed layout. */
+/**
+ * This marker file exists once the demo has changed its layout online. The nodes then take their peers' addresses from
+ * the agreed layout instead of the cluster file, so the ports can no longer change.
+ */
 const FIXED_PORTS_FILE = 'demo.fixed-ports';
 
 /**
@@ -40,7 +43,8 @@ export function prepareDemo(settings: DemoSettings): ClusterFile {
 }
 
 /**
- * Validates a cluster file, and registers the files that its nodes need as the demo's. `write` installs the cluster file and its secrets.
+ * Validates the text of a cluster file, and adds the files that its nodes need to the demo's file list: the only files
+ * that the demo may overwrite or delete. The returned `write` installs the cluster file and its secrets.
  */
 export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure }: DemoSettings) {
   const path = join(dataDir, CLUSTER_FILE);
@@ -51,7 +55,7 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
     ...(isSecure ? Object.values(TOKEN_FILES) : []),
     ...(engine === 'postgres' ? [PASSWORD_FILE] : []),
   ];
-  ownFilesIn(dataDir).claim([
+  loadOwnFiles(dataDir).claim([
     ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE, FIXED_PORTS_FILE],
     // A secret that the user has provided is only read, and remains the user's file.
     ...secrets.filter((name) => !existsSync(join(dataDir, name))),
@@ -75,17 +79,17 @@ export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure
  * @throws SettingError if the directory has another cluster's file
  */
 export function resetDemo(dataDir: string): void {
-  ownFilesIn(dataDir).deleteAll(CLUSTER_FILE);
+  loadOwnFiles(dataDir).deleteAll(CLUSTER_FILE);
 }
 
 /** @throws SettingError if the directory has a cluster file that no demo wrote */
 export function checkIsForDemo(dataDir: string): void {
-  demoTextIn(dataDir);
+  readDemoClusterText(dataDir);
 }
 
 /** @throws SettingError if the cluster file is invalid, or not a demo's */
 export function readDemoFile(dataDir: string): { text: string; file: ClusterFile } | undefined {
-  const text = demoTextIn(dataDir);
+  const text = readDemoClusterText(dataDir);
   if (text === undefined) return undefined;
   return { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), withoutLimits(text)) };
 }
@@ -103,7 +107,7 @@ function withoutLimits(text: string): string {
  * Reads the demo's cluster file, and throws if no demo wrote it. The heading is checked as well as the cluster name,
  * because `meridian init demo` produces the same name.
  */
-function demoTextIn(dataDir: string): string | undefined {
+function readDemoClusterText(dataDir: string): string | undefined {
   const path = join(dataDir, CLUSTER_FILE);
   if (!existsSync(path)) return undefined;
   const text = readFileSync(path, 'utf8');
@@ -116,7 +120,7 @@ function demoTextIn(dataDir: string): string | undefined {
  * Determines which files in the directory belong to the demo. Demos up to release 0.9.0 kept no file list, so their
  * files are inferred from the cluster file.
  */
-function ownFilesIn(dataDir: string): OwnFiles {
+function loadOwnFiles(dataDir: string): OwnFiles {
   checkIsForDemo(dataDir);
   // An invalid cluster file must not prevent a reset.
   const isListed = OwnFiles.isListed(dataDir);
@@ -151,7 +155,7 @@ function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile
   return regions.filter(({ nodes }) => nodes.some(({ name }) => hasFiles(name, dataDir)));
 }
 
-/** Marks the demo's ports as unchangeable. Call this before an online layout change. */
+/** Marks the demo's ports as unchangeable. Called when an online layout change has started. */
 export function pinPorts(dataDir: string): void {
   writeFileSync(join(dataDir, FIXED_PORTS_FILE), '');
 }
@@ -192,12 +196,12 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);
-  const gone = old.filter((name) => !regions.includes(name));
-  if (gone.length === 0) return;
+  const removedRegions = old.filter((name) => !regions.includes(name));
+  if (removedRegions.length === 0) return;
   const all = [...new Set([...old, ...regions])].join(',');
   throw new SettingError(
     dataDir,
-    `holds data of ${gone.join(' and ')} too; use --regions ${all}, or another --data-dir`,
+    `holds data of ${removedRegions.join(' and ')} too; use --regions ${all}, or another --data-dir`,
   );
 }
 

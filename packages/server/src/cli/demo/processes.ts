@@ -26,7 +26,7 @@ export interface NodeFlags {
 const CACHE_START_MS_MAX = 10_000;
 const CACHE_POLL_MS = 20;
 /** These settings are passed to a node as flags, so they are removed from its environment. */
-const DECIDED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
+const VARIABLES_REPLACED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
 
 /** Supervises the nodes, databases and cache of a demo. Each process is restarted if it exits before `stop`. */
 export class DemoProcesses {
@@ -159,6 +159,6 @@ export class DemoProcesses {
 
 /** The environment of a node. It forces JSON logs, because the demo parses the log lines of its nodes. */
 function childEnvironment(env: Dependencies['env']): Record<string, string | undefined> {
-  const kept = Object.entries(env).filter(([variable]) => !DECIDED_BY_FLAGS.includes(variable));
+  const kept = Object.entries(env).filter(([variable]) => !VARIABLES_REPLACED_BY_FLAGS.includes(variable));
   return { ...Object.fromEntries(kept), [variableOf('logFormat')]: 'json' };
 }

@@ -7,20 +7,22 @@ import { RESTART_MS } from './region-process.ts';
 export const PASSWORD_FILE = 'postgres.password';
 
 export interface RegionDatabaseOptions {
+  /** The first node that uses the database. The database's files are named after it. */
   readonly node: string;
   /** The demo's directory, which holds the database's data and log. */
   readonly folder: string;
   readonly port: number;
+  /** Called with the reason if the server exits before `stop`, or a restart fails. */
   readonly onDeath: (how: string) => void;
   readonly onRestart: (pid: number | undefined) => void;
 }
 
-/** The PostgreSQL server of one region. It is restarted if it exits before `stop`. */
+/** The PostgreSQL server of one store in `meridian demo`. It is restarted if it exits before `stop`. */
 export class RegionDatabase {
   readonly #options: RegionDatabaseOptions;
   readonly #server: PostgresServer;
   readonly #log: WriteStream;
-  #restart: NodeJS.Timeout | undefined;
+  #restartTimer: NodeJS.Timeout | undefined;
   #isStopping = false;
 
   constructor(options: RegionDatabaseOptions) {
@@ -44,7 +46,7 @@ export class RegionDatabase {
   #handleEnd(how: string): void {
     if (this.#isStopping) return;
     this.#options.onDeath(how);
-    this.#restart = setTimeout(() => {
+    this.#restartTimer = setTimeout(() => {
       this.#server.start().then(
         () => this.#options.onRestart(this.#server.pid),
         (error: unknown) => this.#handleEnd((error as Error).message),
@@ -54,7 +56,7 @@ export class RegionDatabase {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    clearTimeout(this.#restart);
+    clearTimeout(this.#restartTimer);
     await this.#server.stop();
     this.#log.end();
   }

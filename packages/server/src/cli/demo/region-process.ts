@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
 export interface RegionProcessOptions {
+  /** The name of the node or cache server, which also names its log and pid file. */
   readonly node: string;
   /** The directory for the process's log and pid file. */
   readonly folder: string;
@@ -33,9 +34,9 @@ export class RegionProcess {
   readonly #log: WriteStream;
   readonly #pidFile: string;
   #child: ChildProcess | undefined;
-  #restart: NodeJS.Timeout | undefined;
+  #restartTimer: NodeJS.Timeout | undefined;
   #isStopping = false;
-  #wake: () => void = () => {};
+  #wakeWaiter: () => void = () => {};
   /** How many times the process has exited before `stop`. */
   deaths = 0;
   /** The last line of the process's output, which explains a failed start. */
@@ -64,7 +65,7 @@ export class RegionProcess {
   readyOrEnded(waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, waitMs);
-      this.#wake = () => {
+      this.#wakeWaiter = () => {
         clearTimeout(timer);
         resolve();
       };
@@ -99,7 +100,7 @@ export class RegionProcess {
     this.#log.write(`${line}\n`);
     if (line.trim() !== '') this.lastLine = line;
     this.#options.onLine(line);
-    if (line.includes(READY)) this.#wake();
+    if (line.includes(READY)) this.#wakeWaiter();
   }
 
   #handleEnd(how: string): void {
@@ -107,9 +108,9 @@ export class RegionProcess {
     rmSync(this.#pidFile, { force: true });
     if (this.#isStopping) return;
     this.deaths++;
-    this.#wake();
+    this.#wakeWaiter();
     this.#options.onDeath(how);
-    this.#restart = setTimeout(() => {
+    this.#restartTimer = setTimeout(() => {
       this.start();
       this.#options.onRestart(this.pid);
     }, RESTART_MS);
@@ -118,7 +119,7 @@ export class RegionProcess {
   /** Asks the process to stop, and kills it after `STOP_MS`. Resolves when it has exited. */
   async stop(): Promise<void> {
     this.#isStopping = true;
-    clearTimeout(this.#restart);
+    clearTimeout(this.#restartTimer);
     const child = this.#child;
     if (child) {
       const gone = new Promise<void>((resolve) => child.once('close', () => resolve()));
@@ -134,7 +135,7 @@ export class RegionProcess {
 
   kill(): void {
     this.#isStopping = true;
-    clearTimeout(this.#restart);
+    clearTimeout(this.#restartTimer);
     this.#child?.kill('SIGKILL');
   }
 }

@@ -11,22 +11,18 @@ const HEALTHY_MS_MAX = 10_000;
 const READY_POLL_MS = 250;
 const HEALTHY_POLL_MS = 50;
 
-export async function waitUntilReady(
-  client: MeridianClient,
-  region: RegionProcess,
-  signal: AbortSignal,
-): Promise<void> {
+export async function waitUntilReady(client: MeridianClient, child: RegionProcess, signal: AbortSignal): Promise<void> {
   const deadlineMs = performance.now() + READY_MS_MAX;
-  await region.readyOrEnded(READY_POLL_MS);
+  await child.readyOrEnded(READY_POLL_MS);
   while (!signal.aborted && !(await client.isReady(1_000))) {
-    if (region.deaths > 0) throw new CommandFailure(EXIT.failed, `${region.node} did not start${reasonOf(region)}`);
+    if (child.deaths > 0) throw new CommandFailure(EXIT.failed, `${child.node} did not start${lastLineSuffix(child)}`);
     if (performance.now() > deadlineMs) {
       throw new CommandFailure(
         EXIT.failed,
-        `${region.node} is not ready after ${READY_MS_MAX / 1_000} s. Its log in the data directory says why.`,
+        `${child.node} is not ready after ${READY_MS_MAX / 1_000} s. Its log in the data directory says why.`,
       );
     }
-    await region.readyOrEnded(READY_POLL_MS);
+    await child.readyOrEnded(READY_POLL_MS);
   }
 }
 
@@ -50,6 +46,6 @@ function canReadStrong(client: MeridianClient): Promise<boolean> {
   );
 }
 
-function reasonOf({ lastLine }: RegionProcess): string {
+function lastLineSuffix({ lastLine }: RegionProcess): string {
   return lastLine === '' ? '' : `: ${lastLine.replace(/^meridian: /, '')}`;
 }

@@ -1,3 +1,5 @@
+// Builds the welcome text that `meridian demo` prints once its cluster is running.
+
 import { dirname, join, relative } from 'node:path';
 import { durationText } from '@meridian/client/reports/figures';
 import { type ClusterFile, linkRttMs } from '../../config/cluster-file.ts';
@@ -58,7 +60,10 @@ export function welcomeLines(
   ];
 }
 
-/** The CLI command to show in suggestions. The command that started this process reveals whether Meridian is installed as a package. */
+/**
+ * The CLI command to show in suggestions. `self`, the command that started this process, reveals whether Meridian is
+ * installed as a package.
+ */
 export function commandOf(self: readonly string[]): string {
   return self.some((part) => part.includes('node_modules/meridian/')) ? 'npx meridian' : 'bin/meridian';
 }
@@ -78,10 +83,10 @@ function additionalNodeLines(file: ClusterFile): readonly string[] {
   const [count, last] = [regions[0]?.nodes.length ?? 1, nodesOf(file).at(-1)?.http.split(':').at(-1)];
   if (regions.every(({ nodes }) => nodes.length === count))
     return count === 1 ? [] : ['', `Each region has ${count} nodes. The others have the next ports, up to ${last}.`];
-  const further = regions.flatMap(({ nodes }) => nodes.slice(1));
+  const additionalNodes = regions.flatMap(({ nodes }) => nodes.slice(1));
   return [
     '',
-    `Further nodes: ${further.map(({ name, http }) => `${name} on port ${http.split(':').at(-1)}`).join(', ')}`,
+    `Further nodes: ${additionalNodes.map(({ name, http }) => `${name} on port ${http.split(':').at(-1)}`).join(', ')}`,
   ];
 }
 
@@ -105,18 +110,20 @@ const ROUND_TRIPS_SHOWN_MAX = 2;
 
 /** The regions with their round-trip times. Each link is shown once. */
 function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, style: Style): string[] {
-  const shown = hasWan ? file.regions.slice(0, Math.min(ROUND_TRIPS_SHOWN_MAX, file.regions.length - 1)) : [];
+  const roundTripRegions = hasWan
+    ? file.regions.slice(0, Math.min(ROUND_TRIPS_SHOWN_MAX, file.regions.length - 1))
+    : [];
   const columns = [
     { title: '  REGION' },
     { title: 'PLACE' },
     { title: 'URL' },
-    ...shown.map(({ name }) => ({ title: `↔ ${name}`, align: 'right' as const })),
+    ...roundTripRegions.map(({ name }) => ({ title: `↔ ${name}`, align: 'right' as const })),
   ];
   const rows = file.regions.map((region, row) => [
     `${style('green', '●')} ${style('bold', region.name)}`,
     wanPlace(region.name)?.city ?? '',
     style('cyan', urlOf(region.nodes[0]?.http ?? '')),
-    ...shown.map(({ name }, column) =>
+    ...roundTripRegions.map(({ name }, column) =>
       column < row ? durationText(Math.round(linkRttMs(file, region.name, name))) : '',
     ),
   ]);

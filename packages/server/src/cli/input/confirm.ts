@@ -13,8 +13,8 @@ interface ConfirmDetails {
   /**
    * Set if the command line itself specifies what is deleted, so that a script needs no prompt:
    * - `named`: the command names the object that it deletes, such as a namespace.
-   * - `{ keys, of }`: the command makes a namespace match a source, such as another server, and so deletes the
-   *   existing keys that the source lacks. `keys` is their number, and `of` the number of keys that were compared.
+   * - `{ keys, of }`: the command makes a namespace match a source, such as another server, and so deletes the keys
+   *   that the source lacks. `{ keys: 30, of: 100 }` means that 30 of the 100 compared keys would be deleted.
    * If unset, only the prompt describes the loss, so a script is prompted too.
    */
   readonly loss?: 'named' | { readonly keys: number; readonly of: number };
@@ -27,7 +27,7 @@ interface ConfirmDetails {
  * almost no keys in common with the namespace. It is high because the correct source can lack most keys too, such as
  * sessions that have ended since a trial import.
  */
-const EXPECTED_SHARE_MAX = 0.9;
+const UNCONFIRMED_DELETE_SHARE_MAX = 0.9;
 
 /**
  * The single confirmation policy for irreversible actions (docs/reference/command-line.md, "Commands
@@ -43,7 +43,7 @@ export async function confirm(
 ): Promise<void> {
   if (yes) return;
   if (loss && !(stdin.isTTY && stderr.isTTY)) {
-    if (loss === 'named' || loss.keys <= EXPECTED_SHARE_MAX * loss.of) return;
+    if (loss === 'named' || loss.keys <= UNCONFIRMED_DELETE_SHARE_MAX * loss.of) return;
     // Fail instead of prompting: the script expects no prompt, so reading its stdin could block forever.
     throw new CommandFailure(
       EXIT.failed,

@@ -1,3 +1,5 @@
+// Lets long-running commands shut down or clean up when a signal such as Ctrl-C arrives, or their parent process exits.
+
 import { constants } from 'node:os';
 import type { SignalSource } from '../dependencies.ts';
 
@@ -15,7 +17,7 @@ export function onStopSignals(
   signals: SignalSource,
   stop: (signal: StopSignal) => void,
   force: () => void,
-  stopping: readonly StopSignal[] = SIGNALS,
+  handledSignals: readonly StopSignal[] = SIGNALS,
 ): () => void {
   let lastMs: number | undefined;
   const onSignal = (signal: StopSignal): void => {
@@ -26,7 +28,7 @@ export function onStopSignals(
     if (isFirst) stop(signal);
     else force();
   };
-  const listeners = stopping.map((signal) => [signal, () => onSignal(signal)] as const);
+  const listeners = handledSignals.map((signal) => [signal, () => onSignal(signal)] as const);
   for (const [signal, listener] of listeners) signals.on(signal, listener);
   return () => {
     for (const [signal, listener] of listeners) signals.off(signal, listener);
@@ -42,14 +44,14 @@ export function onParentGone(signals: SignalSource, stop: () => void): void {
 }
 
 /** The `beforeSignalExit` registrations that have neither run nor been released. */
-const pendingOf = new WeakMap<SignalSource, Set<() => void>>();
+const pendingCleanups = new WeakMap<SignalSource, Set<() => void>>();
 
 /**
  * Runs the cleanup `work` on the first signal. Once the work of all callers is done, the signal
  * terminates the process. Returns a function that removes the listeners.
  */
 export function beforeSignalExit(signals: SignalSource, work: () => void): () => void {
-  const pending = pendingOf.get(signals) ?? new Set();
+  const pending = pendingCleanups.get(signals) ?? new Set();
   const listeners = SIGNALS.map((signal) => [signal, () => end(signal)] as const);
   const release = () => {
     pending.delete(release);
@@ -64,7 +66,7 @@ export function beforeSignalExit(signals: SignalSource, work: () => void): () =>
       if (pending.size === 0) endProcess(signals, signal);
     }
   };
-  pendingOf.set(signals, pending.add(release));
+  pendingCleanups.set(signals, pending.add(release));
   for (const [signal, listener] of listeners) signals.on(signal, listener);
   return release;
 }

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import { SettingError } from '../../config/setting-error.ts';
 
-const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
+const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
 /** Describes what `secondsOf` accepts, for messages. */
 export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d, or null for never';
@@ -10,7 +10,7 @@ export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d, or null for nev
 export function secondsOf(text: string): number | null | undefined {
   if (text === 'null') return null;
   const [, count, unit = 's'] = /^([1-9]\d{0,9})([smhd]?)$/.exec(text) ?? [];
-  return count === undefined ? undefined : Number(count) * (SECONDS_OF[unit] ?? 1);
+  return count === undefined ? undefined : Number(count) * (SECONDS_PER_UNIT[unit] ?? 1);
 }
 
 /**

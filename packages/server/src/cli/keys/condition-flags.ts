@@ -1,5 +1,6 @@
 import { SettingError } from '../../config/setting-error.ts';
 
+/** The flags of write commands that say what a write replaces, make it conditional, or make it safe to retry. */
 export interface ConditionFlags {
   readonly context?: string;
   readonly ifMatch?: string;

@@ -18,10 +18,10 @@ interface DeleteFlags extends ClientFlags, ConditionFlags, ConfirmFlags {
 }
 
 export async function remove(keys: readonly string[], flags: DeleteFlags, dependencies: Dependencies): Promise<void> {
-  ensureOneKey(keys, flags);
+  checkSingleKeyFlags(keys, flags);
   if (flags.prefix !== undefined) {
     if (keys.length > 0) throw new CommandFailure(EXIT.usage, 'Name either keys or a --prefix.');
-    await removeAll(flags.prefix, flags, dependencies);
+    await removeByPrefix(flags.prefix, flags, dependencies);
     return;
   }
   if (keys.length === 0) throw new CommandFailure(EXIT.usage, 'Say what to delete: KEY... or --prefix PREFIX.');
@@ -34,14 +34,14 @@ export async function remove(keys: readonly string[], flags: DeleteFlags, depend
   throw new CommandFailure(EXIT.notFound, flags.json ? '' : `Not found: ${names}.`);
 }
 
-function ensureOneKey(keys: readonly string[], { context, ifMatch, idempotencyKey }: DeleteFlags): void {
+function checkSingleKeyFlags(keys: readonly string[], { context, ifMatch, idempotencyKey }: DeleteFlags): void {
   if (keys.length === 1) return;
   const flags = { '--context': context, '--if-match': ifMatch, '--idempotency-key': idempotencyKey };
   const given = Object.entries(flags).find(([, value]) => value !== undefined);
   if (given) throw new CommandFailure(EXIT.usage, `${given[0]} works with one key only.`);
 }
 
-async function removeAll(prefix: string, flags: DeleteFlags, dependencies: Dependencies): Promise<void> {
+async function removeByPrefix(prefix: string, flags: DeleteFlags, dependencies: Dependencies): Promise<void> {
   const deleted = await withClient(flags, dependencies, async (client) => {
     const count = await client.deletePrefix(prefix, { dryRun: true });
     if (count === 0) throw new CommandFailure(EXIT.notFound, `No key begins with ${JSON.stringify(prefix)}.`);

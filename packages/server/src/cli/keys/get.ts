@@ -17,7 +17,7 @@ import { bareTag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
 
 export async function get(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
-  if (!flags.json && dependencies.stdout.isTTY !== true) return getBytes(key, flags, dependencies);
+  if (!flags.json && dependencies.stdout.isTTY !== true) return printRawValue(key, flags, dependencies);
   const { entry, receipt } = await read(key, flags, dependencies, parseExact);
   if (flags.json) {
     const { head, ...shown } = entry;
@@ -34,7 +34,7 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
  * Prints the exact bytes of the winning value, and reports on stderr if it has siblings. It requests the JSON form of
  * the entry, because the API's raw form would not reveal siblings.
  */
-async function getBytes(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
+async function printRawValue(key: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const { entry, receipt } = await read(key, flags, dependencies, parseValueTexts);
   await print(dependencies.stdout, bytesOf(entry));
   if (entry.siblings && entry.siblings.length > 1) {

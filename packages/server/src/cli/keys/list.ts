@@ -24,10 +24,14 @@ interface ListFlags extends ClientFlags {
 
 const PAGE_SIZE = 1_000;
 
-export async function list(given: string | undefined, flags: ListFlags, dependencies: Dependencies): Promise<void> {
-  const limit = limitOf(flags);
-  const { prefix = given, start, end } = flags;
-  if (given !== undefined && given !== prefix)
+export async function list(
+  prefixArgument: string | undefined,
+  flags: ListFlags,
+  dependencies: Dependencies,
+): Promise<void> {
+  const limit = parseLimit(flags);
+  const { prefix = prefixArgument, start, end } = flags;
+  if (prefixArgument !== undefined && prefixArgument !== prefix)
     throw new CommandFailure(EXIT.usage, 'Give one prefix: as the argument, or with --prefix.');
   const range = {
     ...(prefix === undefined ? {} : { prefix }),
@@ -78,6 +82,7 @@ async function printPageReceipt(
   else await printReceipt(receipt, flags, dependencies);
 }
 
+/** Formats one key as a line of output, with its value if requested. `meridian watch` uses it too. */
 export function lineFor(
   item: ListedKey,
   flags: Pick<ListFlags, 'json' | 'values'>,
@@ -104,7 +109,7 @@ function valueLine(item: ListedKey): string | undefined {
   return item.encoding === 'base64' ? undefined : JSON.stringify(item.value);
 }
 
-function limitOf({ limit }: ListFlags): number {
+function parseLimit({ limit }: ListFlags): number {
   if (limit === undefined) return Number.POSITIVE_INFINITY;
   if (!/^[1-9]\d{0,14}$/.test(limit))
     throw new SettingError('--limit', `expected a whole number above 0, found '${limit}'`);

@@ -40,7 +40,7 @@ export async function put(
   dependencies: Dependencies,
 ): Promise<void> {
   checkType(flags);
-  const bytes = await bytesOf(value, flags, dependencies);
+  const bytes = await readValueBytes(value, flags, dependencies);
   const written = await withClient(flags, dependencies, (client) => write(client, key, bytes, flags, value));
   if (value !== undefined && flags.type === undefined) await warnIfMalformedJson(bytes, flags, dependencies);
   if (flags.json) {
@@ -89,7 +89,7 @@ function storedForm(
   return { type: isFile && !isText(bytes) ? 'application/octet-stream' : 'text/plain;charset=utf-8' };
 }
 
-async function bytesOf(
+async function readValueBytes(
   value: string | undefined,
   flags: PutFlags,
   { folder: directory, stdin }: Dependencies,

@@ -50,20 +50,20 @@ function widthsFor(hops: readonly Hop[], columns: number): Widths {
   const widest = (text: (hop: Hop) => string) => Math.max(...hops.map((hop) => widthOf(text(hop))));
   const round = widest(roundText);
   const ms = widest((hop) => durationText(hop.ms));
-  const left = columns - round - ms - 4 * GAP.length;
+  const availableColumns = columns - round - ms - 4 * GAP.length;
   let node = widest((hop) => hop.node);
   let region = widest((hop) => hop.region);
-  while (node + region + BAR_COLUMNS_MIN > left && Math.max(node, region) > NAME_COLUMNS_MIN) {
+  while (node + region + BAR_COLUMNS_MIN > availableColumns && Math.max(node, region) > NAME_COLUMNS_MIN) {
     if (node >= region) node -= 1;
     else region -= 1;
   }
-  const bar = Math.min(BAR_COLUMNS_MAX, Math.max(BAR_COLUMNS_MIN, left - node - region));
+  const bar = Math.min(BAR_COLUMNS_MAX, Math.max(BAR_COLUMNS_MIN, availableColumns - node - region));
   return { round, node, region, bar, ms };
 }
 
-function hopLine(hop: Hop, isFirst: boolean, scaleMs: number, widths: Widths, style: Style): string {
+function hopLine(hop: Hop, isFirstOfRound: boolean, scaleMs: number, widths: Widths, style: Style): string {
   const cells = [
-    style('dim', pad(isFirst ? roundText(hop) : '', widths.round)),
+    style('dim', pad(isFirstOfRound ? roundText(hop) : '', widths.round)),
     pad(truncate(printable(hop.node), widths.node), widths.node),
     style('dim', pad(truncate(printable(hop.region), widths.region), widths.region)),
     pad(style('cyan', barOf(hop, scaleMs, widths.bar)), widths.bar),

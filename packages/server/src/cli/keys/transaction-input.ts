@@ -1,3 +1,5 @@
+// Reads and validates the operations that `meridian transaction` takes from a file or from stdin.
+
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { parseObject } from '../input/json-object.ts';
@@ -23,7 +25,7 @@ export interface GivenOperation {
 
 export interface GivenTransaction {
   readonly operations: readonly GivenOperation[];
-  /** The `forUpdate` field of the input, if that is a request body. It is passed to the node unchanged. */
+  /** Announces that a write transaction follows this read-only one. Only a request body can set it. */
   readonly forUpdate: boolean;
 }
 
@@ -35,7 +37,7 @@ interface Item {
 }
 
 /**
- * Reads the operations from a file or from stdin. The input may be a request body, a JSON array, or a sequence of JSON objects.
+ * The input may be a request body (`{"operations":[...]}`), a JSON array, or a sequence of JSON objects.
  * @throws SettingError if any part is invalid, because skipping that part would run a different transaction
  */
 export async function readTransaction(file: string | undefined, dependencies: Dependencies): Promise<GivenTransaction> {
@@ -43,14 +45,14 @@ export async function readTransaction(file: string | undefined, dependencies: De
     throw new SettingError('FILE', `name a file with operations such as ${EXAMPLE}, or pipe them in`);
   const source = await sourceOf(file, dependencies);
   const { name } = source;
-  const outer = await itemsIn(await textOf(source), 1, name);
-  const body = outer.length === 1 ? outer.find(({ fields }) => 'operations' in fields) : undefined;
-  const items = body ? await itemsOfBody(body, name) : outer;
+  const topLevelItems = await parseItems(await readText(source), 1, name);
+  const body = topLevelItems.length === 1 ? topLevelItems.find(({ fields }) => 'operations' in fields) : undefined;
+  const items = body ? await itemsOfBody(body, name) : topLevelItems;
   if (items.length === 0) throw new SettingError(name, `expected operations such as ${EXAMPLE}, found none`);
   return { operations: items.map((item) => operationOf(item, name)), forUpdate: body?.fields.forUpdate === true };
 }
 
-async function textOf({ name, content }: ImportSource): Promise<string> {
+async function readText({ name, content }: ImportSource): Promise<string> {
   const bytes = await readInput(name, content, INPUT_BYTES_MAX);
   if (!bytes) throw new SettingError(name, 'too large for one transaction');
   let text = '';
@@ -59,7 +61,7 @@ async function textOf({ name, content }: ImportSource): Promise<string> {
   return text;
 }
 
-async function itemsIn(json: string, firstLine: number, name: string): Promise<readonly Item[]> {
+async function parseItems(json: string, firstLine: number, name: string): Promise<readonly Item[]> {
   const items: Item[] = [];
   for await (const found of jsonTextsOf(streamOf(json))) {
     const line = firstLine + found.line - 1;
@@ -82,7 +84,7 @@ function itemsOfBody({ text, line, fields }: Item, name: string): Promise<readon
   // The only other field is a boolean, so the first `[` and the last `]` enclose the array of operations.
   const start = text.indexOf('[');
   const linesBefore = text.slice(0, start).split(/\r\n?|\n/).length - 1;
-  return itemsIn(text.slice(start, text.lastIndexOf(']') + 1), line + linesBefore, name);
+  return parseItems(text.slice(start, text.lastIndexOf(']') + 1), line + linesBefore, name);
 }
 
 function operationOf({ text, line, fields: { op, key } }: Item, name: string): GivenOperation {

@@ -38,11 +38,11 @@ export async function transaction(
   flags: ClientFlags & ConditionFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const given = conditionsOf(flags).idempotencyKey;
+  const givenIdempotencyKey = conditionsOf(flags).idempotencyKey;
   const { operations, forUpdate } = await readTransaction(file, dependencies);
   const isWrite = operations.some(({ op }) => op !== 'get' && op !== 'check');
   // The key is generated here instead of in the client, so that an error message can tell the user which key to retry with.
-  const idempotencyKey = given ?? (isWrite ? randomUUID() : undefined);
+  const idempotencyKey = givenIdempotencyKey ?? (isWrite ? randomUUID() : undefined);
   const texts = operations.map(({ text }) => text);
   const { results, repeated } = await withClient(
     flags,
@@ -101,5 +101,6 @@ function explainError(
 
 function isOutcomeUnknown(error: unknown): boolean {
   if (error instanceof MeridianUnreachableError) return error.wasSent;
+  // The retry advice `check` means: find out whether the request was applied before retrying it.
   return error instanceof MeridianRequestError && error.status >= 500 && error.retry === 'check';
 }

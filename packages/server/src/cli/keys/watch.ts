@@ -48,7 +48,8 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
         onError,
       })) {
         if (!isOpen(stdout)) return;
-        // Report a reconnection only once the node is in contact with most replicas. `reach` is their fraction.
+        // Report a reconnection only once the node is in contact with most replicas. Events with `stalenessMs` tell
+        // this: their `reach` is the fraction of the replicas that the node is in contact with.
         const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
         if (isDisconnected && hasMajority) await notify('Connected again.');
         isDisconnected &&= !hasMajority;

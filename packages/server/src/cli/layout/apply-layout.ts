@@ -1,3 +1,6 @@
+// Implements `meridian layout apply`: shows which data a layout change would move (the plan), asks for confirmation,
+// starts the change and follows its progress.
+
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -46,8 +49,8 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   if (!regions && plan.moves.length === 0)
     return printOutcome('Nothing was changed.', currentLayout, flags, dependencies);
   await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { fields: { plan } });
-  const started = await client.changeLayout(regions && wantedOf(regions), plan.version);
-  const { reason } = await follow(client, started, flags, dependencies);
+  const started = await client.changeLayout(regions && toChangeRequest(regions), plan.version);
+  const { reason } = await followChange(client, started, flags, dependencies);
   const layout = await client.layout();
   const isDone = regions ? isSameLayout(regions, layout) : !isDeepStrictEqual(layout.regions, currentLayout.regions);
   if (!isDone)
@@ -58,22 +61,27 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   await printOutcome(`The cluster has the new layout, version ${layout.version}.`, layout, flags, dependencies);
 }
 
-/** Fetches and prints the plan. Prints nothing with `--json`. */
+/** Fetches and prints the plan, which without `regions` is that of a rebalance. Prints nothing with `--json`. */
 export async function showPlan(
   client: MeridianClient,
   regions: readonly LayoutRegion[] | undefined,
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<LayoutPlan & { readonly latency?: readonly Latency[] }> {
-  const plan = await client.planLayout(regions && storesOf(regions));
-  const reading = Promise.all([regions ?? client.layout().then((layout) => layout.regions), client.namespaces()]);
+  const plan = await client.planLayout(regions && toPlanRequest(regions));
+  const regionsAndNamespaces = Promise.all([
+    regions ?? client.layout().then((layout) => layout.regions),
+    client.namespaces(),
+  ]);
   // A script gets its plan even if the namespaces cannot be read.
-  const [planned, namespaces] = await (flags.json ? reading.catch(() => [[], []] as const) : reading);
-  const latency = await fetchLatency(planned, namespaces, client, flags, dependencies);
+  const [plannedRegions, namespaces] = await (flags.json
+    ? regionsAndNamespaces.catch(() => [[], []] as const)
+    : regionsAndNamespaces);
+  const latency = await fetchLatency(plannedRegions, namespaces, client, flags, dependencies);
   if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
   const { out } = styles(dependencies);
   const lines = [
-    ...planLines(plan, survivalOf(planned, namespaces), out),
+    ...planLines(plan, survivalOf(plannedRegions, namespaces), out),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
     ...latency.flatMap((one) => latencyLines(one, out)),
   ];
@@ -82,7 +90,7 @@ export async function showPlan(
 }
 
 /** Shows progress until the layout change has ended. Returns its last status. */
-async function follow(
+async function followChange(
   client: MeridianClient,
   started: LayoutChange,
   flags: ApplyFlags,
@@ -130,7 +138,7 @@ export function regionsIn(file: string, { folder: directory }: Dependencies): re
  * The stores of a layout, in the form that planning requires. This includes their history: the revisions of the cluster
  * file in which they `joined` and, for former stores, `left`.
  */
-function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
+function toPlanRequest(regions: readonly LayoutRegion[]): WantedLayout {
   const historyOf = ({ name, capacity, joined = 1 }: LayoutRegion['stores'][number]) => ({ name, capacity, joined });
   return {
     regions: regions.map(({ name, stores, formerStores = [] }) => ({
@@ -145,9 +153,9 @@ function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
 }
 
 /** The full layout to request: the stores, plus each region's coordinates and nodes. */
-function wantedOf(regions: readonly LayoutRegion[]): WantedLayout {
+function toChangeRequest(regions: readonly LayoutRegion[]): WantedLayout {
   return {
-    regions: storesOf(regions).regions.map((region, at) => {
+    regions: toPlanRequest(regions).regions.map((region, at) => {
       const { latitude, longitude, nodes } = regions[at] as LayoutRegion;
       return { ...region, latitude, longitude, nodes: nodesOf(nodes) };
     }),
@@ -172,5 +180,5 @@ export function isSameLayout(regions: readonly LayoutRegion[], layout: LayoutInf
         sorted(nodes.map((node) => [node.name, node.store, node.http, node.peer])),
       ]),
     ).join();
-  return textOf(wantedOf(regions).regions) === textOf(layout.regions);
+  return textOf(toChangeRequest(regions).regions) === textOf(layout.regions);
 }

@@ -1,4 +1,6 @@
-// Estimates the latency of strong namespaces with replicas in more than three regions, and suggests a faster three-region placement.
+// Estimates the latency of strong namespaces with replicas in more than three regions, and suggests a faster
+// three-region placement: with three, a replica and its nearest neighbour already form a majority.
+// A "cost" is the estimated network wait of a request, as seen from one region.
 
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, namesText } from '@meridian/client/reports/figures';
@@ -33,7 +35,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'READ', align: 'right' },
   { title: 'FIRST WRITE', align: 'right' },
 ];
-const COLUMNS_OF_THREE: readonly Column[] = [
+const THREE_REGION_COLUMNS: readonly Column[] = [
   { title: 'READ WITH THREE', align: 'right' },
   { title: 'FIRST WRITE WITH THREE', align: 'right' },
 ];
@@ -92,7 +94,7 @@ export function latencyLines(latency: Latency, style: Style): readonly string[] 
   return [
     '',
     `${namesText(namespaces, NAMES_MAX)}: with replicas in more than three regions, requests wait this long for the network.`,
-    ...table(quickest ? [...COLUMNS, ...COLUMNS_OF_THREE] : COLUMNS, rows, style),
+    ...table(quickest ? [...COLUMNS, ...THREE_REGION_COLUMNS] : COLUMNS, rows, style),
     'A first write is a write to a new key, or to a key that another region wrote last.',
     ...adviceOn(latency),
   ];
@@ -100,10 +102,10 @@ export function latencyLines(latency: Latency, style: Style): readonly string[] 
 
 /** The estimates in one sentence. */
 export function latencyText({ namespaces, costs, quickest }: Latency): string {
-  const present = costs.map((cost) => `${waitText(cost, 'firstWriteMs')} in ${cost.region}`);
-  const ofThree = quickest?.costs.map((cost) => waitText(cost, 'firstWriteMs'));
-  const instead = ofThree ? `; with three regions ${ofThree.join(', ')}` : '';
-  return `${namesText(namespaces, NAMES_MAX)}: the first write of a key takes ${present.join(', ')}${instead}`;
+  const currentWaits = costs.map((cost) => `${waitText(cost, 'firstWriteMs')} in ${cost.region}`);
+  const threeRegionWaits = quickest?.costs.map((cost) => waitText(cost, 'firstWriteMs'));
+  const instead = threeRegionWaits ? `; with three regions ${threeRegionWaits.join(', ')}` : '';
+  return `${namesText(namespaces, NAMES_MAX)}: the first write of a key takes ${currentWaits.join(', ')}${instead}`;
 }
 
 /** The advice as sentences, ending with a command to copy if three regions would be faster. */
