@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../../base/coroutine.ts';
 import type { StoreName } from '../../../base/ids.ts';
-import { PARTITIONS } from '../partition.ts';
+import { ALL_PARTITIONS, PARTITIONS } from '../partition.ts';
 import type { PlacementTable } from '../placement-table.ts';
 import { regionOf, tableOf } from './layout.testing.ts';
 import { BOOTSTRAP_KEYS_PER_SECOND, type LayoutPlan, planLayout } from './layout-plan.ts';
@@ -71,6 +71,13 @@ describe('the plan of a layout', () => {
     const plan = planned(tableOf(us1, eu), tableOf(us1));
     expect(plan.thinner).toMatchObject([{ replicasBefore: 2, replicasAfter: 1 }]);
     expect(plan.regions[1]).toMatchObject({ name: 'eu', after: undefined });
+  });
+
+  it('names every namespace that loses replicas, also if one keeps its keys in a single partition', () => {
+    const single: MeasuredNamespace = { name: 'single', placement: 'all', only: ALL_PARTITIONS[7], usage };
+    expect(planned(tableOf(us1, eu), tableOf(us1), [single, everywhere]).thinner).toEqual([
+      { namespaces: ['single', 'default'], partitions: PARTITIONS, replicasBefore: 2, replicasAfter: 1 },
+    ]);
   });
 
   it('names namespaces whose size the measured store does not know', () => {

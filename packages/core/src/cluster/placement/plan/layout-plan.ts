@@ -242,10 +242,12 @@ function findReducedRedundancy(changes: readonly PartitionChange[]): readonly Re
   );
   return [...similarChanges.values()]
     .map((members) => {
-      const { group, before, after } = members[0]!;
+      const { before, after } = members[0]!;
+      // A single-partition namespace has a group of its own, so several groups can share a placement and a partition.
+      const groups = new Set(members.map(({ group }) => group));
       return {
-        namespaces: group.names,
-        partitions: members.length,
+        namespaces: [...groups].flatMap(({ names }) => names),
+        partitions: new Set(members.map(({ partition }) => partition)).size,
         replicasBefore: before.length,
         replicasAfter: after.length,
       };
