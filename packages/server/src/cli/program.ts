@@ -102,8 +102,8 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
     const line = argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv];
     checkCommands(root, line);
     await root.parseAsync(line, { from: 'user' });
-    const broken = await failureOf(stdout);
-    if (broken) throw new CommandFailure(EXIT.failed, `Cannot write the output (${broken.code}).`);
+    const outputError = await failureOf(stdout);
+    if (outputError) throw new CommandFailure(EXIT.failed, `Cannot write the output (${outputError.code}).`);
     return EXIT.done;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.done : EXIT.usage;

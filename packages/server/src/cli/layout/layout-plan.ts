@@ -1,3 +1,6 @@
+// Formats the plan that `meridian layout plan` and `apply` print: which data a layout change would move, how balanced
+// each region would be, and how long the change would take.
+
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { LayoutPlan } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
@@ -11,21 +14,25 @@ const NAMES_MAX = 3;
 /** The approximate duration of a layout change that moves no data: in each phase, all stores wait for each other. */
 const PHASES_SECONDS = 20;
 
-const MOVES: readonly Column[] = [
+const MOVE_COLUMNS: readonly Column[] = [
   { title: 'FROM' },
   { title: 'TO' },
   { title: 'PARTITIONS', align: 'right' },
   { title: 'KEYS', align: 'right' },
   { title: 'BYTES', align: 'right' },
 ];
-const REGIONS: readonly Column[] = [
+const REGION_COLUMNS: readonly Column[] = [
   { title: 'REGION' },
   { title: 'STORES' },
   { title: 'FULLEST STORE' },
   { title: 'ABOVE ITS SHARE' },
 ];
 
-/** Formats a layout plan as human-readable lines. `survival` is the fault tolerance of the new layout. */
+/**
+ * Formats a layout plan as human-readable lines. `survival` is the fault tolerance of the new layout. In the plan,
+ * `measuredAt` is the store whose data the estimates are based on, and `uncounted` lists the namespaces whose size that
+ * store does not know.
+ */
 export function planLines(plan: LayoutPlan, survival: readonly Survival[], style: Style): readonly string[] {
   const { version, measuredAt, uncounted } = plan;
   return [
@@ -36,9 +43,9 @@ export function planLines(plan: LayoutPlan, survival: readonly Survival[], style
     '',
     ...moveLines(plan, style),
     '',
-    ...truncate(table(REGIONS, plan.regions.map(regionRow), style)),
+    ...truncate(table(REGION_COLUMNS, plan.regions.map(regionRow), style)),
     '',
-    ...lossLines(plan),
+    ...fewerReplicasLines(plan),
     ...spreadLines(plan, style),
     ...truncate(survival.map(({ line }) => `${line}.`)),
     ...copyLines(plan),
@@ -56,7 +63,7 @@ function moveLines({ moves }: LayoutPlan, style: Style): readonly string[] {
       countText(keys),
       bytesText(bytes),
     ]);
-    return table(MOVES, rows, style);
+    return table(MOVE_COLUMNS, rows, style);
   }
   const links = [...Map.groupBy(moves, ({ from, to }) => `${from.region} ${to.region}`).values()];
   const rows = links.map((link) => {
@@ -71,22 +78,22 @@ function moveLines({ moves }: LayoutPlan, style: Style): readonly string[] {
       bytesText(sum('bytes')),
     ];
   });
-  return truncate(table(MOVES, rows, style));
+  return truncate(table(MOVE_COLUMNS, rows, style));
 }
 
 function regionRow({ name, before, after }: LayoutPlan['regions'][number]): string[] {
-  const change = (text: (balance: NonNullable<typeof before>) => string) =>
+  const beforeAndAfter = (text: (balance: NonNullable<typeof before>) => string) =>
     [before, after].map((balance) => (balance ? text(balance) : '–')).join(' → ');
   return [
     name,
-    change(({ stores }) => countText(stores.length)),
-    change(({ stores }) => bytesText(Math.max(...stores.map(({ bytes }) => bytes)))),
-    change(({ aboveShare }) => `${Math.round(aboveShare * 100)}%`),
+    beforeAndAfter(({ stores }) => countText(stores.length)),
+    beforeAndAfter(({ stores }) => bytesText(Math.max(...stores.map(({ bytes }) => bytes)))),
+    beforeAndAfter(({ aboveShare }) => `${Math.round(aboveShare * 100)}%`),
   ];
 }
 
 /** Lists the partitions that would have fewer replicas after the change (`thinner`). */
-function lossLines({ thinner }: LayoutPlan): readonly string[] {
+function fewerReplicasLines({ thinner }: LayoutPlan): readonly string[] {
   return truncate(
     thinner.map(({ namespaces, partitions, replicasBefore, replicasAfter }) => {
       const where = `${countText(partitions)} partitions of ${namesText(namespaces, NAMES_MAX)}`;

@@ -20,20 +20,20 @@ export function startLayoutProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,
   now: () => number = () => performance.now(),
 ): LayoutProgressDisplay {
-  const progress = stderr.isTTY ? bar(stderr, signals) : lines(stderr);
+  const progress = stderr.isTTY ? barDisplay(stderr, signals) : lineDisplay(stderr);
   let step = 0;
-  let sinceMs = now();
+  let stepStartedMs = now();
   return {
     update: (change) => {
-      if (change.step !== step) sinceMs = now();
+      if (change.step !== step) stepStartedMs = now();
       step = change.step;
-      progress.update(now() - sinceMs < STALLED_MS ? { ...change, waitingFor: [] } : change);
+      progress.update(now() - stepStartedMs < STALLED_MS ? { ...change, waitingFor: [] } : change);
     },
     stop: () => progress.stop(),
   };
 }
 
-function bar(output: Output, signals: SignalSource): LayoutProgressDisplay {
+function barDisplay(output: Output, signals: SignalSource): LayoutProgressDisplay {
   const startedMs = performance.now();
   const { single, release } = progressBar(output, signals, '{bar} {step}/{total} {text} · {elapsed}');
   let isStarted = false;
@@ -58,7 +58,7 @@ function bar(output: Output, signals: SignalSource): LayoutProgressDisplay {
   };
 }
 
-function lines(output: Output): LayoutProgressDisplay {
+function lineDisplay(output: Output): LayoutProgressDisplay {
   let last = '';
   return {
     update: (change) => {

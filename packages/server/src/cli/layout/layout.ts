@@ -48,6 +48,7 @@ function hasZones(regions: LayoutInfo['regions']): boolean {
   return regions.some(({ stores }) => stores.some(({ zone }) => zone));
 }
 
+/** `joined` is the layout version that added the store. `returnedAs` is null unless a retired store has come back. */
 function storeRows({ regions, retired }: LayoutInfo): string[][] {
   return regions.flatMap((region) =>
     region.stores.map(({ name, capacity, joined, zone }) => {
@@ -58,7 +59,7 @@ function storeRows({ regions, retired }: LayoutInfo): string[][] {
   );
 }
 
-/** Plans the change to the layout of an edited cluster file. Without a file, plans a rebalance of each region's stores. */
+/** Plans the change to the layout of an edited cluster file. Without a file, plans a rebalance within each region. */
 export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
   const result = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);

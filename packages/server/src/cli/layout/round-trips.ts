@@ -1,3 +1,5 @@
+// Collects the round-trip times between regions from the nodes' health reports, to estimate a placement's latency.
+
 import type { MeridianClient } from '@meridian/client/client';
 import type { Health } from '@meridian/client/types';
 import type { RoundTrips } from '@meridian/core/cluster/placement/placement-cost';
@@ -9,8 +11,8 @@ import type { Dependencies } from '../dependencies.ts';
 const SHORT_TIMEOUT: ClientFlags = { timeoutMs: '1000' };
 
 /**
- * For each region pair, the shortest round-trip time that any of these nodes reports, because a busy node overestimates it.
- * Links that are down or relayed are ignored, because their times do not reflect the direct link.
+ * For each region pair, takes the shortest round-trip time that any of these nodes reports, because a busy node
+ * overestimates it. Ignores links that are down or relayed (`via`), because their times do not reflect the direct link.
  */
 export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTrips {
   const shortest = new Map<string, number>();
@@ -24,7 +26,8 @@ export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTri
 }
 
 /**
- * Fetches round-trip times from the client's node, and from one node in each other region. Times that none of them reports stay unknown.
+ * Fetches round-trip times from the client's node, and from one node in each other region. Times that none of them
+ * reports stay unknown.
  */
 export async function fetchRoundTrips(
   client: MeridianClient,

@@ -1,4 +1,5 @@
-// Fault tolerance analysis: which losses of a store, zone or region each namespace survives.
+// Fault tolerance analysis: which losses of a store, zone or region each namespace survives. The result is
+// printed by `meridian doctor`, by `namespace create` and in layout plans.
 
 import { createHash } from 'node:crypto';
 import { namesText } from '@meridian/client/reports/figures';
@@ -19,8 +20,9 @@ interface PlacedNamespace {
 }
 
 export interface Survival {
+  /** For example, "orders, carts: losing the store us-1 loses data". */
   readonly line: string;
-  /** Whether the line names a loss that the cluster has enough stores to survive. Losing the only region does not count. */
+  /** Whether the line names a harmful loss, other than the unavoidable one of the cluster's only region. */
   readonly isAvoidable: boolean;
 }
 
@@ -35,22 +37,22 @@ interface FailureDomain {
 const HARMS = ['', 'stops it', 'stops it, and may lose its last writes', 'loses data'] as const;
 const NAMES_MAX = 5;
 
-/** Reports which stores, zones and regions each namespace cannot afford to lose. Namespaces with the same result share a line. */
+/** Reports which stores, zones and regions each namespace cannot afford to lose. Equal results share a line. */
 export function survivalOf(regions: readonly Region[], namespaces: readonly PlacedNamespace[]): readonly Survival[] {
-  const [table, domains] = [tableOf(regions), domainsOf(regions)];
+  const [table, domains] = [buildPlacementTable(regions), listFailureDomains(regions)];
   const byModeAndPlacement = Map.groupBy(namespaces, ({ mode, placement }) =>
     JSON.stringify([mode === 'strong', placement]),
   );
-  const judged = [...byModeAndPlacement.values()].map((members) => {
+  const assessments = [...byModeAndPlacement.values()].map((members) => {
     const { mode, placement = 'all' } = members[0] as PlacedNamespace;
     const replicaSets = [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
     const harmOf = (domain: FailureDomain): number =>
       Math.max(...replicaSets.map((list) => harmTo(list, domain, mode === 'strong')));
     const critical = criticalDomains(domains, harmOf);
     const isAvoidable = critical.some(([{ kind }]) => kind !== 'region' || regions.length > 1);
-    return { members, text: textOf(critical), isAvoidable };
+    return { members, text: describeRisks(critical), isAvoidable };
   });
-  return [...Map.groupBy(judged, ({ text }) => text)].map(([text, groups]) => {
+  return [...Map.groupBy(assessments, ({ text }) => text)].map(([text, groups]) => {
     const names = groups.flatMap(({ members }) => members.map(({ name }) => name));
     return { line: `${namesText(names, NAMES_MAX)}: ${text}`, isAvoidable: groups.some((one) => one.isAvoidable) };
   });
@@ -72,7 +74,7 @@ export function missingZoneWarnings(regions: readonly Region[]): readonly string
  * Builds a simplified placement table, without the cluster's hash function and its history of layout changes. Those
  * affect which keys a store has, but not whether some keys have all their replicas in one failure domain.
  */
-function tableOf(regions: readonly Region[]): PlacementTable {
+function buildPlacementTable(regions: readonly Region[]): PlacementTable {
   const plain = regions.map(({ name: region, stores }) => ({
     name: region,
     nodes: [],
@@ -84,7 +86,7 @@ function tableOf(regions: readonly Region[]): PlacementTable {
 }
 
 /** All failure domains, from small to large: stores, zones, regions. */
-function domainsOf(regions: readonly Region[]): readonly FailureDomain[] {
+function listFailureDomains(regions: readonly Region[]): readonly FailureDomain[] {
   const namesOf = (stores: Region['stores']): string[] => stores.map(({ name }) => name);
   const zones = regions.flatMap((region) =>
     [...Map.groupBy(region.stores, ({ zone }) => zone)].flatMap(([zone, stores]): FailureDomain[] =>
@@ -127,11 +129,11 @@ function criticalDomains(
   return critical;
 }
 
-function textOf(critical: readonly [FailureDomain, number][]): string {
+function describeRisks(critical: readonly [FailureDomain, number][]): string {
   if (critical.length === 0) return 'it survives the loss of any one store, zone or region';
-  const clauses = [...Map.groupBy(critical, ([{ kind }, harm]) => `${kind} ${harm}`).values()].map((some) => {
-    const [{ kind }, harm] = some[0] as [FailureDomain, number];
-    const names = some.map(([{ name }]) => name);
+  const clauses = [...Map.groupBy(critical, ([{ kind }, harm]) => `${kind} ${harm}`).values()].map((group) => {
+    const [{ kind }, harm] = group[0] as [FailureDomain, number];
+    const names = group.map(([{ name }]) => name);
     const last = names.pop();
     return `losing the ${kind} ${names.length > 0 ? `${names.join(', ')} or ` : ''}${last} ${HARMS[harm]}`;
   });

@@ -66,8 +66,8 @@ async function createNew(client: MeridianClient, name: string, settings: Namespa
     if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_FAILED') throw error;
     const found = await findNamespace(client, name);
     // Say whether the settings match, so that a user who got no response to an earlier attempt sees that it succeeded.
-    const isDone = isDeepStrictEqual({ ...found, ...settings }, found);
-    const messageEnd = isDone ? ' already, with these settings.' : '. Add --update to change its settings.';
+    const hasSameSettings = isDeepStrictEqual({ ...found, ...settings }, found);
+    const messageEnd = hasSameSettings ? ' already, with these settings.' : '. Add --update to change its settings.';
     const detail = `The namespace ${JSON.stringify(name)} exists${messageEnd}`;
     throw new CommandFailure(EXIT.conflict, detail, { code: 'NAMESPACE_CONFLICT' });
   }
@@ -101,6 +101,7 @@ export async function drop(
   flags: ClientFlags & { purge?: boolean; yes?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
+  // `loss: 'named'` exempts scripts from the prompt, because the command line names what is deleted.
   if (flags.purge)
     await confirm(
       `Remove ${name} with all its keys? Nobody can restore them. If a live namespace has this name, that one is removed.`,
@@ -109,11 +110,11 @@ export async function drop(
       { loss: 'named' },
     );
   const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, { purge: flags.purge ?? false });
-  const at = flags.endpoint === undefined ? '' : ` --endpoint ${endpointOf(flags, dependencies)}`;
+  const endpointFlag = flags.endpoint === undefined ? '' : ` --endpoint ${endpointOf(flags, dependencies)}`;
   const line =
     restorableUntil === null
       ? `Dropped ${name}. Its data is removed and cannot be restored.`
-      : `Dropped ${name}. Until ${momentText(restorableUntil)} it can be restored with: meridian namespace restore ${name}${at}`;
+      : `Dropped ${name}. Until ${momentText(restorableUntil)} it can be restored with: meridian namespace restore ${name}${endpointFlag}`;
   await printOutcome(line, { name, restorableUntil }, flags, dependencies);
 }
 

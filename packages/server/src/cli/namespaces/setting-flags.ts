@@ -1,3 +1,5 @@
+// Defines the flags of `meridian namespace create`, one per namespace setting, and converts them to API values.
+
 import type { MeridianClient } from '@meridian/client/client';
 import type { NamespaceSettings } from '@meridian/client/types';
 import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
@@ -16,7 +18,7 @@ interface SettingFlag<Value> {
   readonly toSetting?: (parsed: never, client: MeridianClient) => Value | Promise<Value>;
 }
 
-/** The flag for each namespace setting, in help order. A setting that is missing from the client's type causes a compile error here. */
+/** The flag for each setting, in help order. A setting that the client's type lacks causes a compile error here. */
 const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> } = {
   mode: {
     option: new Option('--mode <MODE>', 'eventual, or strong: consensus on each key').choices(['eventual', 'strong']),
@@ -71,7 +73,7 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
       '--local-reads <REGIONS>',
       'in strong mode, the regions that read locally under a lease: all, none, us-east,eu-central, or home for the region that last wrote each key. Writes wait for them',
     ),
-    toSetting: localReadsIn,
+    toSetting: parseLocalReadsFlag,
   },
   atomicOnly: {
     option: new Option('--atomic-only', 'reject Redis commands, such as MULTI or MSET, that cannot run atomically'),
@@ -97,7 +99,7 @@ export async function settingsIn(flags: object, client: MeridianClient): Promise
  * Parses `--local-reads`. `home` normally means the region that last wrote each key. But if the cluster has a region
  * named `home`, it means that region, as it did in release 0.7.0.
  */
-async function localReadsIn(text: string, client: MeridianClient): Promise<ReturnType<typeof localReadsOf>> {
+async function parseLocalReadsFlag(text: string, client: MeridianClient): Promise<ReturnType<typeof localReadsOf>> {
   const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;
   return layout?.regions.some(({ name }) => name === text) ? [text] : localReadsOf(text);
 }

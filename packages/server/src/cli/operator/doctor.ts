@@ -49,7 +49,7 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
   if (flags.testAlert) findings.push(await testAlert(client));
   const lines = flags.json
     ? findings.map((finding) => JSON.stringify(finding))
-    : linesOf(findings, styles(dependencies).out);
+    : formatFindings(findings, styles(dependencies).out);
   await printLine(stdout, lines.join('\n'));
   if (flags.report !== undefined) {
     writePrivateFile(
@@ -65,6 +65,10 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
   if (findings.some(({ verdict }) => verdict === 'wrong')) throw new CommandFailure(EXIT.failed);
 }
 
+/**
+ * Collects the input of the checks. In the result, `agreed` is the cluster's agreed layout and namespaces, or an error
+ * message, and `folder` has the digests of the local cluster file and secret, for comparison with those of the nodes.
+ */
 async function examine(
   client: MeridianClient,
   file: ClusterFile | undefined,
@@ -82,10 +86,14 @@ async function examine(
   ]);
   const { protocol } = new URL(client.endpoint);
   // If a node has moved, the cluster file has its newer address.
-  const all = regions.flatMap(({ nodes }) => nodes).map((node) => (file && findNode(file, node.name)?.node) ?? node);
-  const clients = await clientsOfNodes(all, health.node, flags, dependencies);
+  const listedNodes = regions
+    .flatMap(({ nodes }) => nodes)
+    .map((node) => (file && findNode(file, node.name)?.node) ?? node);
+  const clients = await clientsOfNodes(listedNodes, health.node, flags, dependencies);
   const nodes = await Promise.all(clients.map((node) => examineNode(node.name, node.client)));
-  const isRemote = all.some(({ http }) => !isLoopback(new URL(`http://${http}`).hostname.replace(/^\[|\]$/g, '')));
+  const isRemote = listedNodes.some(
+    ({ http }) => !isLoopback(new URL(`http://${http}`).hostname.replace(/^\[|\]$/g, '')),
+  );
   return {
     health,
     regions,
@@ -139,7 +147,7 @@ async function testAlert(client: MeridianClient): Promise<Finding> {
   };
 }
 
-function linesOf(findings: readonly Finding[], style: Style): readonly string[] {
+function formatFindings(findings: readonly Finding[], style: Style): readonly string[] {
   const count = (wanted: Finding['verdict']): number => findings.filter(({ verdict }) => verdict === wanted).length;
   const lines = findings.flatMap(({ check, verdict, text, remedy }) => [
     `${style(VERDICT_STYLES[verdict][0], VERDICT_STYLES[verdict][1])} ${check.padEnd(CHECK_WIDTH)}${text}`,

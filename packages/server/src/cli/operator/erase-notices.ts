@@ -1,9 +1,9 @@
 import type { ErasureStatus } from '@meridian/client/types';
 
 /**
- * The SQL that removes erased data from PostgreSQL's files. Planner statistics hold samples of keys and values. `ANALYZE`
- * leaves the statistics of an empty table unchanged, but setting a column's type drops them. A recycled WAL segment keeps
- * its old content until it is reused, so the WAL is advanced through all its segments.
+ * The SQL that removes erased data from PostgreSQL's files. Planner statistics hold samples of keys and values.
+ * `ANALYZE` leaves the statistics of an empty table unchanged, but setting a column's type drops them. A recycled WAL
+ * segment keeps its old content until it is reused, so the WAL is advanced through all its segments.
  */
 const POSTGRES_STATEMENTS = [
   'SET search_path = meridian;',
@@ -29,7 +29,8 @@ export function* noticesAfterErasure(
   statuses: readonly ErasureStatus[],
   dropped: readonly string[],
 ): Generator<string> {
-  const unerased = statuses.flatMap((end) => end.unerased ?? []);
+  // What each node could not erase: keys that may still hold old values, and unfinished restores.
+  const unerased = statuses.flatMap((status) => status.unerased ?? []);
   if (unerased.some(({ keyCount }) => keyCount > 0)) {
     yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To remove those, delete the key, erase, and write it again.';
     yield* new Set(
@@ -41,7 +42,7 @@ export function* noticesAfterErasure(
   yield 'This does not erase backups and exports, logs, disks of nodes that have left, and free blocks of the file system.';
   yield 'Live keys can still contain the names of removed fields, short hashes of replaced fields, and earlier counter totals.';
   // The time until which the stored results of transactions and idempotent writes are kept.
-  const answersUntilMs = Math.max(0, ...statuses.map((end) => end.answersUntilMs ?? 0));
+  const answersUntilMs = Math.max(0, ...statuses.map((status) => status.answersUntilMs ?? 0));
   if (answersUntilMs > 0)
     yield `Strong namespaces keep the results of recent transactions and idempotent writes, which can contain deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`;
   // A store without files of its own is in PostgreSQL, whose files the node cannot rewrite.

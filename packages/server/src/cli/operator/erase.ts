@@ -39,22 +39,29 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   const listed = regions.flatMap((region) => region.nodes);
   const nodes = await clientsOfNodes(listed, health.node, flags, dependencies);
   const runOnAllNodes = (step: 'remove' | 'erase') =>
-    Promise.all(nodes.map(({ name, client: at }) => run(at, step, (line) => notify(`${name}: ${line}`))));
+    Promise.all(
+      nodes.map(({ name, client: nodeClient }) => runStep(nodeClient, step, (line) => notify(`${name}: ${line}`))),
+    );
   await notify('Waiting until every node has removed the deleted and expired keys.');
-  const removed = await runOnAllNodes('remove');
+  const removeResults = await runOnAllNodes('remove');
   await notify('Rewriting the stores.');
   const eraseResults = await runOnAllNodes('erase');
-  const reports = eraseResults.map((end, at): Report => {
+  const reports = eraseResults.map((result, at): Report => {
     const node = nodes[at]?.name ?? '';
     // A failure in the first step counts even if the second step succeeded: a node that was unavailable then may since
     // have sent the other nodes deletes or ledger entries that they had not received.
-    const first = removed[at];
-    const failure = failureIn(end) ?? (typeof first === 'string' ? first : first?.problem);
-    return { node, isErased: !failure, outcome: failure ? `not erased: ${failure}` : outcomeOf(end as ErasureStatus) };
+    const removeResult = removeResults[at];
+    const failure =
+      describeFailure(result) ?? (typeof removeResult === 'string' ? removeResult : removeResult?.problem);
+    return {
+      node,
+      isErased: !failure,
+      outcome: failure ? `not erased: ${failure}` : describeSuccess(result as ErasureStatus),
+    };
   });
   const rows = reports.map(({ node, outcome }) => [node, outcome]);
   await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
-  const statuses = eraseResults.filter((end) => typeof end !== 'string');
+  const statuses = eraseResults.filter((result) => typeof result !== 'string');
   const names = dropped.map(({ name }) => name);
   for (const notice of noticesAfterErasure(statuses, names)) await notify(notice);
   if (reports.some(({ isErased }) => !isErased))
@@ -65,7 +72,11 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
 }
 
 /** Runs one step on one node. Returns the final status, or the reason why there is none. */
-async function run(client: MeridianClient, step: 'remove' | 'erase', notify: Notify): Promise<ErasureStatus | string> {
+async function runStep(
+  client: MeridianClient,
+  step: 'remove' | 'erase',
+  notify: Notify,
+): Promise<ErasureStatus | string> {
   try {
     let status = await client.beginErasure(step);
     let [lastResponseMs, lastPrintedMs] = [performance.now(), performance.now()];
@@ -79,7 +90,7 @@ async function run(client: MeridianClient, step: 'remove' | 'erase', notify: Not
       }
       if (performance.now() - lastPrintedMs < PROGRESS_MS) continue;
       lastPrintedMs = performance.now();
-      await notify(progressOf(status));
+      await notify(describeProgress(status));
     }
     return status.phase === 'ended' ? status : 'the node has restarted';
   } catch (error) {
@@ -88,20 +99,22 @@ async function run(client: MeridianClient, step: 'remove' | 'erase', notify: Not
   }
 }
 
-function progressOf({ phase, keysLeft }: ErasureStatus): string {
+function describeProgress({ phase, keysLeft }: ErasureStatus): string {
   if (phase !== 'removing') return 'rewriting its files';
   return keysLeft > 0 ? `${plural(keysLeft, 'key')} left` : 'waiting for replication, or for a purge';
 }
 
-function outcomeOf({ hasOwnFiles, unerased }: ErasureStatus): string {
+/** `hasOwnFiles` is false for PostgreSQL. `unerased` reports old values that remain, and older releases omit it. */
+function describeSuccess({ hasOwnFiles, unerased }: ErasureStatus): string {
   const done = hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
   if (!unerased) return `${done}; its release does not check replaced values, purged namespaces or corrupt files`;
   return unerased.keyCount === 0 ? done : `${done}; old values may stay in ${plural(unerased.keyCount, 'key')}`;
 }
 
-function failureIn(end: ErasureStatus | string): string | undefined {
-  if (typeof end === 'string') return end;
-  if (end.keysLeft === 0) return end.problem ?? undefined;
-  const cause = end.waitingFor.length > 0 ? end.waitingFor.join(', ') : 'a backup, a bootstrap or a layout change';
-  return end.problem ?? `it keeps ${plural(end.keysLeft, 'key')}, waiting for ${cause}`;
+function describeFailure(result: ErasureStatus | string): string | undefined {
+  if (typeof result === 'string') return result;
+  if (result.keysLeft === 0) return result.problem ?? undefined;
+  const cause =
+    result.waitingFor.length > 0 ? result.waitingFor.join(', ') : 'a backup, a bootstrap or a layout change';
+  return result.problem ?? `it keeps ${plural(result.keysLeft, 'key')}, waiting for ${cause}`;
 }

@@ -52,7 +52,7 @@ const DAY_MS = 86_400_000;
  * The clock skew between two nodes at which each verdict begins. A node uses its own clock only while it is within one
  * second of the cluster clock.
  */
-const CLOCKS_APART_MS = { advice: 250, wrong: 1_000 };
+const CLOCK_SKEW_MS = { advice: 250, wrong: 1_000 };
 /** A slower disk sync is reported, because every write waits for one. */
 const SYNC_MS_MAX = 10;
 const OPEN_FILES_MIN = 32_768;
@@ -64,7 +64,7 @@ const NAMES_MAX = 5;
 const ok = (text: string): CheckResult => ({ verdict: 'ok', text });
 const advice = (text: string, remedy: string): CheckResult => ({ verdict: 'advice', text, remedy });
 const wrong = (text: string, remedy: string): CheckResult => ({ verdict: 'wrong', text, remedy });
-const orElse = (found: readonly CheckResult[], okText: string): readonly CheckResult[] =>
+const problemsOrOk = (found: readonly CheckResult[], okText: string): readonly CheckResult[] =>
   found.length > 0 ? found : [ok(okText)];
 const namesOf = (all: readonly { readonly name: string }[]): string =>
   namesText(
@@ -91,7 +91,7 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
     (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
   );
   const old = nodes.filter(({ failure, machine }) => failure === undefined && !machine);
-  return orElse(
+  return problemsOrOk(
     [
       ...unresponsive.map(({ name, failure }) =>
         wrong(
@@ -111,12 +111,12 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
 function linkFindings({ nodes }: Examination): readonly CheckResult[] {
   const responding = new Set(nodes.filter(({ health }) => health).map(({ name }) => name));
   const broken = nodes.flatMap(({ name, health }) => {
-    const missed = health?.peers.filter(({ node, reachable }) => !reachable && responding.has(node)) ?? [];
+    const unreachablePeers = health?.peers.filter(({ node, reachable }) => !reachable && responding.has(node)) ?? [];
     const names = namesText(
-      missed.map(({ node }) => node),
+      unreachablePeers.map(({ node }) => node),
       NAMES_MAX,
     );
-    return missed.length === 0
+    return unreachablePeers.length === 0
       ? []
       : wrong(
           `${name} cannot reach ${names}`,
@@ -133,17 +133,17 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
     nodes.length === 1
       ? 'a single node has no peer links'
       : `${responding.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
-  return orElse([...broken, ...(plain.length > 0 ? [unencrypted] : [])], okText);
+  return problemsOrOk([...broken, ...(plain.length > 0 ? [unencrypted] : [])], okText);
 }
 
 function clockFindings({ nodes }: Examination): readonly CheckResult[] {
   const [fast] = metricByNode(nodes, ({ aheadMs }) => aheadMs?.[0]).sort((one, other) => other.value - one.value);
   const [slow] = metricByNode(nodes, ({ aheadMs }) => aheadMs?.[1]).sort((one, other) => one.value - other.value);
   if (!fast || !slow) return [];
-  const apartMs = Math.round(fast.value - slow.value);
-  if (apartMs < CLOCKS_APART_MS.advice) return [ok('they agree')];
-  const text = `${fast.name} is at least ${durationText(apartMs)} ahead of ${slow.name}`;
-  return [(apartMs < CLOCKS_APART_MS.wrong ? advice : wrong)(text, 'Turn on NTP: timedatectl set-ntp true')];
+  const skewMs = Math.round(fast.value - slow.value);
+  if (skewMs < CLOCK_SKEW_MS.advice) return [ok('they agree')];
+  const text = `${fast.name} is at least ${durationText(skewMs)} ahead of ${slow.name}`;
+  return [(skewMs < CLOCK_SKEW_MS.wrong ? advice : wrong)(text, 'Turn on NTP: timedatectl set-ntp true')];
 }
 
 function diskFindings({ nodes }: Examination): readonly CheckResult[] {
@@ -153,7 +153,7 @@ function diskFindings({ nodes }: Examination): readonly CheckResult[] {
   const full = metricByNode(nodes, ({ health }) => health?.store.bytesFree).filter(
     ({ value }) => value < FREE_BYTES_MIN,
   );
-  return orElse(
+  return problemsOrOk(
     [
       ...slow.map(({ name, value }) =>
         advice(
@@ -176,7 +176,7 @@ function databaseFindings({ regions }: Examination): readonly CheckResult[] {
 function cpuFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
   const shares = metricByNode(nodes, ({ machine }) => machine?.cpu?.busyShare).map(({ value }) => value);
   if (shares.length === 0 || typeof agreed === 'string') return [];
-  return orElse(
+  return problemsOrOk(
     adviceOnIdleCores(agreed.layout.regions, nodes).map(({ text, remedy }) => advice(text, remedy)),
     `the busiest node was busy for ${Math.round(100 * Math.max(...shares))}% of the last minute`,
   );
@@ -195,7 +195,7 @@ function openFileFindings({ nodes }: Examination): readonly CheckResult[] {
   const low = [...Map.groupBy(limits, ({ value }) => value)].flatMap(([value, some]) =>
     value < OPEN_FILES_MIN ? advice(`${namesOf(some)} may open only ${countText(value)} files`, remedy) : [],
   );
-  return orElse(
+  return problemsOrOk(
     [...full, ...low],
     `each node may open ${countText(Math.min(...limits.map(({ value }) => value)))} or more files`,
   );
@@ -206,7 +206,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     name,
     value: Math.floor((value - nowMs) / DAY_MS),
   }));
-  const ending = days
+  const expiryFindings = days
     .filter(({ value }) => value < CERTIFICATE_DAYS.advice)
     .map(({ name, value }) =>
       (value < CERTIFICATE_DAYS.wrong ? wrong : advice)(
@@ -217,8 +217,8 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
   const plain = isClientTrafficPlain
     ? [advice('clients connect without TLS', 'Give each node --tls-certificate-file and --tls-key-file.')]
     : [];
-  return orElse(
-    [...plain, ...ending],
+  return problemsOrOk(
+    [...plain, ...expiryFindings],
     days.length === 0
       ? 'no certificates are in use'
       : `all are valid for another ${Math.min(...days.map(({ value }) => value))} days or more`,
@@ -235,13 +235,13 @@ function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examin
     ];
   if (access === 'log')
     return [advice('access control only logs what it would reject', 'Remove "mode: log" from the cluster file.')];
-  const ending = endingTokens.map(({ name, expiresAtMs }) =>
+  const expiryFindings = endingTokens.map(({ name, expiresAtMs }) =>
     advice(
       `the token ${name} expires in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
       'Give its application a new one: meridian token create',
     ),
   );
-  return orElse(ending, 'every request needs a token');
+  return problemsOrOk(expiryFindings, 'every request needs a token');
 }
 
 function backupFindings({ nodes }: Examination): readonly CheckResult[] {
@@ -257,41 +257,41 @@ function backupFindings({ nodes }: Examination): readonly CheckResult[] {
       ? advice(`${name} has no complete copy in ${target} yet`, 'Check again when the first copy is done.')
       : [];
   });
-  return orElse(
+  return problemsOrOk(
     found,
     `the oldest copy is from ${durationText(1_000 * Math.max(...copies.map(({ ageSeconds }) => ageSeconds ?? 0)))} ago`,
   );
 }
 
-function fileFindings({ nodes, folder: directory }: Examination): readonly CheckResult[] {
-  const known = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
-  if (!directory || known.length === 0) return [];
+function clusterFileFindings({ nodes, folder: directory }: Examination): readonly CheckResult[] {
+  const digestsByNode = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
+  if (!directory || digestsByNode.length === 0) return [];
   const install = 'Run "meridian render", copy the directories, and run install.sh';
-  const differing = (
+  const compareDigests = (
     part: 'settings' | 'secret' | 'layout',
     find: (names: string) => CheckResult,
   ): readonly CheckResult[] => {
-    const some = known.filter((node) => directory[part] !== undefined && node[part] !== directory[part]);
+    const some = digestsByNode.filter((node) => directory[part] !== undefined && node[part] !== directory[part]);
     return some.length === 0 ? [] : [find(namesOf(some))];
   };
   const notApplied = advice(
     "the cluster's layout differs from cluster.yaml",
     'Run "meridian layout apply cluster.yaml".',
   );
-  return orElse(
+  return problemsOrOk(
     [
-      ...differing('settings', (names) =>
+      ...compareDigests('settings', (names) =>
         wrong(`the settings in use at ${names} differ from cluster.yaml`, `${install} --restart.`),
       ),
-      ...differing('secret', (names) =>
+      ...compareDigests('secret', (names) =>
         wrong(`the secret in use at ${names} differs from the one here`, `${install} --restart --replace-secrets.`),
       ),
-      ...differing('layout', (names) =>
+      ...compareDigests('layout', (names) =>
         advice(`the regions in the cluster file at ${names} differ from cluster.yaml`, `${install}.`),
       ),
       ...(directory.isApplied ? [] : [notApplied]),
     ],
-    `${known.length === nodes.length ? 'all nodes' : namesOf(known)} agree with this directory`,
+    `${digestsByNode.length === nodes.length ? 'all nodes' : namesOf(digestsByNode)} agree with this directory`,
   );
 }
 
@@ -299,14 +299,14 @@ function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
   const { regions } = agreed.layout;
   const remedy = 'Give each node a "zone", spread the nodes over three zones, and run "meridian layout apply".';
-  const unknown = regions.filter(
+  const regionsWithoutZones = regions.filter(
     ({ name, stores }) =>
       stores.every(({ zone }) => zone === undefined) &&
       agreed.namespaces.some(({ placement = 'all' }) => placement !== 'all' && (placement[name] ?? 0) > 1),
   );
   const texts = [
     ...missingZoneWarnings(regions),
-    ...unknown.map(({ name }) => `the stores of ${name} may share a zone`),
+    ...regionsWithoutZones.map(({ name }) => `the stores of ${name} may share a zone`),
   ];
   const colocatedRegions = regions.filter((region) =>
     agreed.namespaces.some(
@@ -347,8 +347,8 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
 }
 
 /**
- * A placement that survives more region losses than three regions do may be worth its latency, so its
- * estimates are reported with the verdict `ok`.
+ * Reports the estimated latency of placements. `quickest` is a faster placement in three regions, if there is one. It
+ * counts as `advice` only if it survives the loss of as many regions: more fault tolerance may be worth the latency.
  */
 function latencyFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string') return [];
@@ -405,7 +405,7 @@ function alertFindings({ nodes }: Examination): readonly CheckResult[] {
 const CHECKS = {
   nodes: nodeFindings,
   links: linkFindings,
-  files: fileFindings,
+  files: clusterFileFindings,
   clocks: clockFindings,
   cpu: cpuFindings,
   disks: diskFindings,

@@ -18,7 +18,7 @@ const COLUMNS: readonly Column[] = [
  */
 const SHOWN_LAG_MS_MIN = 10_000;
 
-/** The background jobs of the node: all of them, or those that have been busy or failing for a while. */
+/** Lists the node's background jobs for `meridian status`: all of them, or those busy or failing for a while. */
 export function jobLines({ jobs, node }: Health, showsAll: boolean, style: Style): string[] {
   if (!jobs) return showsAll ? [style('dim', `${node} reports no jobs`)] : [];
   const shown = jobs.filter(({ lagMs, isBehind }) => showsAll || isBehind || lagMs >= SHOWN_LAG_MS_MIN);

@@ -133,19 +133,19 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   command('rtt', 'set the round-trip time between two regions')
     .argument('<REGION>')
     .argument('<OTHER>')
-    .argument('<MS>', 'the round-trip time', number(0, 10_000))
+    .argument('<MS>', 'the round-trip time', numberParser(0, 10_000))
     .action(async (one: string, other: string, ms: number, flags) =>
       (await import('./wan.ts')).rtt(one, other, ms, flags, dependencies),
     );
   command('loss', 'drop a fraction of the messages between regions')
-    .argument('<SHARE>', 'the fraction to drop, from 0 to 0.9', number(0, 0.9))
+    .argument('<SHARE>', 'the fraction to drop, from 0 to 0.9', numberParser(0, 0.9))
     .action(async (share: number, flags) => (await import('./wan.ts')).loss(share, flags, dependencies));
   command('status', 'show the links between the regions').action(async (flags) =>
     (await import('./wan.ts')).wanStatus(flags, dependencies),
   );
 }
 
-function number(min: number, max: number): (text: string) => number {
+function numberParser(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = text.trim() === '' ? Number.NaN : Number(text);
     if (!(value >= min && value <= max)) throw new InvalidArgumentError(`Expected a number from ${min} to ${max}.`);
@@ -153,16 +153,16 @@ function number(min: number, max: number): (text: string) => number {
   };
 }
 
-const MBIT_OF = { k: 0.001, m: 1, g: 1_000 };
-const MBIT = { min: 0.1, max: 1_000_000 };
+const MBIT_BY_PREFIX = { k: 0.001, m: 1, g: 1_000 };
+const MBIT_RANGE = { min: 0.1, max: 1_000_000 };
 
 /** Parses a bandwidth into Mbit/s. 0 means no limit. A unit is required, because bits and bytes are easy to confuse. */
 function bandwidth(text: string): number {
   if (text === 'none') return 0;
   const [, count, prefix] = /^(\d+(?:\.\d+)?) ?([kmg])(?:bit(?:\/s)?|bps)$/.exec(text.toLowerCase()) ?? [];
-  const mbit = Number(count) * MBIT_OF[prefix as keyof typeof MBIT_OF];
-  if (mbit >= MBIT.min && mbit <= MBIT.max && !text.endsWith('Bps')) return mbit;
+  const mbit = Number(count) * MBIT_BY_PREFIX[prefix as keyof typeof MBIT_BY_PREFIX];
+  if (mbit >= MBIT_RANGE.min && mbit <= MBIT_RANGE.max && !text.endsWith('Bps')) return mbit;
   throw new InvalidArgumentError('Expected bits per second from 100kbit to 1000Gbit, such as 10Mbit, or "none".');
 }
 
-const seconds = number(0.1, 3_600);
+const seconds = numberParser(0.1, 3_600);

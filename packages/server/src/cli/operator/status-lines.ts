@@ -1,3 +1,5 @@
+// Formats the output of `meridian status`: a table of regions and nodes, followed by warnings and summaries.
+
 import {
   accessLines,
   attentionLines,
@@ -25,7 +27,7 @@ const REGION_COLUMNS: readonly Column[] = [
   { title: 'BYTES', align: 'right' },
 ];
 
-/** Formats the output of `meridian status`. The table fits into 80 columns unless names are very long. */
+/** The whole report. The table fits into 80 columns unless names are very long. */
 export function statusLines(
   { health, regions, backups }: ClusterStatus,
   endpoint: string,
@@ -46,7 +48,7 @@ export function statusLines(
     ...storageLines(regions.flatMap(({ nodes }) => nodes)).map((line) => style('dim', line)),
     ...jobLines(health, flags.jobs === true, style),
     ...attentionLines({ health, regions }, nowMs, style),
-    ...(backups ? worstBackupLines(backups, nowMs, style) : backupLines(health, style)),
+    ...(backups ? clusterBackupLines(backups, nowMs, style) : ownBackupLines(health, style)),
     ...leaseLines(health, style),
     ...(health.canPack === false
       ? [style('dim', `${health.node} stores large values uncompressed: it needs Node 22.15 or newer`)]
@@ -72,10 +74,11 @@ function linkLines({ peers, node }: Health, style: Style): string[] {
     if (!link) return [];
     const kinds = Object.entries(link.sentBytes).filter(([, bytes]) => bytes > 0);
     const largest = kinds.sort(([, one], [, other]) => other - one).slice(0, KINDS_SHOWN);
-    const isWell = link.fullForMs === 0 && link.via === null && !link.isFailing;
+    // A healthy link is not congested (`fullForMs`), relayed (`via`) or failing.
+    const isHealthy = link.fullForMs === 0 && link.via === null && !link.isFailing;
     return [
       [
-        `${!reachable ? style('red', '○') : isWell ? style('green', '●') : style('yellow', '◐')} ${peer}`,
+        `${!reachable ? style('red', '○') : isHealthy ? style('green', '●') : style('yellow', '◐')} ${peer}`,
         `${bytesText(link.bytesPerSecond)}/s`,
         bytesText(link.queuedBytes),
         largest.map(([kind, bytes]) => `${kind} ${bytesText(bytes)}`).join(', '),
@@ -100,9 +103,10 @@ function leaseLines({ localReads }: Health, style: Style): string[] {
 
 /**
  * One line per backup target, with the age of its least recently backed-up store. Failing backups are reported by
- * `attentionLines` instead.
+ * `attentionLines` instead. `missing` lists the unreachable stores, and `lacking` the namespaces for which too few
+ * stores are known to have a backup. A time of 0 means unknown.
  */
-function worstBackupLines(
+function clusterBackupLines(
   { stores, missing, targets: targetSummaries }: BackupStatus,
   nowMs: number,
   style: Style,
@@ -110,13 +114,13 @@ function worstBackupLines(
   const targets = new Set(stores.flatMap(({ target }) => target ?? []));
   const names = [...new Set(stores.map(({ store }) => store))];
   return [...targets].map((target) => {
-    const times = names.map(
+    const backedUpAtMs = names.map(
       (name) => stores.find((one) => one.store === name && one.target === target)?.completeAtMs ?? 0,
     );
-    const unknown = [...missing, ...names.filter((_name, at) => times[at] === 0)];
+    const unknown = [...missing, ...names.filter((_name, at) => backedUpAtMs[at] === 0)];
     // Nodes of release 0.7.0 send no summary per target. The time is then known only if every store reported one.
     const { restorableAtMs, lacking = [] } = targetSummaries?.find((one) => one.target === target) ?? {};
-    const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
+    const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...backedUpAtMs));
     const affected = lacking.length > 0 ? ` (this affects ${lacking.join(', ')})` : '';
     if (atMs === 0)
       return style(
@@ -129,7 +133,7 @@ function worstBackupLines(
 }
 
 /** The backup age of the node's own store. */
-function backupLines({ backups, node }: Health, style: Style): string[] {
+function ownBackupLines({ backups, node }: Health, style: Style): string[] {
   return (backups ?? []).flatMap(({ target, ageSeconds }) =>
     ageSeconds === null
       ? []
@@ -176,11 +180,11 @@ function nodeRow(node: NodeStatus, here: string, style: Style): string[] {
 }
 
 /** The RTT, LAG, KEYS and BYTES cells of a region or a node. `isHere` marks the one that reported the status. */
-function statCells(standing: Standing, isHere: boolean, style: Style): string[] {
-  const dimIfDown = (text: string) => (standing.reachable ? text : style('dim', text));
-  const rtt = isHere ? style('dim', 'here') : standing.reachable ? durationText(standing.rttMs) : style('red', 'down');
-  const keys = isWithoutStore(standing) ? style('red', 'no store') : dimIfDown(countText(standing.keys));
-  return [rtt, lagText(knownLagMs(standing), isHere, style), keys, dimIfDown(bytesText(standing.bytes))];
+function statCells(stats: Standing, isHere: boolean, style: Style): string[] {
+  const dimIfDown = (text: string) => (stats.reachable ? text : style('dim', text));
+  const rtt = isHere ? style('dim', 'here') : stats.reachable ? durationText(stats.rttMs) : style('red', 'down');
+  const keys = isWithoutStore(stats) ? style('red', 'no store') : dimIfDown(countText(stats.keys));
+  return [rtt, lagText(knownLagMs(stats), isHere, style), keys, dimIfDown(bytesText(stats.bytes))];
 }
 
 /** Lag from this value up is highlighted, because the distance between regions cannot explain it. */
@@ -192,7 +196,7 @@ function lagText(lagMs: number | null, isHere: boolean, style: Style): string {
   return lagMs !== null && lagMs >= HIGHLIGHTED_LAG_MS_MIN ? style('yellow', text) : text;
 }
 
-/** The replicas of a key, nearest first. */
+/** Formats `meridian status --ring`: the replicas of a key, nearest first. */
 export function ringLines(ring: RingAnswer, style: Style): string[] {
   const rows = ring.preferenceList.flatMap((replica, at) => {
     // Split the reason across lines, because it is wider than many terminals.

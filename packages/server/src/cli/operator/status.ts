@@ -57,7 +57,7 @@ async function showRing(
   await printLine(dependencies.stdout, text);
 }
 
-const CLEAR = '\u001b[H\u001b[J';
+const CLEAR_SCREEN = '\u001b[H\u001b[J';
 
 /** Prints the status repeatedly until a stop signal arrives. If a request fails, prints the error and retries. */
 async function watch(client: MeridianClient, flags: StatusFlags, dependencies: Dependencies): Promise<void> {
@@ -78,7 +78,7 @@ async function watch(client: MeridianClient, flags: StatusFlags, dependencies: D
         ? `${out('red', '○')} ${errorLine(clusterStatus)}\n`
         : `${statusLines(clusterStatus, client.endpoint, flags, out).join('\n')}\n`;
     if (stopping.signal.aborted) break;
-    if (isScreen && isOpen(stdout)) stdout.write(CLEAR);
+    if (isScreen && isOpen(stdout)) stdout.write(CLEAR_SCREEN);
     await printLine(stdout, isScreen ? `${text}${out('dim', 'Press Ctrl-C to stop.')}` : text);
     await sleep(everyMs, undefined, { signal: stopping.signal }).catch(() => undefined);
   }

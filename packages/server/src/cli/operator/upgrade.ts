@@ -6,6 +6,7 @@ import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printOutcome } from '../output/results.ts';
 
 export async function finish(flags: ClientFlags & ConfirmFlags, dependencies: Dependencies): Promise<void> {
+  // `loss: 'named'` exempts scripts from the prompt, because the command itself says what is given up.
   await confirm('Finish the upgrade? This prevents rollback to the previous release.', flags, dependencies, {
     loss: 'named',
   });

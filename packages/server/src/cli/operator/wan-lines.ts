@@ -27,7 +27,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'STATE' },
 ];
 
-/** Formats each emulated link as one line. If the nodes at its two ends report different values, the line shows both. */
+/** Formats each emulated link as one line. If the nodes at its two ends report different values, shows both. */
 export function wanLines(reports: readonly NodeLinks[], nodeCount: number, style: Style): string[] {
   const links = linksOf(reports);
   const rows = links.map((link) => linkRow(link, style));
@@ -103,7 +103,7 @@ function linkRow(link: Link, style: Style): string[] {
   ];
 }
 
-/** Names the nodes that block the link, unless all have. Nodes disagree if a change did not reach one of them. */
+/** Names the nodes that block the link, unless all of them do. Nodes disagree if a command did not reach them all. */
 function blockedByText({ ends }: Link, blockers: ReadonlySet<string>, style: Style): string {
   if (blockers.size === 0 || blockers.size === ends.length) return '';
   return style('dim', ` at ${[...blockers].join(', ')} only`);

@@ -39,20 +39,26 @@ export async function split(
   flags: WanFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const nodes = await nodesOf(flags, dependencies);
+  const nodes = await listNodes(flags, dependencies);
   const regions = regionsOf(nodes);
   const links = (other === undefined ? regions.filter((name) => name !== one) : [other]).map(
     (end) => [one, end] as const,
   );
   checkLink(one, other, regions);
   const successText = links.map(([from, to]) => `${from} ╳ ${to}`).join(', ');
-  await changeAll(nodes, { split: links }, successText, flags, dependencies);
+  await applyToAllNodes(nodes, { split: links }, successText, flags, dependencies);
 }
 
 export async function cut(one: string, other: string, flags: WanFlags, dependencies: Dependencies): Promise<void> {
-  const nodes = await nodesOf(flags, dependencies);
+  const nodes = await listNodes(flags, dependencies);
   checkLink(one, other, regionsOf(nodes));
-  await changeAll(nodes, { cut: [[one, other]] }, `no direct link between ${one} and ${other}`, flags, dependencies);
+  await applyToAllNodes(
+    nodes,
+    { cut: [[one, other]] },
+    `no direct link between ${one} and ${other}`,
+    flags,
+    dependencies,
+  );
 }
 
 /** An `mbit` of 0 removes the limit. */
@@ -63,14 +69,14 @@ export async function limit(
   flags: WanFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const nodes = await nodesOf(flags, dependencies);
+  const nodes = await listNodes(flags, dependencies);
   checkLink(one, other, regionsOf(nodes));
   const successText = `${one} ↔ ${other} ${mbit === 0 ? 'without a limit' : `${mbit} Mbit/s`}`;
-  await changeAll(nodes, { mbit: { [`${one}|${other}`]: mbit } }, successText, flags, dependencies);
+  await applyToAllNodes(nodes, { mbit: { [`${one}|${other}`]: mbit } }, successText, flags, dependencies);
 }
 
 export async function heal(flags: WanFlags, dependencies: Dependencies): Promise<void> {
-  await changeAll(await nodesOf(flags, dependencies), { heal: true }, 'no link is split', flags, dependencies);
+  await applyToAllNodes(await listNodes(flags, dependencies), { heal: true }, 'no link is split', flags, dependencies);
 }
 
 export async function rtt(
@@ -80,18 +86,24 @@ export async function rtt(
   flags: WanFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const nodes = await nodesOf(flags, dependencies);
+  const nodes = await listNodes(flags, dependencies);
   checkLink(one, other, regionsOf(nodes));
-  await changeAll(nodes, { rtt: { [`${one}|${other}`]: ms } }, `${one} ↔ ${other} ${ms} ms`, flags, dependencies);
+  await applyToAllNodes(nodes, { rtt: { [`${one}|${other}`]: ms } }, `${one} ↔ ${other} ${ms} ms`, flags, dependencies);
 }
 
 export async function loss(share: number, flags: WanFlags, dependencies: Dependencies): Promise<void> {
-  await changeAll(await nodesOf(flags, dependencies), { loss: share }, `loss ${share * 100}%`, flags, dependencies);
+  await applyToAllNodes(
+    await listNodes(flags, dependencies),
+    { loss: share },
+    `loss ${share * 100}%`,
+    flags,
+    dependencies,
+  );
 }
 
 export async function wanStatus(flags: WanFlags, dependencies: Dependencies): Promise<void> {
   const replies = await Promise.all(
-    (await nodesOf(flags, dependencies)).map((node) => requestWan(node, undefined, flags, dependencies)),
+    (await listNodes(flags, dependencies)).map((node) => requestWan(node, undefined, flags, dependencies)),
   );
   if (flags.json) await printLine(dependencies.stdout, JSON.stringify(replies.map(asJson)));
   else await printLinks(replies, dependencies);
@@ -109,7 +121,7 @@ async function printLinks(replies: readonly NodeReply[], dependencies: Dependenc
   );
 }
 
-async function changeAll(
+async function applyToAllNodes(
   nodes: readonly KnownNode[],
   change: WanChange,
   successText: string,
@@ -169,11 +181,14 @@ function failIfAny(replies: readonly NodeReply[], what = 'apply the change'): vo
   if (failed.length === 0) return;
   const [first, ...others] = new Set(failed.map(({ error }) => exitCodeOf(error)));
   const code = failed.length === replies.length && others.length === 0 ? (first as number) : EXIT.failed;
-  throw new CommandFailure(code, `${failed.length} of ${replies.length} nodes did not ${what}${reasonOf(failed)}`);
+  throw new CommandFailure(
+    code,
+    `${failed.length} of ${replies.length} nodes did not ${what}${commonReasonText(failed)}`,
+  );
 }
 
 /** The reason for the failures, if it is the same for all nodes. */
-function reasonOf(failed: readonly NodeReply[]): string {
+function commonReasonText(failed: readonly NodeReply[]): string {
   const isWithoutLab = ({ error }: NodeReply) => error instanceof MeridianRequestError && error.code === 'NO_SUCH_PATH';
   if (failed.every(isWithoutLab))
     return ', because they do not emulate links. Start them with --wan-lab, and the demo without --no-wan.';
@@ -181,7 +196,7 @@ function reasonOf(failed: readonly NodeReply[]): string {
   return others.length === 0 ? `: ${reason}` : '.';
 }
 
-async function nodesOf(flags: WanFlags, dependencies: Dependencies): Promise<readonly KnownNode[]> {
+async function listNodes(flags: WanFlags, dependencies: Dependencies): Promise<readonly KnownNode[]> {
   const regions =
     flags.cluster === undefined
       ? await clientOf(flags, dependencies).regions()

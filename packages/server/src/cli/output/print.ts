@@ -8,8 +8,9 @@ export function styles({ stdout, stderr, env }: Dependencies): { out: Style; err
 }
 
 /**
- * Writes the text with backpressure, so that a slow reader does not exhaust memory. Files and pipes get the exact bytes. On a
- * terminal, all control characters except colours are escaped, because any text may come from a key, a value or a file.
+ * Writes the text with backpressure, so that a slow reader does not exhaust memory. Files and pipes get the exact
+ * bytes. On a terminal, all control characters except colours are escaped, because any text may come from a key, a
+ * value or a file.
  */
 export async function print(output: Output, text: string | Uint8Array): Promise<void> {
   const shown = output.isTTY ? withOnlyColours(Buffer.from(text).toString()) : text;

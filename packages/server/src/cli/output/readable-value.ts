@@ -4,18 +4,18 @@ import { textOf } from '@meridian/client/values';
 import { valueForm } from '@meridian/core/base/media-types';
 import { printable } from './printable.ts';
 
-/** Formats a value for a terminal. JSON is indented, text is printed without control characters, and binary data is summarized. */
+/** Formats a value for a terminal: indents JSON, replaces control characters in text, and summarizes binary data. */
 export function readableValue(value: ValueSeen): string {
   const text = textOf(value);
   if (text !== undefined) return readableText(text);
   if (value.encoding !== 'base64') return printable(JSON.stringify(value.value, null, 2));
-  return description(Buffer.byteLength(String(value.value), 'base64'), value.contentType);
+  return binarySummary(Buffer.byteLength(String(value.value), 'base64'), value.contentType);
 }
 
 /** Like `readableValue`, for a value's stored bytes. JSON keeps its original formatting. */
 export function readableBytes(bytes: Uint8Array, contentType: string): string {
   return valueForm(contentType) === 'base64'
-    ? description(bytes.length, contentType)
+    ? binarySummary(bytes.length, contentType)
     : readableText(new TextDecoder().decode(bytes));
 }
 
@@ -23,6 +23,6 @@ function readableText(text: string): string {
   return printable(text).replace(/\n$/, '');
 }
 
-function description(length: number, contentType: string | undefined): string {
+function binarySummary(length: number, contentType: string | undefined): string {
   return `<${bytesText(length)} of ${contentType}, pipe the output to get the bytes>`;
 }

@@ -28,22 +28,22 @@ export async function redisCheck(
   flags: { readonly json?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
-  const { statistics, data } = await read(server, dependencies);
+  const { statistics, data } = await inspectServer(server, dependencies);
   if (!/^# Commandstats/im.test(statistics))
     throw new CommandFailure(
       EXIT.failed,
       'This server does not count its commands, so compatibility cannot be checked. Name a Redis or Valkey server.',
     );
-  const uses = commandUsageIn(statistics);
+  const usages = commandUsageIn(statistics);
   const columns = [{ title: 'COMMAND' }, { title: 'CALLS', align: 'right' }, { title: 'ON MERIDIAN' }] as const;
-  const rows = uses.map(({ command, calls, verdict, note }) => [
+  const rows = usages.map(({ command, calls, verdict, note }) => [
     command.replace('|', ' ').toUpperCase(),
     countText(calls),
     note === '' ? verdict : `${verdict}: ${note}`,
   ]);
-  await printAll(uses, columns, rows, flags, dependencies);
-  const obstacle = obstacleIn(uses);
-  const limits = uses.some(({ verdict }) => verdict === 'depends') ? ', some with limits' : '';
+  await printAll(usages, columns, rows, flags, dependencies);
+  const obstacle = findCommandObstacle(usages);
+  const limits = usages.some(({ verdict }) => verdict === 'depends') ? ', some with limits' : '';
   const summary =
     obstacle ?? `Meridian supports all commands that applications have sent since the server began to count${limits}.`;
   if (!flags.json) await printLine(dependencies.stdout, `\n${summary}`);
@@ -53,16 +53,16 @@ export async function redisCheck(
 }
 
 /** The reason why the check fails, or `undefined` if it passes. */
-function obstacleIn(uses: readonly CommandUsage[]): string | undefined {
-  const count = (wanted: CommandUsage['verdict']): number => uses.filter(({ verdict }) => verdict === wanted).length;
+function findCommandObstacle(usages: readonly CommandUsage[]): string | undefined {
+  const count = (wanted: CommandUsage['verdict']): number => usages.filter(({ verdict }) => verdict === wanted).length;
   if (count('refused') > 0) return `Meridian would reject ${count('refused')} of these commands.`;
   if (count('unknown') > 0)
     return `The statistics do not show whether ${count('unknown')} of these commands would work. Look at what your application sends.`;
-  if (uses.some(isApplicationCommand)) return undefined;
+  if (usages.some(isApplicationCommand)) return undefined;
   return 'This server has counted no application commands, so compatibility cannot be checked. Try again when it has been in use for a while.';
 }
 
-async function read(
+async function inspectServer(
   server: string,
   dependencies: Dependencies,
 ): Promise<{ readonly statistics: string; readonly data: DataCheck }> {
@@ -79,6 +79,7 @@ async function checkData(redis: RedisSourceConnection, dependencies: Dependencie
   const survey = await surveyOf(source, () => undefined, KEYS_MAX).catch((error: unknown) => error as Error);
   if (survey instanceof Error)
     return { lines: [`The data was not checked. ${survey.message}`, ...source.notes()], obstacle: undefined };
+  // `unmovable` counts the keys that could not be imported, and `obstacles` says why.
   const { keys, unmovable, obstacles, isComplete } = survey;
   const sample = isComplete
     ? []

@@ -1,3 +1,5 @@
+// Classifies the commands in a Redis server's statistics by whether Meridian supports them, for `meridian redis-check`.
+
 import { COMMANDS, GROUPS } from '../../redis/commands/table.ts';
 import { whyUnsupported } from '../../redis/commands/unsupported.ts';
 
@@ -6,8 +8,8 @@ export interface CommandUsage {
   readonly command: string;
   readonly calls: number;
   /**
-   * `unknown` means that the statistics are not detailed enough to decide. `depends` means that the command works within the
-   * limits in `note`. `ignored` marks a command that is sent by operators and tools rather than applications.
+   * `unknown` means that the statistics are not detailed enough to decide. `depends` means that the command works
+   * within the limits in `note`. `ignored` marks a command that is sent by operators and tools, not by applications.
    */
   readonly verdict: 'refused' | 'unknown' | 'depends' | 'works' | 'ignored';
   readonly note: string;
@@ -35,7 +37,7 @@ const INCONCLUSIVE_COMMANDS: ReadonlyMap<string, string> = new Map([
 const OPERATOR_COMMANDS =
   /^(?:(?:acl|bg\w+|command|commandlog|config|debug|failover|lastsave|latency|memory|module|monitor|p?sync|replconf|replicaof|save|slaveof|slowlog)(?:\||$)|client\|(?:capa|help|kill|list|maint_notifications|pause|unpause)$)/;
 
-/** Gives a verdict on each command in the output of `INFO commandstats`. Commands that would block a migration are sorted first. */
+/** Gives a verdict on each command in the output of `INFO commandstats`. Those that block a migration come first. */
 export function commandUsageIn(statistics: string): readonly CommandUsage[] {
   return Array.from(statistics.matchAll(/^cmdstat_(.*?)(?::calls=(\d+)(.*))?$/gm), ([, command = '', calls, rest]) => ({
     command,
@@ -63,7 +65,8 @@ function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<CommandUsage
   if (caveat) return { verdict: 'unknown', note: caveat };
   const [name = '', subcommand] = command.split('|');
   const known = COMMANDS.get(name);
-  // A missing subcommand means that the server does not count subcommands. The exception is COMMAND, which clients do send without one.
+  // A missing subcommand means that the server does not count subcommands. The exception is COMMAND, which clients
+  // do send without one.
   if (known?.subcommands && subcommand === undefined && name !== 'command')
     return {
       verdict: 'unknown',

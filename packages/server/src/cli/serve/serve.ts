@@ -16,16 +16,16 @@ import { StopRequest } from './stop-request.ts';
 export async function serve(flags: object, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
   const { options, warnings } = serveOptions(flags, dependencies);
-  const clusterText = textOf(options.clusterFile);
+  const clusterText = readClusterText(options.clusterFile);
   let reload = (): void => {};
   // In a terminal, SIGHUP means that the terminal has closed, and stops the node. Elsewhere it comes from a hook for
   // certificate renewal or log rotation, and triggers a reload.
-  const request = new StopRequest(dependencies.signals, dependencies.stdout.isTTY ? undefined : () => reload());
+  const stopRequest = new StopRequest(dependencies.signals, dependencies.stdout.isTTY ? undefined : () => reload());
   const node = await startNode(options, dependencies);
   reload = () => reloadFiles(node, options.clusterFile, clusterText);
   // A stopping node normally keeps serving for a while, so that load balancers can drain it. Skip that delay if the
   // stop signal arrived during startup, because no load balancer uses the node yet.
-  if (request.isRequested) request.skipDelay();
+  if (stopRequest.isRequested) stopRequest.skipDelay();
   for (const warning of warnings) node.log.warn({ event: 'config.secret_file_readable' }, warning);
   const place = findNode(options.clusterFile, options.nodeName);
   node.log.info(
@@ -38,10 +38,11 @@ export async function serve(flags: object, dependencies: Dependencies): Promise<
     },
     'ready',
   );
-  const reason = await request.requested;
+  const reason = await stopRequest.requested;
   node.log.info({ event: 'node.stopping', reason }, 'stopping');
-  await node.leave(request.hurry);
-  request.skipDelay();
+  // Keeps serving until the drain delay has elapsed or is skipped.
+  await node.leave(stopRequest.hurry);
+  stopRequest.skipDelay();
   await node.stop();
   if (dependencies.signals.connected) dependencies.signals.disconnect?.();
 }
@@ -52,14 +53,14 @@ function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string |
     'reloading the certificates after SIGHUP; changed settings need a restart',
   );
   node.reloadCertificates?.();
-  if (textOf(file) !== textAtStart)
+  if (readClusterText(file) !== textAtStart)
     node.log.warn(
       { event: 'config.cluster_file_changed' },
       'the cluster file has changed; except for an applied layout, the changes take effect only at a restart',
     );
 }
 
-function textOf({ path }: ClusterFile): string | undefined {
+function readClusterText({ path }: ClusterFile): string | undefined {
   return orUndefined(() => readFileSync(path, 'utf8'));
 }
 
@@ -116,6 +117,7 @@ function serveOptions(
       `${clusterFile.path} has no node '${node}'${hint(node, names) || `; its nodes are ${names.join(', ')}`}`,
     );
   }
+  // `bytes` is the cluster secret, and `others` are further secrets that are accepted during a rotation.
   const { bytes, others, warnings } = readSecret(clusterFile.secretFile);
   return {
     options: { clusterFile, secrets: [bytes, ...others], nodeName: node, settings },

@@ -1,3 +1,5 @@
+// Creates a cluster's certificate authority (CA), and the TLS certificates of its nodes.
+
 // @peculiar/x509 requires reflect-metadata to be loaded first.
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';

@@ -1,3 +1,5 @@
+// Edits and serializes the YAML of a cluster file, for `meridian init`, `add-node` and `render`.
+
 import { type Document, isMap, type YAMLSeq } from 'yaml';
 import { addressOf, type NewNode, PEER_PORT_OFFSET } from './hosts.ts';
 import { placeOfRegion } from './region-places.ts';

@@ -14,7 +14,7 @@ export function makeDirectory(directory: string, where: string): void {
   }
 }
 
-/** `mkdirSync` with `recursive` never returns where the system does not allow creating directories, such as under `/proc`. */
+/** Replaces `mkdirSync` with `recursive`, which hangs where no directory can be created, such as under `/proc`. */
 function makeDirectories(directory: string): void {
   if (isDirectory(directory)) return;
   if (!existsSync(dirname(directory))) makeDirectories(dirname(directory));

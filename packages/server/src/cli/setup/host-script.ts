@@ -98,14 +98,15 @@ export function installCommands(
   return [...namesByHost(nodesToInstall)].map(([host, names]) => {
     // The scp destination `HOST:`, which is the home directory there. An IPv6 address gets brackets.
     const target = addressOf(host, 0).slice(0, -1);
-    const onHost = (copiedPaths: string, ...command: string[]): string =>
+    const sshCommand = (copiedPaths: string, ...command: string[]): string =>
       `ssh -t ${shellWord(host)} 'sudo ${command.join(' ')} && rm -r ${copiedPaths}'`;
     const [name = '', count = 0] = [names[0], allNamesByHost.get(host)?.length];
     if (count === 1)
-      return `scp -rp ${shellWord(join(nodes, name))} ${shellWord(target)} && ${onHost(name, `${name}/install.sh`, ...flags)}`;
+      return `scp -rp ${shellWord(join(nodes, name))} ${shellWord(target)} && ${sshCommand(name, `${name}/install.sh`, ...flags)}`;
+    // On a machine with several nodes, the script installs all of them unless it is given names.
     const script = scriptName(host);
     const copiedPaths = [script, ...names].join(' ');
-    const installCommand = onHost(copiedPaths, `./${script}`, ...flags, ...(names.length < count ? names : []));
+    const installCommand = sshCommand(copiedPaths, `./${script}`, ...flags, ...(names.length < count ? names : []));
     return `(cd ${shellWord(nodes)} && scp -rp ${copiedPaths} ${shellWord(target)}) && ${installCommand}`;
   });
 }

@@ -1,3 +1,5 @@
+// Generates the configuration, secrets and node directories of a new cluster, for `meridian init --host`.
+
 import { randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
@@ -51,7 +53,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
     emptyNodesWait: emptyNodesWaitOfNewCluster(),
     regions: [],
     access: { tokens: [{ name: 'admin', sha256: hashOfToken(token), roles: ['admin'] }] },
-    backup: backupOf(flags, await identityToRecipient(identity)),
+    backup: backupSettings(flags, await identityToRecipient(identity)),
     alerts: flags.alertWebhook === undefined ? undefined : { webhook: flags.alertWebhook },
   });
   document.commentBefore =
@@ -97,7 +99,7 @@ function singleMachineNotice(nodes: readonly NewNode[]): readonly string[] {
   ];
 }
 
-function backupOf(
+function backupSettings(
   { backup: url, backupEndpoint: endpoint, backupCredentials }: ClusterFlags,
   publicKey: string,
 ): object | undefined {

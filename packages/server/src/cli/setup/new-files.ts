@@ -1,3 +1,6 @@
+// Names, reads and writes the files of a cluster directory. `meridian init` creates that directory, with the cluster's
+// configuration and secrets, and with one subdirectory per node under `nodes/`.
+
 import { type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readNamedFile } from '../../config/read-file.ts';

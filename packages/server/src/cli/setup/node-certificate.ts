@@ -1,3 +1,5 @@
+// Decides whether a node keeps its TLS certificate or gets a new one, when its directory is generated.
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { orUndefined } from '@meridian/core/base/or-undefined';
@@ -28,33 +30,36 @@ export async function certificateFor(
   { certificate, key }: Partial<Record<keyof CertificateWithKey, string | undefined>>,
   signer: Signer,
 ): Promise<CertificateWithKey> {
-  const root = signingRoot(signer);
-  if (certificate !== undefined && key !== undefined && isReusable({ certificate, key }, host, root))
+  const caCertificate = findCaCertificate(signer);
+  if (certificate !== undefined && key !== undefined && isReusable({ certificate, key }, host, caCertificate))
     return { certificate, key };
-  if (!root || signer.key === undefined)
+  if (!caCertificate || signer.key === undefined)
     throw new SettingError(NAMES.rootKey, `there is no such file, and ${node} needs a new certificate`);
-  const authority = { certificate: root.toString(), key: signer.key };
+  const authority = { certificate: caCertificate.toString(), key: signer.key };
   const reusedKey = key !== undefined && orUndefined(() => createPrivateKey(key)) ? key : undefined;
   return newNodeCertificate(authority, node, [host, 'localhost', '127.0.0.1'], CERTIFICATE_DAYS, reusedKey);
 }
 
 /** The CA certificate that matches the CA's private key, or `undefined` if the key is not available. */
-function signingRoot({ roots, key }: Signer): X509Certificate | undefined {
+function findCaCertificate({ roots, key }: Signer): X509Certificate | undefined {
   if (key === undefined) return undefined;
   const all = roots.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  const root = all.find((pem) => orUndefined(() => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key))));
-  if (root === undefined) throw new SettingError(NAMES.rootKey, `is not the key of a certificate in ${NAMES.root}`);
-  return new X509Certificate(root);
+  const caCertificate = all.find((pem) =>
+    orUndefined(() => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key))),
+  );
+  if (caCertificate === undefined)
+    throw new SettingError(NAMES.rootKey, `is not the key of a certificate in ${NAMES.root}`);
+  return new X509Certificate(caCertificate);
 }
 
 function isReusable(
   { certificate, key }: CertificateWithKey,
   host: string,
-  root: X509Certificate | undefined,
+  caCertificate: X509Certificate | undefined,
 ): boolean {
   const parsed = orUndefined(() => new X509Certificate(certificate));
   if (!parsed || !orUndefined(() => parsed.checkPrivateKey(createPrivateKey(key)))) return false;
   const isForHost = (isIP(host) ? parsed.checkIP(host) : parsed.checkHost(host)) !== undefined;
   const isValidLongEnough = Date.parse(parsed.validTo) - Date.now() > RENEW_DAYS * DAY_MS;
-  return isForHost && isValidLongEnough && (!root || parsed.verify(root.publicKey));
+  return isForHost && isValidLongEnough && (!caCertificate || parsed.verify(caCertificate.publicKey));
 }

@@ -1,3 +1,6 @@
+// Generates the files of `nodes/<name>/`, the directory that the operator copies to a node's machine: the cluster file,
+// secrets, certificate, settings, systemd unit and `install.sh`.
+
 import { isIP } from 'node:net';
 import { type Document, parseDocument } from 'yaml';
 import type { ClusterNode } from '../../config/cluster-file.ts';
@@ -74,7 +77,10 @@ export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
   return [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY];
 }
 
-/** Sets the node's name and listen addresses. The operator's other settings are preserved. */
+/**
+ * Sets the node's name and listen addresses. A new settings file also gets the TLS settings. An existing one has only
+ * those entries updated that it already contains, and keeps the operator's other settings.
+ */
 function setNameAndAddresses(settings: Document, { name, http, peer }: ClusterNode): void {
   const listenAddress = (address: string, offset = 0): string => {
     const { host, port } = splitAddress(address);

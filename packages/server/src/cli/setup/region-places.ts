@@ -18,7 +18,7 @@ const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
   [/^(?:ap|apac|asia|jp|japan|tokyo)(?![a-z])/, 'ap-northeast'],
 ];
 
-/** Locations that `wanPlace` does not know, because it has only those whose network latencies were measured. */
+/** Further locations. `wanPlace`, the network emulation's lookup, has only those whose latencies were measured. */
 const OTHER_PLACES: Readonly<Record<string, Coordinates>> = {
   'us-west': { latitude: 45.52, longitude: -122.68 },
   singapore: { latitude: 1.35, longitude: 103.82 },

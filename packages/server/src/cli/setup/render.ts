@@ -1,3 +1,6 @@
+// The core of `meridian render`, `init --host` and `add-node`. A cluster directory has the operator's files at its top
+// level (cluster file, secrets, CA), and a generated directory per node under `nodes/`, to copy to the node's machine.
+
 import { isAbsolute, normalize } from 'node:path';
 import { type Document, isScalar, parseDocument, visit } from 'yaml';
 import { type ClusterFile, findNode, parseClusterFile } from '../../config/cluster-file.ts';
@@ -39,7 +42,7 @@ export function readRequired(read: ReadInDirectory, path: string): string {
 export async function render(read: ReadInDirectory, directories: readonly string[]): Promise<RenderResult> {
   // Each node directory has a copy of the cluster file from the last render. The copy with the highest edition
   // (revision number) is compared with the current file, to record in that file which stores have joined or left.
-  const copies = new Map(directories.flatMap((name) => copyIn(read, name)));
+  const copies = new Map(directories.flatMap((name) => readClusterFileCopy(read, name)));
   const [lastRenderedFile] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
   const operatorText = readRequired(read, NAMES.cluster);
   const [document, operatorFile] = [parseDocument(operatorText), parseClusterFile(NAMES.cluster, operatorText)];
@@ -103,7 +106,7 @@ export async function render(read: ReadInDirectory, directories: readonly string
 const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);
 
 /** The copy of the cluster file that a node was last given. A corrupt copy is treated as missing. */
-function copyIn(read: ReadInDirectory, node: string): readonly [node: string, ClusterFile][] {
+function readClusterFileCopy(read: ReadInDirectory, node: string): readonly [node: string, ClusterFile][] {
   try {
     return [[node, parseClusterFile(NAMES.cluster, readRequired(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
   } catch (error) {

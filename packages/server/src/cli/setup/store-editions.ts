@@ -6,7 +6,7 @@ import { type Document, isMap, type YAMLSeq } from 'yaml';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
 import { layoutOf } from '../../config/cluster-layout.ts';
 
-/** The edition (revision number) of a cluster file. The first file is edition 1, and each change to its stores adds one. */
+/** The edition (revision number) of a cluster file. It starts at 1, and each change to the stores adds one. */
 export function editionOf(file: ClusterFile): number {
   return layoutOf(file).version;
 }
@@ -21,8 +21,8 @@ export function recordChanges(document: Document, currentFile: ClusterFile, prev
   const textBefore = document.toString();
   for (const [regionIndex, { name, nodes, formerStores }] of currentFile.regions.entries()) {
     const [stores, previousStores] = [
-      storesOf(nodes),
-      storesOf(previousFile.regions.find((one) => one.name === name)?.nodes ?? []),
+      nodeByStoreName(nodes),
+      nodeByStoreName(previousFile.regions.find((one) => one.name === name)?.nodes ?? []),
     ];
     // The stores whose removal or resizing the operator has just reverted, by deleting their entry in `formerStores`.
     const revertedStores = (previousFile.regions.find((one) => one.name === name)?.formerStores ?? [])
@@ -41,7 +41,7 @@ export function recordChanges(document: Document, currentFile: ClusterFile, prev
       if (!document.hasIn(path)) document.setIn(path, document.createNode([]));
       document.addIn(path, document.createNode({ name: store, capacity, joined, left: edition + 1 }, { flow: true }));
     }
-    // A new or resized store joins in the next edition, unless the operator has set `joined` already.
+    // A new or resized store joins in the next edition, unless the operator has set `joined` (by default 1).
     const yamlNodes = (document.getIn(['regions', regionIndex, 'nodes']) as YAMLSeq).items;
     for (const [index, { storeName, capacity, joined }] of nodes.entries()) {
       const [earlierNode, item] = [previousStores.get(storeName), yamlNodes[index]];
@@ -53,6 +53,6 @@ export function recordChanges(document: Document, currentFile: ClusterFile, prev
   return document.toString() !== textBefore;
 }
 
-function storesOf(nodes: readonly ClusterNode[]): ReadonlyMap<string, ClusterNode> {
+function nodeByStoreName(nodes: readonly ClusterNode[]): ReadonlyMap<string, ClusterNode> {
   return new Map(nodes.map((node) => [node.storeName, node]));
 }

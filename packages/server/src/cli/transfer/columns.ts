@@ -1,3 +1,5 @@
+// Decides which columns of a file hold the key, the value and the expiry, for `meridian import`.
+
 import { namesText } from '@meridian/client/reports/figures';
 import { shellWord } from '../output/printable.ts';
 
@@ -19,8 +21,8 @@ export interface ColumnFlags {
 const ALL = 'all';
 
 /**
- * Finds the columns of the key, the value and the TTL: those named by flags, else `key`, `value`, `ttl` and `expiresAt`. Case
- * is ignored. If there is no `value` column, or with `--value all`, the value is an object of all other columns.
+ * Uses the columns named by flags, else `key`, `value`, `ttl` and `expiresAt`. Case is ignored. If there is no `value`
+ * column, or with `--value all`, the value is an object of all other columns.
  */
 export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns | { readonly problem: string } {
   const key = find(names, flags.key ?? 'key');

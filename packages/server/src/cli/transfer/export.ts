@@ -29,7 +29,7 @@ interface ExportCounts {
 }
 
 const PAGE_SIZE = 500;
-/** Staleness above this triggers a warning. A node that can reach all other replicas reports up to about three seconds. */
+/** Staleness above this triggers a warning. A node that can reach all other replicas reports up to about 3 seconds. */
 const STALENESS_MS_MAX = 5_000;
 const STALE_NODE_WARNING =
   'The node is cut off from other regions or stores, or lags behind them, so the export may lack their writes and conflicts. Export again when "meridian status --check" passes.';
@@ -57,6 +57,7 @@ export async function exportRows(
         await printNotice(dependencies.stderr, STALE_NODE_WARNING, flags);
       return written;
     },
+    // Keeps each value as its exact JSON text, instead of parsing it.
     parseValueTexts,
   );
   // The reader closed the pipe before the end, so the summary would be wrong.

@@ -1,3 +1,5 @@
+// Opens the file in which `meridian import` saves the rows that it could not write.
+
 import { statSync, type WriteStream } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { SettingError } from '../../config/setting-error.ts';
@@ -30,7 +32,7 @@ export async function namedFile(
   return { name, stream: await openForWriting(path, name) };
 }
 
-/** Creates a file in the working directory, named after the source. Returns `undefined` if no file can be created there. */
+/** Creates a file in the working directory, named after the source. Returns `undefined` if that is impossible. */
 export async function newFile(
   source: ImportSource,
   { folder: directory }: Dependencies,

@@ -1,3 +1,6 @@
+// `meridian import` saves the rows that it could not write in a failed-rows file. This recognizes the lines of such a
+// file, so that the file can itself be imported.
+
 import type { ColumnFlags } from './columns.ts';
 
 /** One line of the failed-rows file that an earlier import wrote. */

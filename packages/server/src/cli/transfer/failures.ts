@@ -11,22 +11,22 @@ export type Say = (line: string, fields?: object) => Promise<void>;
 
 /** Counts, reports and saves the rows that an import could not write. */
 export class Failures {
-  readonly #say: Say;
-  readonly #newFile: () => Promise<FailedFile | undefined>;
+  readonly #printNotice: Say;
+  readonly #createFile: () => Promise<FailedFile | undefined>;
   #file: Promise<FailedFile | undefined> | undefined;
   #reportedCount = 0;
   count = 0;
 
-  /** If `file` is undefined, `newFile` creates one when it is first needed. */
-  constructor(file: FailedFile | undefined, newFile: () => Promise<FailedFile | undefined>, say: Say) {
+  /** If `file` is undefined, `createFile` creates one at the first call of `ensureFile`. */
+  constructor(file: FailedFile | undefined, createFile: () => Promise<FailedFile | undefined>, printNotice: Say) {
     this.#file = file && Promise.resolve(file);
-    this.#newFile = newFile;
-    this.#say = say;
+    this.#createFile = createFile;
+    this.#printNotice = printNotice;
   }
 
-  /** Returns the file for rows that could be retried later, creating it if necessary. `undefined` if it cannot be created. */
+  /** Returns the file for failed rows, creating it if necessary. `undefined` if it cannot be created. */
   ensureFile(): Promise<FailedFile | undefined> {
-    this.#file ??= this.#newFile();
+    this.#file ??= this.#createFile();
     return this.#file;
   }
 
@@ -41,9 +41,9 @@ export class Failures {
     if (++this.#reportedCount > FAILURES_SHOWN_MAX) return;
     const { line, item } = position;
     const where = `line ${line}${item === undefined ? '' : `, item ${item}`}`;
-    await this.#say(`${where}: ${detail} (${code})`, { line, item, code, detail });
+    await this.#printNotice(`${where}: ${detail} (${code})`, { line, item, code, detail });
     if (this.#reportedCount < FAILURES_SHOWN_MAX || this.#file) return;
-    await this.#say('More rows that fail are only counted. To see them all, add --errors FILE.');
+    await this.#printNotice('More rows that fail are only counted. To see them all, add --errors FILE.');
   }
 
   /** Counts a row, and appends it to the file if there is one. Prints nothing. */

@@ -2,7 +2,7 @@
 
 import { shellWord } from '../output/printable.ts';
 
-/** The end of a suggested pipeline that converts a file and imports the result. `withFlags` appends the user's flags to it. */
+/** The end of a suggested pipeline that converts a file and imports it. `withFlags` appends the user's flags. */
 export const INTO_IMPORT = '| meridian import';
 
 type ValuesByName = Readonly<Record<string, unknown>>;

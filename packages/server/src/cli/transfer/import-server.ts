@@ -38,9 +38,10 @@ const FILE_ONLY_FLAGS = {
 };
 
 /**
- * Imports from a running Redis or etcd server in three passes. The survey counts the source's keys and finds the
- * "unmovable" ones, which Meridian cannot store. The copy writes the others, and saves its position in a "bookmark"
- * file, from which an interrupted import resumes. The comparison then checks that both sides have the same data.
+ * Implements `meridian import` from a running Redis or etcd server, in three passes:
+ * 1. The survey counts the source's keys and finds the "unmovable" ones, which Meridian cannot store.
+ * 2. The copy writes the others, and saves its position in a "bookmark" file, from which an interrupted import resumes.
+ * 3. The comparison checks that both sides have the same data.
  */
 export async function importServer(
   url: string,
@@ -55,7 +56,7 @@ export async function importServer(
   await withClient({ consistency: 'session', ...flags }, dependencies, async (client) => {
     // Fail on a wrong namespace or token before the long survey of the source.
     const target = flags.dryRun ? undefined : await client.namespace(namespace);
-    const source = await open(url, rules, dependencies);
+    const source = await openSource(url, rules, dependencies);
     try {
       const survey = await surveyAndReport(source, flags, dependencies);
       // The counters and settings shared by all batches. `onLimit` is called when a rate limit rejects a batch.
@@ -64,7 +65,7 @@ export async function importServer(
       // All regions read the same data from a strong namespace, so only eventual namespaces are compared per region.
       const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
       const copyContext = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
-      // `extra` are the keys that only Meridian has, and `present` counts all its keys in the imported range.
+      // `extra` are Meridian's keys that the source lacks, and `present` counts all its keys in the imported range.
       const { keys: extra, of: present } = flags.prune ? await keysInMeridian(copyContext, false) : { keys: [], of: 0 };
       if (extra.length > 0)
         await printNotice(
@@ -86,7 +87,7 @@ export async function importServer(
   });
 }
 
-async function open(url: string, rules: ImportRules, dependencies: Dependencies): Promise<ServerSource> {
+async function openSource(url: string, rules: ImportRules, dependencies: Dependencies): Promise<ServerSource> {
   if (url.startsWith('etcd')) return new EtcdSource(url, rules, dependencies);
   return RedisSource.open(await connectToRedis(url, dependencies), rules);
 }
@@ -149,6 +150,7 @@ interface Plan {
   readonly bookmark: Bookmark;
 }
 
+/** Deletes the keys that `--prune` selected, copies the source's keys, compares both sides, and prints the result. */
 async function migrate(
   copyContext: CopyContext,
   { survey, extra, present, bookmark }: Plan,
@@ -156,21 +158,22 @@ async function migrate(
   dependencies: Dependencies,
 ): Promise<void> {
   const { sending } = copyContext;
-  const say = (line: string) => printNotice(dependencies.stderr, line, flags);
+  const notify = (line: string) => printNotice(dependencies.stderr, line, flags);
   const [startedMs, total, checkpoint] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (checkpoint)
-    await say(`Resuming after ${plural(checkpoint.written, 'key')}. To begin again, delete ${bookmark.name}.`);
+    await notify(`Resuming after ${plural(checkpoint.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await ensureNoExistingKeys(copyContext);
   if (extra.length > 0) {
     const question = `Delete ${countText(extra.length)} of ${plural(present, 'key')}?`;
     await confirm(question, flags, dependencies, { loss: { keys: extra.length, of: present } });
     const deleteProgress = startProgress(dependencies, 'deleted', extra.length, flags);
     await prune(copyContext, extra, (done) => deleteProgress.update(done, done)).finally(() => deleteProgress.stop());
-    await say(`deleted ${plural(extra.length, 'key')}`);
+    await notify(`deleted ${plural(extra.length, 'key')}`);
   }
   const writtenBeforeResume = checkpoint?.written ?? 0;
   let progress = startProgress(dependencies, 'import', total, flags);
   let canResume = checkpoint !== undefined;
+  // Checkpoints the source's scan cursor (`place`) after each page of keys.
   const onPage = (sourceCursor: string | undefined): void => {
     if (sourceCursor !== undefined)
       canResume = bookmark.write({ place: sourceCursor, written: writtenBeforeResume + sending.written });
@@ -179,12 +182,12 @@ async function migrate(
   const rejected = await copy(copyContext, checkpoint?.place, onPage)
     .finally(() => progress.stop())
     .catch(async (error: unknown) => {
-      if (canResume) await say('The import stops here. To resume, run the same command in this directory.');
+      if (canResume) await notify('The import stops here. To resume, run the same command in this directory.');
       throw error;
     });
   bookmark.remove();
   const tookMs = Math.round(performance.now() - startedMs);
-  for (const [code, keys] of rejected) await say(keys.line(`were rejected with ${code}`));
+  for (const [code, keys] of rejected) await notify(keys.line(`were rejected with ${code}`));
   progress = startProgress(dependencies, 'compare', total, flags);
   const comparison = await compare(copyContext, (compared) => progress.update(compared, compared)).finally(() =>
     progress.stop(),
@@ -209,8 +212,8 @@ async function migrate(
       perSecond,
     };
     await printLine(dependencies.stdout, JSON.stringify(summary));
-  } else await say(`imported ${plural(written, 'key')} in ${durationText(tookMs)}, ${countText(perSecond)}/s`);
-  for (const line of comparisonLines(comparison, copyContext.regions, bookmark)) await say(line);
+  } else await notify(`imported ${plural(written, 'key')} in ${durationText(tookMs)}, ${countText(perSecond)}/s`);
+  for (const line of comparisonLines(comparison, copyContext.regions, bookmark)) await notify(line);
   if (failed + differing.count + laggingRegions.length + (flags.prune ? keysOnlyInMeridian.length : 0) > 0)
     throw new CommandFailure(EXIT.failed);
 }

@@ -29,7 +29,7 @@ interface ImportFlags extends ServerImportFlags, FormatFlags {
   readonly inFlight?: string;
 }
 
-interface Reports {
+interface Reporters {
   readonly progress: TransferProgress;
   readonly failures: Failures;
   readonly say: Say;
@@ -40,7 +40,7 @@ export async function importRows(
   flags: ImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const inFlightMax = inFlightOf(flags);
+  const inFlightMax = parseInFlightMax(flags);
   if (file !== undefined && /^(?:rediss?(?:\+cluster)?|etcds?):/.test(file))
     return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
   // Reject anything that looks like a server address, because a "no such file" message would echo its password.
@@ -73,7 +73,7 @@ export async function importRows(
       const chunks = chunksOf(rows, source.bytesRead, (badRow) =>
         failures.add(badRow, INVALID_ROW, withUserFlags(badRow.problem), badRow.text),
       );
-      await send(
+      await sendAll(
         client,
         chunks,
         { ...initialState(say), inFlightMax },
@@ -99,15 +99,16 @@ function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expir
   return { written: 0, replaced: 0, expired: 0, pause: sleep, onLimit };
 }
 
-async function send(
+/** Writes all chunks, each as one batch request, and prints the summary. Fails if any row was not written. */
+async function sendAll(
   client: MeridianClient,
   chunks: AsyncGenerator<ImportChunk, void, void>,
   sendState: SendState,
-  reports: Reports,
+  reporters: Reporters,
   flags: ImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const { progress, failures } = reports;
+  const { progress, failures } = reporters;
   const startedMs = performance.now();
   const sendOne = async ({ rows, end: inputBytesRead }: ImportChunk): Promise<void> => {
     const failed = await sendChunk(client, rows, sendState);
@@ -131,7 +132,7 @@ async function send(
         fatalFailure,
         chunks,
         sendState,
-        reports,
+        reporters,
         flagsText(flags, dependencies.env, 'another file'),
       );
   } finally {
@@ -156,7 +157,7 @@ async function saveUnwrittenRows(
   { error, unwritten }: SendFailure<ImportChunk>,
   chunks: AsyncGenerator<ImportChunk, void, void>,
   { written }: SendState,
-  { progress, failures, say }: Reports,
+  { progress, failures, say }: Reporters,
   flags: string,
 ): Promise<void> {
   const file = await failures.ensureFile();
@@ -197,7 +198,7 @@ async function printSummary(
   await printLine(dependencies.stderr, notes.join(', '));
 }
 
-function inFlightOf({ inFlight = '4' }: ImportFlags): number {
+function parseInFlightMax({ inFlight = '4' }: ImportFlags): number {
   if (!/^([1-9]|[1-5]\d|6[0-4])$/.test(inFlight))
     throw new SettingError('--in-flight', `expected a whole number from 1 to 64, found '${inFlight}'`);
   return Number(inFlight);

@@ -1,4 +1,4 @@
-// Detects numbers, booleans and JSON structures in table cells.
+// Detects numbers, booleans and JSON structures in the cells of a CSV file that is being imported.
 
 import { orUndefined } from '@meridian/core/base/or-undefined';
 

@@ -1,3 +1,5 @@
+// Splits CSV text into rows of cells for `meridian import`. A row with a quoting mistake is reported, not thrown.
+
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { parse } from 'csv-parse';
@@ -60,7 +62,13 @@ export async function* csvRecordsOf(
     if (cells[0]?.startsWith('\ufeff')) cells[0] = cells[0].slice(1);
     const lastLine = line + lineEndsIn(raw.trimEnd());
     if (error === undefined && !cells.includes(undefined)) yield { line, cells: cells as string[] };
-    else yield { line, cells: [], raw, problem: error === TOO_LONG ? ROW_TOO_LONG : problemOfQuotes(raw, lastLine) };
+    else
+      yield {
+        line,
+        cells: [],
+        raw,
+        problem: error === TOO_LONG ? ROW_TOO_LONG : describeQuotingMistake(raw, lastLine),
+      };
     if (error === TOO_LONG) return;
     line = lastLine + 1;
   }
@@ -69,7 +77,7 @@ export async function* csvRecordsOf(
 const TOO_LONG = 'CSV_MAX_RECORD_SIZE';
 const ROW_TOO_LONG = 'The row is too long, so the rest of the file was not read. Is a closing quote missing?';
 
-function problemOfQuotes(raw: string, lastLine: number): string {
+function describeQuotingMistake(raw: string, lastLine: number): string {
   if (raw.includes(BACKSLASH_QUOTE))
     return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${INTO_IMPORT}`;
   return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Write quotes inside a text twice ("").`;
@@ -79,8 +87,8 @@ function problemOfQuotes(raw: string, lastLine: number): string {
 const BACKSLASH_QUOTE = '\\"';
 
 /**
- * Removes quotes that the parser kept because of spaces between them and the cell's boundaries. Returns
- * `undefined` for a cell with line breaks or escaped quotes, which indicates a quoting mistake.
+ * In the row `1, "Tea"`, the parser keeps the quotes of the second cell, because a space precedes them. This removes
+ * them. If the cell is not validly quoted, and has line breaks or `\"`, returns `undefined`: a quoting mistake.
  */
 function stripPaddedQuotes(cell: string, raw: string): string | undefined {
   const [, unquoted = cell] = /^\s*"(.*)"\s*$/s.exec(cell) ?? [];

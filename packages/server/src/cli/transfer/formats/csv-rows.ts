@@ -1,3 +1,5 @@
+// Converts the rows of a CSV file into the keys, values and TTLs that `meridian import` writes.
+
 import { plural } from '@meridian/client/reports/figures';
 import { withoutStart } from '../lines.ts';
 import { type ParsedRow, type ReadRow, rowOf } from '../row.ts';
@@ -8,7 +10,8 @@ import type { Table } from './csv-table.ts';
 import { unreadableText } from './unreadable.ts';
 
 /**
- * For each column, whether its numbers are converted to JSON numbers. If `undefined`, all cells stay text, including `true` and `false`.
+ * For each column, whether its numbers are converted to JSON numbers. `undefined` turns type detection off: numbers,
+ * `true` and `false` then stay text. A cell that holds a JSON object or array is stored as JSON in either case.
  */
 type NumericColumns = readonly boolean[] | undefined;
 
@@ -24,7 +27,7 @@ export async function* csvRowsOf(
     const text = record.cells.join(table.separator);
     header ??= text;
     if (record.problem === undefined && (text === header || isBlank(record, table))) continue;
-    const row = rowIn(record, table, prefix, numbers);
+    const row = toImportRow(record, table, prefix, numbers);
     yield {
       ...row,
       line: record.line,
@@ -39,8 +42,8 @@ function isBlank({ line, cells }: CsvRecord, table: Table): boolean {
   return isLineOfDashes || cells.every((cell) => cell.trim() === '');
 }
 
-function rowIn(record: CsvRecord, table: Table, prefix: string, numbers: NumericColumns): ParsedRow {
-  const problem = record.problem ?? problemOfCells(record.cells, table);
+function toImportRow(record: CsvRecord, table: Table, prefix: string, numbers: NumericColumns): ParsedRow {
+  const problem = record.problem ?? validateCells(record.cells, table);
   if (problem !== undefined) return { problem };
   const { names, columns } = table;
   const cellOf = (name: string) => record.cells[names.indexOf(name)] ?? '';
@@ -50,13 +53,13 @@ function rowIn(record: CsvRecord, table: Table, prefix: string, numbers: Numeric
   const ttlFields = rowTtl(columns.ttl && cellOf(columns.ttl), columns.expiresAt && cellOf(columns.expiresAt));
   if ('problem' in ttlFields) return ttlFields;
   if (columns.value === undefined)
-    return rowOf(prefix + key, { json: objectOf(record.cells, table, numbers) }, ttlFields);
+    return rowOf(prefix + key, { json: cellsToJsonObject(record.cells, table, numbers) }, ttlFields);
   const cell = cellOf(columns.value);
-  const json = jsonIn(cell, names.indexOf(columns.value), numbers);
+  const json = cellToJson(cell, names.indexOf(columns.value), numbers);
   return rowOf(prefix + key, json === undefined ? { text: cell } : { json }, ttlFields);
 }
 
-function problemOfCells(cells: readonly string[], { names, separator }: Table): string | undefined {
+function validateCells(cells: readonly string[], { names, separator }: Table): string | undefined {
   const unreadable = cells.map(unreadableText).find((problem) => problem !== undefined);
   if (unreadable !== undefined) return unreadable;
   if (cells.length < names.length)
@@ -68,16 +71,17 @@ function problemOfCells(cells: readonly string[], { names, separator }: Table): 
 }
 
 /** A JSON object of all cells except the key. */
-function objectOf(cells: readonly string[], { names, columns }: Table, numbers: NumericColumns): string {
+function cellsToJsonObject(cells: readonly string[], { names, columns }: Table, numbers: NumericColumns): string {
   const fields = names.flatMap((name, at) => {
     if (name === '' || name === columns.key) return [];
     const cell = cells[at] ?? '';
-    return `${JSON.stringify(name)}:${jsonIn(cell, at, numbers) ?? JSON.stringify(cell)}`;
+    return `${JSON.stringify(name)}:${cellToJson(cell, at, numbers) ?? JSON.stringify(cell)}`;
   });
   return `{${fields.join(',')}}`;
 }
 
-function jsonIn(cell: string, column: number, numbers: NumericColumns): string | undefined {
+/** The cell as JSON text, or `undefined` if it stays a string. */
+function cellToJson(cell: string, column: number, numbers: NumericColumns): string | undefined {
   const structure = structureIn(cell);
   if (structure !== undefined || !numbers) return structure;
   return booleanIn(cell) ?? (numbers[column] !== false && isNumber(cell) ? cell : undefined);

@@ -1,3 +1,6 @@
+// Detects the structure of a CSV file for `meridian import`. It tries each separator on the start of the file, and
+// prefers the one whose header has the key column, and then the one whose rows best match the header's width.
+
 import { type ColumnFlags, type Columns, columnsOf, quoted } from '../columns.ts';
 import { startOfLine } from '../lines.ts';
 import { type CsvRecord, csvRecordsOf, type Dialect } from './csv-records.ts';
@@ -54,7 +57,7 @@ export async function tableOf(
       right.header.cells.length - left.header.cells.length,
   );
   if (!best) return { problem: noTableMessage(head, separator) };
-  const names = namesOf(best);
+  const names = columnNames(best);
   const columns = columnsOf(names.filter(Boolean), flags);
   if ('problem' in columns) {
     const header = `Line ${best.header.line} is read as the header. If it has data, put a line with the names of the columns above it.`;
@@ -80,12 +83,12 @@ async function trySeparator(
   separator: string,
   key: string,
 ): Promise<DialectCandidate | undefined> {
-  let rows = await rowsIn(head, isWhole, { separator, isPadded: false });
-  let header = headerOf(rows, key);
+  let rows = await parseHeadRows(head, isWhole, { separator, isPadded: false });
+  let header = findHeader(rows, key);
   const isPadded = header !== undefined && hasSpacesAfterSeparators(header.cells);
   if (isPadded) {
-    rows = await rowsIn(head, isWhole, { separator, isPadded });
-    header = headerOf(rows, key);
+    rows = await parseHeadRows(head, isWhole, { separator, isPadded });
+    header = findHeader(rows, key);
   }
   if (!header) return undefined;
   const { line, cells } = header;
@@ -95,7 +98,7 @@ async function trySeparator(
   return { separator, isPadded, header, below, hasKey: hasKeyColumn(cells, key), evenness };
 }
 
-async function rowsIn(head: string, isWhole: boolean, dialect: Dialect): Promise<readonly CsvRecord[]> {
+async function parseHeadRows(head: string, isWhole: boolean, dialect: Dialect): Promise<readonly CsvRecord[]> {
   const rows: CsvRecord[] = [];
   for await (const row of csvRecordsOf([head], dialect)) rows.push(row);
   // The last row may be incomplete.
@@ -106,7 +109,7 @@ async function rowsIn(head: string, isWhole: boolean, dialect: Dialect): Promise
  * Finds the header: the first row with several cells, or a later row that contains the key column's
  * name, if only titles, notes and comments precede it.
  */
-function headerOf(rows: readonly CsvRecord[], key: string): CsvRecord | undefined {
+function findHeader(rows: readonly CsvRecord[], key: string): CsvRecord | undefined {
   const candidateRows = rows
     .slice(0, HEADER_ROW_MAX)
     .filter(({ cells }) => nonEmptyCount(cells) > 1 || isDataFrameHeader(cells));
@@ -139,7 +142,7 @@ function hasSpacesAfterSeparators(cells: readonly string[]): boolean {
  * The trimmed column names. An unnamed column gets a generated name if it has data. Otherwise its name
  * is '', and it is dropped if no named column follows it.
  */
-function namesOf({ header, below }: DialectCandidate): readonly string[] {
+function columnNames({ header, below }: DialectCandidate): readonly string[] {
   const names = header.cells.map((cell, at) => {
     const name = cell.trim().replaceAll(/\s+/g, ' ');
     const isUsed = name !== '' || below.some(({ cells }) => (cells[at] ?? '').trim() !== '');

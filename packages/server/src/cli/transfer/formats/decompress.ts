@@ -1,3 +1,5 @@
+// Decompresses the input of `meridian import`, and peeks at its first bytes (`head`) for format detection.
+
 import { Readable, type Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';

@@ -1,3 +1,5 @@
+// Recognizes files that `meridian import` cannot read, such as spreadsheets and archives, and says how to convert them.
+
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { shellWord } from '../../output/printable.ts';
 import { INTO_IMPORT } from '../import-command.ts';

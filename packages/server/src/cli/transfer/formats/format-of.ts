@@ -1,3 +1,5 @@
+// Detects whether the input of `meridian import` is newline-delimited JSON, other JSON, or CSV.
+
 import { parseObject } from '../../input/json-object.ts';
 import { quoted } from '../columns.ts';
 import { isFailedRow } from '../failed-row.ts';
@@ -25,12 +27,15 @@ export function formatOf(text: string): Format | { readonly problem: string } {
   };
 }
 
-/** The object if the whole text is one JSON object, else `undefined`. */
+/** The object if the whole text is one JSON object, apart from a trailing comma, else `undefined`. */
 export function objectIn(text: string): Readonly<Record<string, unknown>> | undefined {
   return parseObject(text.replace(/,$/, ''));
 }
 
-/** Advice for a text that is a single object but not a row: its field names may be the keys, or one of its fields may hold the rows. */
+/**
+ * Suggests a conversion if the whole file is one JSON object without a `key` field. Its field names may be the keys, as
+ * in `{"a":1,"b":2}`, or one field may hold the rows, as in `{"items":[...]}`.
+ */
 export function problemOfOneObject(text: string, file: InputFile): string | undefined {
   const object = objectIn(text.trim());
   if (!object || isFailedRow(object) || Object.keys(object).some((field) => field.toLowerCase() === 'key'))

@@ -7,8 +7,9 @@ const SKIPPED_BETWEEN_VALUES = new Set([TAB, BLANK, 0xfeff]);
 export type Bound = 'first' | 'last' | 'after' | undefined;
 
 /**
- * Finds the boundaries of the values in multi-value JSON: the elements of outermost arrays, and consecutive objects. Consumes one
- * character at a time. It does not parse the values, so it also finds the boundaries of invalid values.
+ * Finds where each value starts and ends in an import file such as `[{...}, {...}]` or `{...} {...}`. The values are
+ * the elements of outermost arrays, and consecutive objects. Consumes one character at a time. It does not parse the
+ * values, so it also finds the boundaries of invalid values.
  */
 export class JsonBounds {
   #isInArray = false;
@@ -27,6 +28,7 @@ export class JsonBounds {
     return this.#isInArray || this.#depth > 0 || this.#isInString;
   }
 
+  /** Consumes the character with this code, and returns its role. */
   next(code: number): Bound {
     if (this.#isInString) return this.#inString(code);
     if (this.#depth > 0) return this.#inBrackets(code);

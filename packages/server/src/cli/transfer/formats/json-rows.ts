@@ -1,3 +1,5 @@
+// Reads the rows of a JSON file for `meridian import`. `pieces` is the file's text, and `prefix` is prepended to keys.
+
 import type { ColumnFlags } from '../columns.ts';
 import { linesOf } from '../lines.ts';
 import { type ParsedRow, parseRow, type ReadRow } from '../row.ts';
@@ -32,6 +34,7 @@ export async function* rowsOfTexts(
     yield withPosition({ line, item }, text, isCutOff ? { problem: CUT_OFF } : parseText(text, prefix, flags));
 }
 
+/** `text` is `undefined` for a row that exceeds the length limit. */
 function parseText(text: string | undefined, prefix: string, flags: ColumnFlags): ParsedRow {
   if (text === undefined) return { problem: TOO_LONG };
   const problem = unreadableText(text);

@@ -1,3 +1,5 @@
+// Decides which CSV columns hold numbers, for `meridian import --detect-types`.
+
 import { isNumber } from './cells.ts';
 import type { CsvRecord } from './csv-records.ts';
 
@@ -5,15 +7,18 @@ import type { CsvRecord } from './csv-records.ts';
 const DIGITS = /^\s*[+-]?\d[\d\s.,'eE+-]*$/;
 const DECIMAL_COMMA = /^-?\d+,\d+$/;
 /** Dots as thousands separators, as in countries that use decimal commas. */
-const GROUPED = /^-?[1-9]\d{0,2}(\.\d{3})+$/;
+const DOT_THOUSANDS = /^-?[1-9]\d{0,2}(\.\d{3})+$/;
 /** With a decimal comma or commas between thousands: `2,5`, `1.234,50`, `1,234,567.8`. */
 const WITH_COMMAS = /^\s*[+-]?\d[\d\s.']*,\d[\d.,]*\s*$/;
 
-/** Whether a column's numbers are converted to JSON numbers. With `commas` they stay text, because commas make them ambiguous. */
+/**
+ * Only `numbers` columns are converted to JSON numbers. A `commas` column stays text because a comma or dot in it may
+ * mark either decimals or thousands.
+ */
 export type ColumnKind = 'numbers' | 'commas' | 'text';
 
 interface Column {
-  /** The column has a digit string that is not a number, such as the postcode `07030`. Then `90210` is not treated as a number either. */
+  /** A cell has digits but is not a number, such as the postcode `07030`. Then `90210` stays text too. */
   hasOtherDigits: boolean;
   hasCommas: boolean;
   hasGroups: boolean;
@@ -35,7 +40,7 @@ export async function numberColumns(
     for (const [at, cell] of cells.entries()) {
       columns[at] ??= { hasOtherDigits: false, hasCommas: false, hasGroups: false, hasDecimalPoint: false };
       const column = columns[at];
-      if (GROUPED.test(cell)) column.hasGroups = true;
+      if (DOT_THOUSANDS.test(cell)) column.hasGroups = true;
       else if (isNumber(cell)) column.hasDecimalPoint ||= cell.includes('.');
       else if (DIGITS.test(cell)) {
         column.hasOtherDigits = true;

@@ -9,7 +9,7 @@ interface StoreExport {
   readonly begins: RegExp;
   /** The `jq` program that converts the file to rows. */
   readonly jq: string;
-  /** The field that holds the key, unless the user has specified one. */
+  /** The `--key` to suggest, unless the user has specified one. `ATTRIBUTE` is a placeholder. */
   readonly key?: string;
   /** A warning about what happens to expiring keys. The export does not include their expiry times. */
   readonly ends: string;

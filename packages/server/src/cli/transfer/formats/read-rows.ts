@@ -28,18 +28,19 @@ interface Rows {
 }
 
 /**
- * Reads newline-delimited JSON, a JSON array or CSV, gzipped or not, in any encoding. All of these are
- * detected from the content. Rows are yielded while the source is read.
+ * Reads the input of `meridian import`: newline-delimited JSON, a JSON array or CSV, compressed or not, in any
+ * encoding. All of these are detected from the content. Rows are yielded while the source is read.
  * @throws CommandFailure before the first row, if the file has another format or its columns are ambiguous
  */
 export async function readRows(
   { content, name, again: reopen }: Pick<ImportSource, 'content' | 'name' | 'again'>,
   flags: FormatFlags,
 ): Promise<Rows> {
+  // Detection uses `head`, the first bytes. `isWhole` says that the input has no more, and `bytes` streams all of it.
   const { head, isWhole, bytes, unpack } = await decompressed(content, name);
   rejectForeignBytes(head, name);
   const encoding = encodingOf(head, flags.encoding);
-  const text = await textOf(head, isWhole, encoding);
+  const text = await decodeHead(head, isWhole, encoding);
   rejectForeignText(text, name);
   const { prefix = '' } = flags;
   const pieces = decoded(bytes, encoding);
@@ -74,7 +75,7 @@ const SAMPLED_TYPES_WARNING =
   'Only the beginning shows which columns have numbers. To detect the types from all rows, import a file, not a pipe.';
 
 /** Decodes `head`, omitting a final character that is cut off. */
-async function textOf(head: Buffer, isWhole: boolean, encoding: string): Promise<string> {
+async function decodeHead(head: Buffer, isWhole: boolean, encoding: string): Promise<string> {
   const pieces: string[] = [];
   for await (const piece of decoded([head], encoding)) pieces.push(piece);
   return isWhole ? pieces.join('') : (pieces[0] ?? '');

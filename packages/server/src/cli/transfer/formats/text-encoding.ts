@@ -1,3 +1,5 @@
+// Detects the character encoding of a file for `meridian import`, and decodes it.
+
 import { isUtf8 } from 'node:buffer';
 import iconv from 'iconv-lite';
 import { SettingError } from '../../../config/setting-error.ts';

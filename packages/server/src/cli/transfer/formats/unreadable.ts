@@ -19,8 +19,9 @@ export function unreadableText(text: string): string | undefined {
 }
 
 /**
- * Reports the first line of `head` that is not valid in `encoding`, and suggests another encoding. Returns `undefined` if all
- * lines are valid, or if most non-ASCII characters are valid, in which case only individual rows are corrupt.
+ * Reports the first line that is not valid in `encoding`, and suggests another encoding. `head` is the start of the
+ * file, and `text` is `head` decoded, with `UNREADABLE` in place of invalid bytes. Returns `undefined` if all lines are
+ * valid, or if most non-ASCII characters are valid, in which case only individual rows are corrupt.
  */
 export function wrongEncoding(head: Buffer, text: string, encoding: string): string | undefined {
   const invalidCount = text.split(UNREADABLE).length - 1;
@@ -28,11 +29,11 @@ export function wrongEncoding(head: Buffer, text: string, encoding: string): str
   if (invalidCount === 0 || validNonAsciiCount > 2 * invalidCount) return undefined;
   const validStart = text.slice(0, text.indexOf(UNREADABLE));
   const line = lineEndsIn(validStart);
-  const start = Math.max(0, validStart.length - validStart.search(/[^\r\n]*$/) - SHOWN_LENGTH / 2);
+  const excerptStart = Math.max(0, validStart.length - validStart.search(/[^\r\n]*$/) - SHOWN_LENGTH / 2);
   const lineAsWestern = iconv.decode(head, WESTERN).split(/\r\n?|\n/)[line] ?? '';
   return (
     `Line ${line + 1} is not in ${encoding}. Name the encoding with --encoding. In ${WESTERN}, which Excel uses in ` +
-    `Western Europe and America, it reads ${JSON.stringify(lineAsWestern.slice(start, start + SHOWN_LENGTH))}. ` +
+    `Western Europe and America, it reads ${JSON.stringify(lineAsWestern.slice(excerptStart, excerptStart + SHOWN_LENGTH))}. ` +
     `Some others: ${SOME_ENCODINGS}.`
   );
 }

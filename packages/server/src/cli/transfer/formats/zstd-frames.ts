@@ -1,4 +1,6 @@
-/** The magic numbers of a zstd frame, and of the 16 kinds of skippable frames, which have no content (RFC 8878, 3.1). */
+// Works around two bugs in Node's zstd decoder, for `meridian import`. A zstd file is a series of frames (RFC 8878).
+
+/** The magic numbers of a frame, and of the 16 kinds of skippable frames, which have no content (RFC 8878, 3.1). */
 const MAGIC = 0xfd2fb528;
 const SKIPPABLE_MAGIC = 0x184d2a50;
 /** The RLE block type: the block holds one byte, which is repeated. */
@@ -6,7 +8,8 @@ const REPEATED_BYTE = 1;
 
 /**
  * Re-chunks zstd data so that every frame ends at a chunk boundary, and throws as a decoder would if the last frame is
- * incomplete. The decoders of Node.js 22 and 24 drop data that follows a frame in the same chunk, and accept a truncated frame.
+ * incomplete. The decoders of Node.js 22 and 24 drop data that follows a frame in the same chunk, and accept a
+ * truncated frame.
  */
 export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
   const frames = new FrameEnds();
@@ -21,6 +24,7 @@ export async function* splitAtFrames(pieces: AsyncIterable<Uint8Array>): AsyncGe
 
 /** Finds where each frame of a zstd stream ends, by following its headers without decompressing it. */
 class FrameEnds {
+  /** The parser of the current frame, or `undefined` between frames. */
   #fields: Generator<number, void, number> | undefined;
   /** How many bytes of the current field remain, and the first four bytes of the field that were read. */
   #fieldBytesLeft = 0;
@@ -39,6 +43,7 @@ class FrameEnds {
       at += bytes.length;
       this.#fieldBytesLeft -= bytes.length;
       if (this.#fieldBytesLeft > 0) return at;
+      // The field is complete. Pass its little-endian value to the parser, which returns the next field's length.
       const next = this.#fields.next(this.#firstFieldBytes.reduceRight((value, byte) => 256 * value + byte, 0));
       this.#firstFieldBytes = [];
       if (next.done) {
@@ -59,12 +64,14 @@ function* fieldsOfFrame(): Generator<number, void, number> {
     return;
   }
   if (magic !== MAGIC) throw errorWith('ZSTD_error_prefix_unknown');
+  // The frame header descriptor gives the sizes of the window descriptor, the dictionary id and the content size.
   const flags = yield 1;
   const windowBytes = flags & 0x20 ? 0 : 1;
   const dictionaryBytes = (1 << (flags & 3)) >> 1;
   const sizeBytes = flags >> 6 === 0 ? 1 - windowBytes : 1 << (flags >> 6);
   yield windowBytes + dictionaryBytes + sizeBytes;
   for (let isLast = false; !isLast; ) {
+    // A block header: bit 0 marks the last block, bits 1 and 2 are the type, and the rest is the size.
     const block = yield 3;
     isLast = (block & 1) === 1;
     yield ((block >> 1) & 3) === REPEATED_BYTE ? 1 : block >> 3;
