@@ -1,5 +1,6 @@
 // The format of the *summary*: a special row that a store appends to a segment (backup file) whenever its backup has
-// read all rows. It records what the store had received and garbage-collected at that time.
+// read all rows. It records what the store had received and garbage-collected at that time. With it, a restore can
+// determine whether a key that is missing from the backup was deleted, was lost, or had not arrived.
 
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
@@ -12,10 +13,10 @@ import type { Hashes } from '../../ports/hash.ts';
 
 /** What a store records about the tombstones that were removed from one namespace. */
 export interface Removals {
-  /** The entries of a version vector that covers the removed records. The store had merged every write that it covers. */
+  /** A version vector of the writes in the removed records, capped at the store's claims when the read began. */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
   /**
-   * Whether `seen` also covers the deletes. It may not if they arrived while the store was being read.
+   * Whether that cap left `seen` unchanged. It may be false if a delete arrived while the store was being read.
    * Releases up to 0.9.0 omit this field.
    */
   readonly coversDeletes?: boolean;
@@ -33,10 +34,7 @@ export interface Removals {
 /** A hash that is too short to reveal the key. A collision only makes a restore report a possible risk. */
 export const shortHashOf = (hashes: Hashes, key: RecordKey): number => Number(BigInt.asUintN(24, hashes.text(key)));
 
-/**
- * The summary that ends each complete copy. With it, a restore can determine whether a key that is
- * missing from the copy was deleted, was lost, or had not arrived.
- */
+/** The content of a summary, which is stored as JSON. */
 export interface StoreSummary {
   readonly isBootstrapped: boolean;
   /**
@@ -49,8 +47,9 @@ export interface StoreSummary {
   /** By namespace id. */
   readonly removed: Readonly<Record<string, Removals>>;
   /**
-   * The known events in which stores lost data. `mark` bounds the namespaces' base versions at the time of detection.
-   * Rollbacks are omitted, because the writes that they undid must stay undone.
+   * The known events in which stores lost data. `mark` is an upper bound on the namespaces' base versions (from which
+   * their keys' version numbers start) when the loss was detected. Rollbacks are omitted, because the writes that they
+   * undid must stay undone.
    */
   readonly losses: readonly Pick<Loss, 'stores' | 'namespaces' | 'mark'>[];
 }
@@ -60,19 +59,19 @@ export interface StoreSummary {
  * releases can read such a segment, and ignore that row.
  */
 export const SUMMARY_KEY = definitionKey('_summary');
-const DOT = { store: 'backup.summary' as StoreId, sequence: 1 as Sequence };
+const SUMMARY_DOT = { store: 'backup.summary' as StoreId, sequence: 1 as Sequence };
 
 export function encodeSummary(summary: StoreSummary): Uint8Array {
   const body = Buffer.from(JSON.stringify(summary));
   const value = {
-    dot: DOT,
+    dot: SUMMARY_DOT,
     timeMs: 0,
     body,
     contentType: 'application/json',
     expiresAtMs: null,
     session: EMPTY_VECTOR,
   };
-  return encodeRecord({ vector: new Map([[DOT.store, DOT.sequence]]), siblings: [value], ledger: [] });
+  return encodeRecord({ vector: new Map([[SUMMARY_DOT.store, SUMMARY_DOT.sequence]]), siblings: [value], ledger: [] });
 }
 
 /** @throws MalformedBytes */

@@ -1,3 +1,6 @@
+// Encodes and decodes *segments*, the files of a backup. A segment holds rows of one store, and may end with a
+// *summary* of what the store had received and garbage-collected.
+
 import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes, wasInTransaction } from '@meridian/core/consensus/codec/register-codec';
@@ -64,14 +67,14 @@ export function* segmentRows(bytes: Uint8Array, onSummary?: (summary: StoreSumma
   const format = reader.uint8();
   if (format < FIRST_BACKUP_FORMAT || format > BACKUP_FORMAT) throw new UnknownSegmentFormat(format);
   while (!reader.isAtEnd) {
-    const key = textOf(reader.blob()) as RecordKey;
+    const key = decodeKey(reader.blob()) as RecordKey;
     const record = reader.blob();
     if (key === SUMMARY_KEY) onSummary?.(decodeSummary(record));
     else yield { key, record };
   }
 }
 
-function textOf(bytes: Uint8Array): string {
+function decodeKey(bytes: Uint8Array): string {
   try {
     return decoder.decode(bytes);
   } catch {

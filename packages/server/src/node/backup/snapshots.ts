@@ -1,6 +1,10 @@
 // Cuts: points at which the backups of all stores end together, so that transactions are restored atomically.
-// For a cut, each store is briefly *held*: it blocks the writes that resolve transactions. A store's *copy* is its
-// backup in one target, and its *part* of a cut is the rows that it reads while it is held.
+// A store's *copy* is its backup in one target. A leader node makes a cut by sending these steps to the nodes:
+// 1. `prepare`: each copy catches up with its store.
+// 2. `hold`: each store briefly blocks the writes that resolve transactions.
+// 3. `copy`: each store reads its remaining rows into memory. These are its *part* of the cut.
+// 4. `release`, or `abandon` for a store that is left out of the cut: the hold ends.
+// Afterwards, each node tells the others with the step `stored` that it has uploaded its part.
 
 import { compareKeys, type NodeName } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
@@ -20,7 +24,7 @@ const LEAD_CALL_MS = 25_000;
 /** How many times a manually requested backup asks for a cut, until it gets one that includes this node's store. */
 const ATTEMPTS_MAX = 3;
 /** The minimum time between scheduled cuts, as a fraction of the backup interval. It is below 1 to allow for jitter in the calls. */
-const PAUSE_SHARE = 0.9;
+const CUT_INTERVAL_FRACTION_MIN = 0.9;
 
 /** The leader's response if the cut includes a majority of the replicas of every strong key. Nodes of release 0.7.0 rely on it. */
 const ENOUGH = 'enough';
@@ -28,7 +32,10 @@ const ENOUGH = 'enough';
 /** A store that has made more writes than this since its copy last read it catches up before a cut, so that the hold is short. */
 const WRITES_IN_HOLD_MAX = 500;
 
-/** `copying`: a copy has not yet reached the end of the store. `busy`: the store's part of an earlier cut has not been uploaded yet. */
+/**
+ * Whether this store can join a cut. `copying`: its copy has not yet reached the end of the store. `busy`: its part of
+ * an earlier cut has not been uploaded yet. `ready`: the copy has the store's writes up to the sequence `upTo`.
+ */
 export type Readiness = { readonly state: 'copying' | 'busy' | 'unable' } | ({ readonly state: 'ready' } & ReadPlace);
 
 /** The interface through which cuts control the backups of this node's store. */
@@ -61,9 +68,8 @@ interface LedCut {
 }
 
 /**
- * Coordinates the backups of all stores, so that a restore never contains only part of a transaction. First all stores are held (see
- * `node/store/metadata/backup-holds.ts`), then all read their last page, and then all are released. The point at which the copies end is a *cut*.
- * A hold never waits for the target: the pages are uploaded afterwards (`read-ahead.ts`).
+ * Requests cuts, leads them, and performs their steps on this node's store. A hold
+ * (`node/store/metadata/backup-holds.ts`) never waits for the target: the rows are uploaded later (`read-ahead.ts`).
  *
  * After its own backup, a node asks the live node whose name sorts first to lead a cut. Nodes need not agree on the leader, because each
  * cut has its own id and its own holds. A cluster that has never run a transaction makes no cuts.
@@ -172,12 +178,12 @@ export class BackupSnapshots {
     const part: Participation = { id, read: Promise.withResolvers(), lasted: Promise.withResolvers() };
     const onRead: OnRead = async () => {
       part.read.resolve(true);
-      return (await this.#inTime(HOLD_MS_MAX, part.lasted.promise)) ? part.id : undefined;
+      return (await this.#resultWithin(HOLD_MS_MAX, part.lasted.promise)) ? part.id : undefined;
     };
     this.#participations.get(target)?.lasted.resolve(false);
     this.#participations.set(target, part);
     void this.#copies.read(target, onRead).then(() => part.read.resolve(false));
-    return (await this.#inTime(HOLD_MS_MAX, part.read.promise)) ?? false;
+    return (await this.#resultWithin(HOLD_MS_MAX, part.read.promise)) ?? false;
   }
 
   /** A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too. */
@@ -203,7 +209,8 @@ export class BackupSnapshots {
   async #lead(from: NodeName, target: string, isRequested: boolean): Promise<readonly NodeName[]> {
     const { clock } = this.#context;
     const last = this.#led.get(target);
-    const isRecent = last && clock.monotonicMs() - last.askedAtMs < PAUSE_SHARE * this.#copies.everyMs(target);
+    const isRecent =
+      last && clock.monotonicMs() - last.askedAtMs < CUT_INTERVAL_FRACTION_MIN * this.#copies.everyMs(target);
     if (isRecent && !isRequested && (await last.members).includes(from)) return last.members;
     const previousCut = this.#led.get(target);
     if (previousCut && !previousCut.hasBegun) return previousCut.members;
@@ -248,12 +255,12 @@ export class BackupSnapshots {
 
   #call(node: NodeName, call: CutCall, timeoutMs: number): Promise<CutResult | undefined> {
     const { self, calls } = this.#context;
-    if (node === self.node) return this.#inTime(timeoutMs, this.onCall(node, call));
+    if (node === self.node) return this.#resultWithin(timeoutMs, this.onCall(node, call));
     return calls.call(node, 'cut', timeoutMs, call, cutResult).catch(() => undefined);
   }
 
   /** Resolves with the result of `work`, or with `undefined` if `work` fails or times out. */
-  #inTime<Result>(timeoutMs: number, work: Promise<Result>): Promise<Result | undefined> {
+  #resultWithin<Result>(timeoutMs: number, work: Promise<Result>): Promise<Result | undefined> {
     return within(this.#context.clock, timeoutMs, work, () => new Error('too late')).catch(() => undefined);
   }
 }

@@ -58,8 +58,8 @@ export class StoredCuts {
   }
 
   /**
-   * The latest time up to which this store's keys can be restored, or `null` if none is known. The target has all of the
-   * store's writes up to `completeAtMs`, and its copy ends with `last`. Call this whenever either changes.
+   * The latest time up to which this store's keys can be restored, or `null` if none is known. The target has all of
+   * the store's writes up to `completeAtMs`, and `last` is its newest backup file. Call this whenever either changes.
    */
   restorableAtMs(completeAtMs: number | null, last: SegmentName | undefined, needsCut: boolean): number | null {
     // A store that has not changed since a usable cut needs no later cut.
@@ -82,7 +82,7 @@ export class StoredCuts {
     });
   }
 
-  /** Forgets all cuts. Call it if the target has no complete copy of this store. */
+  /** Forgets all cuts. Call it if the target has no complete backup of this store. */
   clear(): void {
     this.#cuts.clear();
     this.#usableAtMs = null;

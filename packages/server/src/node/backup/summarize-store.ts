@@ -15,8 +15,9 @@ type Dependencies = Pick<
 >;
 
 /**
- * Call this before a copy reads its first page, and call the returned function after the last page. Only the first summary of
- * a copy lists the latest removals, because the copy contains the tombstones of all later removals.
+ * Call this before a backup reads its first page, and call the returned function after the last page. A full backup and
+ * the incremental backups that follow it each write a summary. Only the first (`isFirst`) lists the recently removed
+ * registers, because these backups contain the tombstones of all later removals.
  */
 export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
@@ -25,7 +26,7 @@ export function summarizerOf(context: Dependencies): Summarize {
   const { bootstrap, catalog, clock, clusterClock, appliedSequences, localStore, losses, store } = context;
   const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];
   return (isFirst) => {
-    // The copy is guaranteed to contain only the writes that were merged before it started.
+    // The backup is guaranteed to contain only the writes that were merged before it started.
     const [claims, wasBootstrapped] = [appliedSequences.allClaims(), bootstrap.isBootstrapped()];
     return () => {
       const removed: Record<string, Removals> = {};
@@ -66,7 +67,7 @@ export function summarizerOf(context: Dependencies): Summarize {
 
 /** Hashes of the keys of all removed registers whose Paxos round was above `aboveRound`. */
 function latestRemovals({ hashes, localStore, store }: Dependencies, id: NamespaceId): Removals['latest'] {
-  // This process does not know what the other nodes of its store have removed.
+  // If several nodes share the store, no list is made: this process does not know what the others have removed.
   const known = store.shared ? undefined : localStore.removedRegisters.of(id);
   return known && { aboveRound: known.aboveRound, keys: known.keys.map((key) => shortHashOf(hashes, key)) };
 }

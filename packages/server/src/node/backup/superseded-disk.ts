@@ -24,6 +24,7 @@ export async function isSuperseded(
   const { segments } = await listBackup(target, `stores/${self.store}.`);
   if (segments.length === 0) return false;
   await store.shared?.refresh();
+  // True if this disk has not recorded the newest backup file (segment) as its own, nor any later file.
   return isAheadOfDisk(
     store,
     targetName,

@@ -17,12 +17,12 @@ import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.
  * ignore and which it keeps. Release 0.9.0 ignores exclusions.
  */
 
-const WRITERS = 'writers/';
-const NONE = '0';
-const NAME = /^writers\/([^/]+)\/(\d+)-(\w+)-(\w+)-(\w+)-(\d+)-(\d+)-(\d+)$/;
-const EXCLUSION = /^writers\/[^/]+\/excluded-(\d+)-(\w+)-(\w+)$/;
+const WRITERS_PREFIX = 'writers/';
+const NO_ID = '0';
+const ENTRY_PATTERN = /^writers\/([^/]+)\/(\d+)-(\w+)-(\w+)-(\w+)-(\d+)-(\d+)-(\d+)$/;
+const EXCLUSION_PATTERN = /^writers\/[^/]+\/excluded-(\d+)-(\w+)-(\w+)$/;
 
-/** The end of the copy with the number `copy`: its last sequence and time. Both are 0 if the copy has no segment. */
+/** Where a copy ends: its number (`copy`), last sequence (`upTo`) and time. The last two are 0 if it has no segment. */
 export type CopyEnd = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'atMs'>;
 
 /** An entry of the log. All fields are encoded in its object's name, so one listing reads the whole log. */
@@ -58,19 +58,19 @@ export function unlessDenied(error: unknown): undefined {
   throw error;
 }
 
-export function entryName({ id, parent = NONE, rival = NONE, atMs, after }: WriterEntry): string {
-  return `${WRITERS}${after.store}/${[atMs, id, parent, rival, after.copy, after.upTo, after.atMs].join('-')}`;
+export function entryName({ id, parent = NO_ID, rival = NO_ID, atMs, after }: WriterEntry): string {
+  return `${WRITERS_PREFIX}${after.store}/${[atMs, id, parent, rival, after.copy, after.upTo, after.atMs].join('-')}`;
 }
 
-export const isWriterEntry = (name: string): boolean => NAME.test(name) || EXCLUSION.test(name);
+export const isWriterEntry = (name: string): boolean => ENTRY_PATTERN.test(name) || EXCLUSION_PATTERN.test(name);
 
 function parseEntry(name: string): WriterEntry | undefined {
-  const [, store, atMs, id, parent, rival, copy, upTo, afterMs] = NAME.exec(name) ?? [];
+  const [, store, atMs, id, parent, rival, copy, upTo, afterMs] = ENTRY_PATTERN.exec(name) ?? [];
   if (id === undefined) return undefined;
   return {
     id,
-    parent: parent === NONE ? undefined : parent,
-    rival: rival === NONE ? undefined : rival,
+    parent: parent === NO_ID ? undefined : parent,
+    rival: rival === NO_ID ? undefined : rival,
     atMs: Number(atMs),
     after: { store: store as StoreId, copy: Number(copy), upTo: Number(upTo) as Sequence, atMs: Number(afterMs) },
   };
@@ -105,10 +105,10 @@ export class WriterLog {
   static async read(target: BackupTarget, store?: StoreName): Promise<WriterLog> {
     const entries: WriterEntry[] = [];
     const exclusions: Exclusion[] = [];
-    for await (const { name } of target.list(store ? `${WRITERS}${store}.` : WRITERS)) {
+    for await (const { name } of target.list(store ? `${WRITERS_PREFIX}${store}.` : WRITERS_PREFIX)) {
       const entry = parseEntry(name);
       if (entry) entries.push(entry);
-      const [, number, excluded, kept] = EXCLUSION.exec(name) ?? [];
+      const [, number, excluded, kept] = EXCLUSION_PATTERN.exec(name) ?? [];
       if (excluded && kept) exclusions.push({ name, number: Number(number), ids: [excluded, kept] });
     }
     return new WriterLog(
@@ -157,8 +157,8 @@ export class WriterLog {
   }
 
   /**
-   * The names of the objects that exclude this writer. Each report of a conflict gets its own exclusion,
-   * because older reports are pruned first.
+   * The names of the objects to create in order to exclude `writer`. Each report of a conflict gets its own
+   * exclusion, because older reports are pruned first.
    */
   namesToExclude(writer: string): readonly string[] {
     const number = 1 + (this.#exclusions.at(-1)?.number ?? 0);
@@ -166,13 +166,13 @@ export class WriterLog {
       const side = rival && this.#forkOf(id, rival)?.map(writerName).indexOf(writer);
       // `side` is 0 if `writer` is the branch that made this report, and 1 if it is the rival's branch.
       if (side !== 0 && side !== 1) return [];
-      return `${WRITERS}${after.store}/excluded-${number}-${(side === 0 ? [id, rival] : [rival, id]).join('-')}`;
+      return `${WRITERS_PREFIX}${after.store}/excluded-${number}-${(side === 0 ? [id, rival] : [rival, id]).join('-')}`;
     });
   }
 
   /**
-   * The positions from which a second writer has continued a copy that a running writer was using. `isMixed` means that
-   * both have added segments after that position.
+   * The positions at which two writers began to share a copy. For example, B is appending to copy 1 when its clone C
+   * continues copy 1 from sequence 40. The position is then (copy 1, 40). With `isMixed`, B has gone beyond 40 too.
    */
   contested(): readonly (CopyEnd & { readonly isMixed: boolean })[] {
     return this.entries.flatMap(({ rival, after }) => {

@@ -32,8 +32,9 @@ const ID_LENGTH = 8;
 /** The current copy, and the weekly copy that will replace it. */
 const COPIES_MAX = 2;
 
-const rememberedIn = (store: Pick<UpdateView, 'metadataEntry'>): readonly (readonly [target: string, id: string])[] =>
-  JSON.parse(store.metadataEntry(WRITERS_ENTRY) ?? '[]');
+const readOwnEntryIds = (
+  store: Pick<UpdateView, 'metadataEntry'>,
+): readonly (readonly [target: string, id: string])[] => JSON.parse(store.metadataEntry(WRITERS_ENTRY) ?? '[]');
 
 /**
  * Maintains this store's part of one target's `WriterLog`, and detects a second writer. Neither writer
@@ -86,7 +87,7 @@ export class WriterWatch {
   }
 
   /**
-   * Reads the log, and records a conflict with each new rival. Call it before a copy decides where to continue.
+   * Reads the log, and records a conflict with each new rival. Call it before choosing the copy to continue.
    * @throws BackupTargetError, StoreFailedError
    */
   check(target: BackupTarget): Promise<void> {
@@ -94,7 +95,7 @@ export class WriterWatch {
     return this.#enqueue(() => this.#check(target));
   }
 
-  /** Checks the most recently used target. Errors are left for the next copy to report. */
+  /** Checks the most recently used target. Errors are left for the next backup to report. */
   recheck(): Promise<void> | undefined {
     const onEnd = (error: unknown): void => {
       // Stop reporting rivals if the target is reachable but unusable. It may have been deleted, and then no operator
@@ -114,7 +115,7 @@ export class WriterWatch {
     // Without read access to the log, an entry could not reference its parent.
     if (this.#endOf(after) || this.#deniedOperation === 'list') return;
     await this.#enqueue(async () => {
-      if (await this.#add(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
+      if (await this.#addLogEntry(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
     });
   }
 
@@ -146,8 +147,8 @@ export class WriterWatch {
     // A new entry may come from another node of this store, which records it in the store's metadata before writing it
     // to the target. Reload the metadata, so that such an entry is not taken for a rival's.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
-    // The first check accepts all existing entries. So does the first check after a database has taken a new id: it has
-    // lost commits, perhaps including the record of its own entries.
+    // The first check accepts all existing entries. So does the first check after a shared store has taken a new id,
+    // because its database has lost commits, perhaps including the ids of its own entries.
     if (!this.#firstCheck || (store.shared && this.#firstCheck.store !== store.id)) {
       this.#firstCheck = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
@@ -157,12 +158,12 @@ export class WriterWatch {
     const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
     // Report each rival in a new log entry. An entry's `after` is the position from which its writer continues a copy.
     for (const { id, after } of rivals)
-      if (!(await this.#add(target, this.#endOf(after) ?? this.#ends.at(-1) ?? noCopy, id))) return;
+      if (!(await this.#addLogEntry(target, this.#endOf(after) ?? this.#ends.at(-1) ?? noCopy, id))) return;
     const updatedLog = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
     // An entry that appears only in the second listing is evaluated by the next check.
     const ownIds = this.#ownIds.filter((id) => updatedLog.entries.some((entry) => entry.id === id));
     this.#seen = new Set([...log.entries.map(({ id }) => id), ...ownIds]);
-    this.#learnFrom(updatedLog);
+    this.#updateRivals(updatedLog);
   }
 
   /**
@@ -179,23 +180,23 @@ export class WriterWatch {
   }
 
   /** Updates the rivals and the avoided copies from the conflicts in the log, and logs a new problem. */
-  #learnFrom(log: WriterLog): void {
+  #updateRivals(log: WriterLog): void {
     // Each entry names its disk's previous entry as its parent. A conflict is a pair of entries at which two disks'
     // histories branch apart. Only conflicts in this disk's history concern it.
-    const ownAncestry = log.ancestryOf(this.#lastId());
+    const ownAncestry = log.ancestryOf(this.#lastWrittenEntryId());
     const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => ownAncestry.has(first)));
-    const otherIn = ([one, other]: Conflict): WriterEntry => (ownAncestry.has(one) ? other : one);
+    const rivalBranchOf = ([one, other]: Conflict): WriterEntry => (ownAncestry.has(one) ? other : one);
     const rivalCopies = conflicts
-      .map(otherIn)
+      .map(rivalBranchOf)
       .flatMap((first) => log.branchOf(first))
       .map(({ after }) => after);
     this.#avoided = new Set([...rivalCopies, ...log.contested()].map(copyKey));
     const previous = this.problem;
     const unresolved = conflicts.filter((conflict) => {
       const [excluded] = log.resolutionOf(conflict) ?? [];
-      return excluded !== otherIn(conflict);
+      return excluded !== rivalBranchOf(conflict);
     });
-    this.#rivals = [...new Set(unresolved.map(otherIn).map(writerName))];
+    this.#rivals = [...new Set(unresolved.map(rivalBranchOf).map(writerName))];
     if (this.problem && this.problem !== previous)
       this.#context.log.error(
         { event: 'backup.second_writer', reason: this.problem },
@@ -204,11 +205,11 @@ export class WriterWatch {
   }
 
   get #ownIds(): readonly string[] {
-    return rememberedIn(this.#context.store).map(([, id]) => id);
+    return readOwnEntryIds(this.#context.store).map(([, id]) => id);
   }
 
   /** This disk's last entry that has reached the target. */
-  #lastId(): string | undefined {
+  #lastWrittenEntryId(): string | undefined {
     return this.#ownIds.findLast((id) => this.#seen.has(id));
   }
 
@@ -216,13 +217,13 @@ export class WriterWatch {
    * Adds an entry to the log. Returns false if the store accepts no writes, or the target denies the
    * write. The backup matters more, so it continues without the entry.
    */
-  async #add(target: BackupTarget, after: CopyEnd, rival?: string): Promise<boolean> {
+  async #addLogEntry(target: BackupTarget, after: CopyEnd, rival?: string): Promise<boolean> {
     const { store, clusterClock } = this.#context;
     if (this.#pendingId === undefined || this.#seen.has(this.#pendingId)) this.#pendingId = this.#random.id(ID_LENGTH);
     const id = this.#pendingId;
     try {
       await store.queue.updateFirst((view) => {
-        const all = rememberedIn(view).filter(([, one]) => one !== id);
+        const all = readOwnEntryIds(view).filter(([, one]) => one !== id);
         const oldest = all.filter(([name]) => name === this.#targetName).at(-IDS_PER_TARGET_MAX);
         const kept = [...all.filter((one) => one !== oldest), [this.#targetName, id]].slice(-IDS_TOTAL_MAX);
         return {
@@ -237,7 +238,7 @@ export class WriterWatch {
       if (error instanceof StoreFullError || error instanceof StoreFailedError) return false;
       throw error;
     }
-    const entry = { id, parent: this.#lastId(), rival, atMs: Math.floor(clusterClock.wallMs()), after };
+    const entry = { id, parent: this.#lastWrittenEntryId(), rival, atMs: Math.floor(clusterClock.wallMs()), after };
     const isWritten = await target.write(entryName(entry), Buffer.from('\n')).then(() => true, unlessDenied);
     this.#deniedOperation = isWritten ? undefined : 'write';
     if (!isWritten) return false;

@@ -1,3 +1,5 @@
+// Remote procedure calls between nodes: sends this node's calls, matches their responses, and executes peers' calls.
+
 import { type Figures, isErrorCode, MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
 import { ensure, type Shape } from '@meridian/core/base/shape';
@@ -306,7 +308,7 @@ export class Calls {
     for (const id of [...this.#pending.keys()]) this.#fail(id, 'this node is stopping');
   }
 
-  #isRepeat(from: NodeName, id: number): boolean {
+  #isDuplicate(from: NodeName, id: number): boolean {
     // The ids are kept in two sets. When `recent` is full, it replaces `earlier`, so that the oldest ids are forgotten.
     let ids = this.#executed.get(from);
     if (ids?.recent.has(id) || ids?.earlier?.has(id)) return true;
@@ -321,7 +323,7 @@ export class Calls {
   onResponse(from: NodeName, [, id, failure, result]: CallResponse): void {
     if (this.#pending.get(id)?.to !== from) return;
     const pending = this.#settle(id);
-    if (failure) pending?.reject(errorOf(failure));
+    if (failure) pending?.reject(decodeFailure(failure));
     else pending?.resolve(result);
   }
 
@@ -329,7 +331,7 @@ export class Calls {
     const [, id, , timeoutMs, call] = request;
     // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between. The same
     // applies to Paxos: the rejection of a proposal must prove that the replica has not accepted it before.
-    if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isRepeat(from, id)) return;
+    if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isDuplicate(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficOfCall(call);
     this.#executingCount++;
@@ -346,7 +348,7 @@ export class Calls {
         this.#executingCount--;
         // The write may still be waiting for the disk. End its permit, so that it is not applied after this failure.
         permit?.end();
-        this.#sendResponse(from, [RESPONSE, id, failureOf(error), null], traffic, untilMs);
+        this.#sendResponse(from, [RESPONSE, id, encodeFailure(error), null], traffic, untilMs);
       },
     );
   }
@@ -373,22 +375,22 @@ export class Calls {
   }
 }
 
-function failureOf(error: unknown): Failure {
+function encodeFailure(error: unknown): Failure {
   if (!(error instanceof MeridianError))
     return ['INTERNAL', 'A peer failed with an unexpected error. Its log says more.', '{}'];
   return [error.code, error.message.slice(0, 1000), JSON.stringify(error.figures).slice(0, 4000)];
 }
 
-function errorOf([code, detail, details]: Failure): MeridianError {
+function decodeFailure([code, detail, details]: Failure): MeridianError {
   if (!isErrorCode(code))
     return new MeridianError(
       'INTERNAL',
       'A peer returned an error that this version does not know. Upgrade this node.',
     );
-  return new MeridianError(code, detail, detailsOf(details));
+  return new MeridianError(code, detail, parseDetails(details));
 }
 
-function detailsOf(text: string): Figures {
+function parseDetails(text: string): Figures {
   try {
     return JSON.parse(text) as Figures;
   } catch {

@@ -21,7 +21,7 @@ interface Unadmitted {
   isUp: boolean;
 }
 
-/** What a peer reported before this node finished starting. */
+/** What a peer reported before this node finished starting: its store's id, and whether it can reach that store. */
 interface EarlyReport {
   readonly storeId: StoreId | undefined;
   readonly reachesStore: boolean;
@@ -78,13 +78,13 @@ export class ClusterGate extends WrappedTransport {
   start(handler: TransportHandler): Promise<void> {
     this.#handler = handler;
     this.earlyReports.clear();
-    this.#review();
+    this.#applyVerdicts();
     return this.listen();
   }
 
   /** Requests the origin again from peers whose ORIGIN message may have been lost. */
   onTick(): void {
-    this.#review();
+    this.#applyVerdicts();
     for (const node of this.#unadmitted.keys()) this.#sendOrigin(node, true);
   }
 
@@ -141,13 +141,13 @@ export class ClusterGate extends WrappedTransport {
   #onOrigin(node: NodeName, origin: StoreOrigin): void {
     if (!this.#versions.has(node)) return;
     this.#membership.meet(node, origin);
-    this.#review();
+    this.#applyVerdicts();
   }
 
   /**
    * Sends this store's origin again if it has changed, and admits or rejects each peer for which there is a verdict.
    */
-  #review(): void {
+  #applyVerdicts(): void {
     if (this.#membership.update()) for (const node of this.#versions.keys()) this.#sendOrigin(node, false);
     for (const [node, version] of this.#versions) {
       const verdict = this.#membership.verdictOn(node);

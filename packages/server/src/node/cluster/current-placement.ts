@@ -37,14 +37,16 @@ export class CurrentPlacement extends PlacementTable {
   /** Adopts an agreed layout. `before` and `after` are the regions of the old and the new layout. */
   follow({ before, after, phase, isCancelled }: RunningLayout): void {
     const tables = [before, after].map((regions) => [JSON.stringify(regions), regions] as const);
-    this.#tables = new Map(tables.map(([text, regions]) => [text, this.#tables.get(text) ?? this.#tableOf(regions)]));
+    this.#tables = new Map(
+      tables.map(([text, regions]) => [text, this.#tables.get(text) ?? this.#buildTable(regions)]),
+    );
     const [from, to] = tables.map(([text]) => this.#tables.get(text)) as [PlacementTable, PlacementTable];
     this.#stableTable = phase === 'stable' ? to : undefined;
     this.change = phase === 'stable' ? undefined : new ChangingPlacement(from, to, phase, isCancelled);
-    this.#byName = phase === 'stable' ? to : this.#tableOf(unionOf(before, after), () => NO_RING);
+    this.#byName = phase === 'stable' ? to : this.#buildTable(unionOf(before, after), () => NO_RING);
   }
 
-  #tableOf(regions: readonly LayoutRegion[], ringOf?: () => typeof NO_RING): PlacementTable {
+  #buildTable(regions: readonly LayoutRegion[], ringOf?: () => typeof NO_RING): PlacementTable {
     return new PlacementTable({ ...super.layout, regions }, this.#hash, ringOf);
   }
 

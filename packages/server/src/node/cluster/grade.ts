@@ -1,3 +1,5 @@
+// Grades: the health ratings by which nodes route work around slow disks, links and peers.
+
 /** How well a component (a node, its disk or a link) performs. A higher grade is worse. */
 export type Grade = typeof WELL | typeof SLOW | typeof VERY_SLOW | typeof AWAY;
 
@@ -78,12 +80,13 @@ class StrikeCounter {
   strike(tick: number, count: number): void {
     const strikes = [...this.#strikes.filter((at) => tick - at < WINDOW_TICKS), ...Array<number>(count).fill(tick)];
     this.#strikes = strikes;
+    // Whether the component is already downgraded.
     const isRaised = tick <= this.untilTick;
     if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;
     if (!isRaised) this.#sinceTick = tick;
     this.lastedTicks = tick - this.#sinceTick;
-    // Before a flapping component is trusted again, it must stay healthy for clearly longer than the gaps between its
-    // strikes. Except after an outage, the longest gap is ignored, because one stray strike does not indicate flapping.
+    // A flapping component that has a strike every 4 ticks must stay healthy for 12 ticks before it is trusted again.
+    // Except after an outage, the longest gap is ignored, because one stray strike does not indicate flapping.
     const gaps = strikes.map((at, index) => at - (strikes[index - 1] ?? at)).sort((one, other) => other - one);
     const gap = gaps[count >= OUTAGE_STRIKES ? 0 : 1] ?? 0;
     this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));

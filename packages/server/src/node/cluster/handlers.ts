@@ -1,3 +1,5 @@
+// The types of the handlers that subsystems register for peers' calls (RPCs) and one-way messages.
+
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Call, CallKind } from '@meridian/core/protocol/calls';
 import type { KIND } from '@meridian/core/protocol/message-fields';

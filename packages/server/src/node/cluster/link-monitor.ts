@@ -10,8 +10,8 @@ export const LATE_MS = 100;
 const ROUND_TRIPS_KEPT = 12;
 
 /**
- * Grades the link to a peer, from healthy to very slow. In each tick, a late ping response, an outage or stalled bulk
- * data counts as a *strike*, and repeated strikes downgrade the link.
+ * Grades the link to a peer, from healthy to very slow. In each tick (ping interval), a late ping response, an outage
+ * or stalled bulk data counts as a *strike*, and repeated strikes downgrade the link.
  */
 export class LinkMonitor {
   grading = new Grading(LATE_MS);

@@ -34,6 +34,7 @@ export const CLUSTER_ENTRY = 'cluster';
 const FORMER_NAMES_ENTRY = 'former-cluster-names';
 
 interface Dependencies {
+  /** The cluster's name in the cluster file. */
   readonly nameInFile: string;
   readonly store: Store;
   readonly peers: Peers;
@@ -65,9 +66,9 @@ export class Membership {
   /** Whether the store has been confirmed, and the node is still completing its start. */
   #isResuming = false;
   /** Whether this store has matched a peer's store that is not blank. It is then no longer blank itself. */
-  #hasAdopted = false;
+  #hasJoinedCluster = false;
   /** Whether a witness has agreed with this store's identity since the node started. */
-  #hasMetWitness = false;
+  #hasWitnessAgreed = false;
   #isSaving = false;
   #wasNameStored = false;
   /** The report that another cluster has used this node's database. */
@@ -128,7 +129,7 @@ export class Membership {
 
   get #isBlank(): boolean {
     const { layout, isNeverBootstrapped } = this.#dependencies;
-    return !this.#hasAdopted && this.id === null && !layout.latest && isNeverBootstrapped();
+    return !this.#hasJoinedCluster && this.id === null && !layout.latest && isNeverBootstrapped();
   }
 
   get origin(): StoreOrigin {
@@ -148,12 +149,12 @@ export class Membership {
   /** Records and evaluates the origin that a peer has sent. */
   meet(node: NodeName, origin: StoreOrigin): void {
     const { store, peers } = this.#dependencies;
-    // A node that should share this store reports another store id. It is waiting to learn whether this node still
-    // reaches its database. Query the database now, because an idle node would not notice that it is gone.
+    // A peer that should share this store reports another store id. That peer waits to learn whether this node still
+    // reaches its database. Query the database now, because an idle node would not notice that the database is gone.
     if (origin.storeIds[0] !== store.id && peers.sharingStore().some((peer) => peer.node === node))
       store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
-    this.#judge(node, origin);
+    this.#classifyPeer(node, origin);
   }
 
   forget(node: NodeName): void {
@@ -170,7 +171,7 @@ export class Membership {
   /** Whether the peer belongs to the same cluster or to another. `undefined` while that is not known. */
   verdictOn(node: NodeName): 'same' | 'other' | undefined {
     const origin = this.#origins.get(node);
-    if (!origin || this.#isDoubtful(origin)) return undefined;
+    if (!origin || this.#needsSecondWitness(origin)) return undefined;
     return this.#foreignOrigins.has(node) ? 'other' : 'same';
   }
 
@@ -193,9 +194,9 @@ export class Membership {
     const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
     const isChanged = text !== this.#announcedIdentity;
     this.#announcedIdentity = text;
-    if (isChanged) for (const [node, origin] of this.#origins) this.#judge(node, origin);
+    if (isChanged) for (const [node, origin] of this.#origins) this.#classifyPeer(node, origin);
     this.#countVotes();
-    if (!this.hasOtherName || (this.#hasMetWitness && !this.isOutvoted)) void this.confirm();
+    if (!this.hasOtherName || (this.#hasWitnessAgreed && !this.isOutvoted)) void this.confirm();
     this.#checkStoredName();
     if (!this.isUnconfirmed) this.#save();
     return isChanged;
@@ -211,7 +212,7 @@ export class Membership {
   problems(): readonly string[] {
     const rejections = this.isOutvoted
       ? []
-      : [...this.#foreignOrigins].map(([node, origin]) => this.#rejection(node, origin));
+      : [...this.#foreignOrigins].map(([node, origin]) => this.#describeRejection(node, origin));
     return this.#sharedDatabaseProblem ? [...rejections, this.#sharedDatabaseProblem] : rejections;
   }
 
@@ -234,24 +235,24 @@ export class Membership {
     log.error({ event: 'cluster.database_shared', cluster: stored }, this.#sharedDatabaseProblem);
   }
 
-  #rejection(node: NodeName, origin: StoreOrigin): string {
+  #describeRejection(node: NodeName, origin: StoreOrigin): string {
     return `it rejects ${node}, whose store belongs to the cluster ${clusterText(origin)}, not ${clusterText(this.#identity)}; restart the node that has the wrong store with its own, or an empty one`;
   }
 
-  #judge(node: NodeName, origin: StoreOrigin): void {
+  #classifyPeer(node: NodeName, origin: StoreOrigin): void {
     const { nameInFile, log } = this.#dependencies;
-    if (this.#isDoubtful(origin)) return;
+    if (this.#needsSecondWitness(origin)) return;
     const ownOrigin = this.origin;
     if (isSameCluster(ownOrigin, origin, nameInFile)) {
       this.#foreignOrigins.delete(node);
       this.#identity = adopted(ownOrigin, origin, nameInFile);
-      this.#hasAdopted ||= !origin.isBlank;
+      this.#hasJoinedCluster ||= !origin.isBlank;
       return;
     }
     if (!this.#foreignOrigins.has(node))
       log.error(
         { event: 'cluster.foreign_peer', peer: node },
-        this.#rejection(node, origin).replace('it', 'this node'),
+        this.#describeRejection(node, origin).replace('it', 'this node'),
       );
     this.#foreignOrigins.set(node, origin);
   }
@@ -260,7 +261,7 @@ export class Membership {
    * A blank store does not adopt the cluster name of a single store that contradicts the cluster file.
    * It waits until a second store agrees.
    */
-  #isDoubtful({ name }: StoreOrigin): boolean {
+  #needsSecondWitness({ name }: StoreOrigin): boolean {
     if (name === this.#dependencies.nameInFile || !this.#isBlank) return false;
     return storeCount(this.#witnesses().filter(({ node }) => this.#origins.get(node)?.name === name)) < 2;
   }
@@ -271,7 +272,7 @@ export class Membership {
    */
   #countVotes(): void {
     this.isOutvoted = false;
-    if (this.#hasMetWitness && this.#foreignOrigins.size === 0) return;
+    if (this.#hasWitnessAgreed && this.#foreignOrigins.size === 0) return;
     const witnesses = this.#witnesses();
     const agreeingStoreCount = storeCount(
       witnesses.filter(
@@ -282,8 +283,8 @@ export class Membership {
     const opposingStoreCount = storeCount(
       witnesses.filter(({ node }) => this.#foreignOrigins.get(node)?.name === this.#dependencies.nameInFile),
     );
-    this.#hasMetWitness ||= agreeingStoreCount > 0;
-    this.isOutvoted = opposingStoreCount > (this.hasOtherName || !this.#hasMetWitness ? 0 : agreeingStoreCount + 1);
+    this.#hasWitnessAgreed ||= agreeingStoreCount > 0;
+    this.isOutvoted = opposingStoreCount > (this.hasOtherName || !this.#hasWitnessAgreed ? 0 : agreeingStoreCount + 1);
   }
 
   /**

@@ -2,8 +2,8 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import type { Grading } from './grade.ts';
 
-/** Each tick (ping interval) has one test timer, which is set this much later within its tick than the previous one. */
-const STEP_MS = 191;
+/** Each tick (ping interval) sets one test timer. Its delay grows by this much per tick, modulo the tick's length. */
+const OFFSET_STEP_MS = 191;
 /**
  * A late tick counts as one outage per full second. Outages worsen the node's *grade*, the health rating by which its
  * peers route requests. So after a long pause, they keep avoiding the node for a while.
@@ -32,7 +32,7 @@ export class PauseMonitor {
     this.#grading.onTick(this.#lateMs, Math.floor(Math.max(0, nowMs - this.#tickDueMs) / OUTAGE_MS));
     this.#tickDueMs = nowMs + PING_MS;
     this.#lateMs = 0;
-    this.#offsetMs = (this.#offsetMs + STEP_MS) % PING_MS;
+    this.#offsetMs = (this.#offsetMs + OFFSET_STEP_MS) % PING_MS;
     const dueMs = nowMs + this.#offsetMs;
     this.#cancelTimer = this.#clock.timer(this.#offsetMs, () => {
       this.#lateMs = this.#clock.monotonicMs() - dueMs;

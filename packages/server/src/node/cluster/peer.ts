@@ -35,11 +35,11 @@ export class Peer {
   /** The nodes to which the peer reports slow links (`Standing.slowLinks`). */
   slowLinks: readonly NodeName[] = [];
   /**
-   * The monotonic time of the last sign that the peer's store may be deciding keys: it announced an update, or it
-   * reported healthy links, in which case it may decide without announcing its updates.
+   * The monotonic time of the last sign that the peer's store may be deciding keys. One sign is that it announced a
+   * read-modify-write to this node. The other is that it reported healthy links, because it may then decide silently.
    */
   decidingAtMs = Number.NEGATIVE_INFINITY;
-  /** The state in the peer's last ping. */
+  /** The node state in the peer's last ping, such as `serving` or `stalled`. */
   state: string | undefined;
   /** The problems that the peer reports for operators, as formatted by `problemsOf`. */
   problems: readonly string[] = [];
@@ -75,9 +75,9 @@ export class Peer {
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
   /**
-   * A PostgreSQL failover starts a new *timeline*. If its primary is gone and the previous primary is back, the nodes
-   * may return to the previous one, provided that none has used the timeline. This is the timeline that the peer, a
-   * node of this store, last confirmed as unused. The times are on this node's clock.
+   * For a peer that shares this node's PostgreSQL store: the timeline that it last confirmed as unused. A failover
+   * starts a new timeline. If the new primary fails and the old one is back, the nodes may return to the old primary,
+   * but only if none of them has used the new timeline. The times are on this node's clock.
    */
   unusedTimeline: (Omit<UnusedTimeline, 'abandon' | 'timeline'> & Pick<Timeline, 'number' | 'system'>) | undefined;
   /** The sequence up to which all other stores have acknowledged the writes of the peer's store (`storeId`). */
@@ -101,7 +101,7 @@ export class Peer {
   reportedAtMs = Number.NEGATIVE_INFINITY;
   /** The monotonic time as of which this store is known to have every write of the peer's store. `undefined` if none is known. */
   freshAtMs: number | undefined;
-  /** The time since which `freshAtMs` has kept up with the peer's pings. */
+  /** The monotonic time since which this store has been caught up with the peer's store without interruption. */
   freshSinceMs?: number | undefined;
   /** The monotonic time of the last sign that the peer's store decides keys in place of this store (`node/eventual/handover.ts`). */
   rivalAtMs = Number.NEGATIVE_INFINITY;

@@ -43,8 +43,9 @@ export class Rejections {
   }
 
   /**
-   * The rejection that keeps an empty store from getting the cluster's data, unless a connected peer has that data. One
-   * rejection is enough, because any number of empty stores that accept each other look like a new cluster.
+   * For a node with an empty store: a rejection that keeps it from copying the cluster's data. `undefined` if a
+   * bootstrapped peer is connected. A single rejection is enough, however many other empty stores accept this node,
+   * because empty stores that accept each other would look like a new cluster.
    */
   get ofEmptyStore(): ConnectionRejection | undefined {
     if ([...this.#peers.all()].some(({ isUp, isBootstrapped }) => isUp && isBootstrapped)) return undefined;
@@ -53,6 +54,7 @@ export class Rejections {
   }
 }
 
+/** Whether the cause is that this node is not in the peer's layout, or that their settings are incompatible. */
 function isPersistent(rejection: ConnectionRejection | undefined): rejection is ConnectionRejection {
   return rejection !== undefined && (rejection.isStranger || rejection.isOfSettings === true);
 }

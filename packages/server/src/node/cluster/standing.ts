@@ -27,7 +27,7 @@ export class Standing {
   /** The grade of most of this node's links, or of its CPU, whose delays affect all links. */
   links: Grade = WELL;
   /**
-   * Whether a link within this node's region is bad, and the other end does not attribute that to itself. A replica at
+   * Whether this node has a bad link to a peer in its region, and that peer does not blame itself. A replica at
    * neither end of the link is then preferred for coordinating read-modify-writes.
    */
   hasBadNearLink = false;
@@ -72,12 +72,12 @@ export class Standing {
     else this.links = areMostLinksAtLeast(SLOW) || isRecovering ? SLOW : WELL;
     this.links = worse(this.links, processor);
     // Peers may go on believing in a problem for `UNANSWERED_MS` after it has ended.
-    const believedUntilMs = (isOngoing: boolean, ms: number): number =>
+    const peersBelieveUntilMs = (isOngoing: boolean, ms: number): number =>
       isOngoing ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
     const slowLinks = peers.filter((peer) => linkGradeOf(peer) !== WELL).map(({ node }) => node);
     this.slowLinks = this.links === WELL ? slowLinks : [];
-    const isDoubted = this.grade !== WELL || slowLinks.length > 0;
-    this.lateUntilMs = believedUntilMs(this.links !== WELL, this.lateUntilMs);
-    this.doubtedUntilMs = believedUntilMs(isDoubted, this.doubtedUntilMs);
+    const mayBeAvoided = this.grade !== WELL || slowLinks.length > 0;
+    this.lateUntilMs = peersBelieveUntilMs(this.links !== WELL, this.lateUntilMs);
+    this.doubtedUntilMs = peersBelieveUntilMs(mayBeAvoided, this.doubtedUntilMs);
   }
 }

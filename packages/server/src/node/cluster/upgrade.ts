@@ -75,7 +75,7 @@ export class Upgrade implements UpgradeService {
     this.#newestVersion = dependencies.transport.newestVersion;
     this.#cachedEntry = {
       text: dependencies.store.metadataEntry(PROTOCOL_METADATA),
-      noted: storedVersionsIn(dependencies.store, this.#newestVersion),
+      noted: readStoredVersions(dependencies.store, this.#newestVersion),
     };
   }
 
@@ -83,7 +83,7 @@ export class Upgrade implements UpgradeService {
     const { store } = this.#dependencies;
     const text = store.metadataEntry(PROTOCOL_METADATA);
     if (text !== this.#cachedEntry.text)
-      this.#cachedEntry = { text, noted: storedVersionsIn(store, this.#newestVersion) };
+      this.#cachedEntry = { text, noted: readStoredVersions(store, this.#newestVersion) };
     return this.#cachedEntry.noted;
   }
 
@@ -175,14 +175,14 @@ export class Upgrade implements UpgradeService {
    */
   #isEnabling(version: number): boolean {
     return (
-      this.#madeBy(this.#peersWithKnownVersions()) >= version ||
-      [...this.#dependencies.peers.all()].some((peer) => neededBy(peer) >= version)
+      this.#oldestCreatingVersion(this.#peersWithKnownVersions()) >= version ||
+      [...this.#dependencies.peers.all()].some((peer) => versionRequiredBy(peer) >= version)
     );
   }
 
   /** Whether no store known to this node was created by a program older than this version. */
   mayBeMadeSince(version: number): boolean {
-    return this.#madeBy(this.#peersWithKnownVersions()) >= version;
+    return this.#oldestCreatingVersion(this.#peersWithKnownVersions()) >= version;
   }
 
   /** The peers whose versions are known. Peers report them in their first ping, shortly after connecting. */
@@ -211,8 +211,11 @@ export class Upgrade implements UpgradeService {
     const others = this.#otherNodes();
     const { madeBy, needed } = this.#storedVersions;
     const oldest = Math.min(madeBy, ...others.map(({ versions }) => versions?.madeBy ?? madeBy));
-    const versionToRequire = Math.min(Math.max(this.#madeBy(others), ...others.map(neededBy)), this.#newestVersion);
-    const neededByAll = Math.min(needed, ...others.map(neededBy), this.#newestVersion);
+    const versionToRequire = Math.min(
+      Math.max(this.#oldestCreatingVersion(others), ...others.map(versionRequiredBy)),
+      this.#newestVersion,
+    );
+    const neededByAll = Math.min(needed, ...others.map(versionRequiredBy), this.#newestVersion);
     if (!this.isOn(neededByAll)) this.#updateInBackground(() => this.#enable(neededByAll));
     else if (versionToRequire > needed) this.#updateInBackground(() => this.#require(versionToRequire));
     // Adopt the oldest `madeBy`. Otherwise an upgrade that replaces all disks one by one would look like a
@@ -222,15 +225,16 @@ export class Upgrade implements UpgradeService {
 
   /**
    * The oldest protocol version among the programs that created the stores of this node and of `others`, or 0
-   * if any of them has not reported it. Up to that version, no upgrade is involved.
+   * if any of them has not reported it. Features up to that version are enabled without an operator.
    */
-  #madeBy(others: readonly Peer[]): number {
+  #oldestCreatingVersion(others: readonly Peer[]): number {
     return Math.min(this.#storedVersions.madeBy, ...others.map(({ versions }) => versions?.madeBy ?? 0));
   }
 
   status(): UpgradeStatus {
     const isFinished =
-      this.isOn(this.#newestVersion) || this.#madeBy(this.#peersWithKnownVersions()) >= this.#newestVersion;
+      this.isOn(this.#newestVersion) ||
+      this.#oldestCreatingVersion(this.#peersWithKnownVersions()) >= this.#newestVersion;
     return {
       version: this.#dependencies.program,
       isFinished,
@@ -263,7 +267,7 @@ export class Upgrade implements UpgradeService {
       );
       return this.status();
     }
-    if (waitingFor.length > 0) throw notReady(waitingFor);
+    if (waitingFor.length > 0) throw notReadyError(waitingFor);
     const deadline = new Deadline(clock, options.timeoutMs);
     await this.#require(this.#newestVersion).catch((error: unknown) => {
       if (!(error instanceof StoreFailedError || error instanceof StoreFullError)) throw error;
@@ -273,15 +277,15 @@ export class Upgrade implements UpgradeService {
       );
     });
     for (this.onTick(); !this.isOn(this.#newestVersion); this.onTick()) {
-      if (deadline.isOver) throw this.#unconfirmed();
+      if (deadline.isOver) throw this.#unconfirmedError();
       await sleep(clock, PING_MS / 10);
     }
     return this.status();
   }
 
-  #unconfirmed(): MeridianError {
+  #unconfirmedError(): MeridianError {
     const unconfirmedNodes = this.#otherNodes()
-      .filter((peer) => neededBy(peer) < this.#newestVersion)
+      .filter((peer) => versionRequiredBy(peer) < this.#newestVersion)
       .map(({ node }) => node);
     return new MeridianError(
       'OUTCOME_UNKNOWN',
@@ -331,11 +335,11 @@ export class Upgrade implements UpgradeService {
   }
 }
 
-function neededBy({ versions }: Peer): number {
+function versionRequiredBy({ versions }: Peer): number {
   return versions?.needed ?? 0;
 }
 
-function storedVersionsIn(store: Store, newest: number): StoredVersions {
+function readStoredVersions(store: Store, newest: number): StoredVersions {
   // A store without writes is treated as new. Another node of a shared store may have created it a moment ago.
   const madeBy = store.isNew || store.sequence === NO_SEQUENCE ? newest : FIRST_RELEASE;
   return {
@@ -346,7 +350,7 @@ function storedVersionsIn(store: Store, newest: number): StoredVersions {
   };
 }
 
-function notReady(waitingFor: readonly string[]): MeridianError {
+function notReadyError(waitingFor: readonly string[]): MeridianError {
   return new MeridianError(
     'UPGRADE_NOT_READY',
     `The upgrade cannot be finished yet: ${waitingFor.join(', ')} cannot be reached or runs an earlier version. Upgrade and start every node, then try again.`,

@@ -60,12 +60,12 @@ export class VersionGate extends WrappedTransport {
         const waiting = this.#waiting.get(from);
         if (!waiting) handler.onMessage(from, message);
         else if (message[KIND] === HELLO) waiting.hello = message;
-        else if (message[KIND] === PING) this.#judge(from, waiting, message, handler);
+        else if (message[KIND] === PING) this.#admitOrReject(from, waiting, message, handler);
       },
     });
   }
 
-  #judge(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
+  #admitOrReject(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
     // The peer is ready if 0.6.0 created its store (`madeBy`), or if its store already requires 0.6.0 (`needed`).
     const [, madeBy = 0, needed = 0] = extraOf(ping, EXTRA.versions, announcedVersions) ?? [];
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {

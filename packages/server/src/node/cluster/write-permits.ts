@@ -19,7 +19,7 @@ import type { Sleeps } from '../runtime/sleeps.ts';
 // expires early, unless the sender keeps *renewing* it with *pongs*, its responses to the receiver's pings.
 
 /** The receiver uses only this fraction of each period that the sender waits, to allow for clock drift. */
-const USED_SHARE = 0.99;
+const USABLE_FRACTION = 0.99;
 /** The peer's clock is estimated from the fastest of this many pings, so that a delayed ping does no harm. */
 const PINGS_KEPT = 4;
 /**
@@ -44,6 +44,7 @@ export class WritePermits {
   #isClosed = false;
   /** A lower bound on how far the peer's clock is ahead, for each of its last pings. */
   #samplesMs: readonly number[] = [];
+  /** The best estimate of how far the peer's clock is ahead: the highest sample. */
   #aheadMs: number | undefined;
   /** The id of the latest call that this node has abandoned, and of the latest that the peer has abandoned. */
   #givenUpHere = 0;
@@ -93,7 +94,7 @@ export class WritePermits {
     const sent = extraOf(request, EXTRA.permit, sentPermit);
     const nowMs = this.#clock.monotonicMs();
     const sentAtMs = sent ? Math.min(nowMs, sent[sentPermit.field.sentAtMs] ?? this.#openedAtMs) : nowMs;
-    const endMs = sentAtMs + USED_SHARE * (sent?.[sentPermit.field.validMs] ?? timeoutMs);
+    const endMs = sentAtMs + USABLE_FRACTION * (sent?.[sentPermit.field.validMs] ?? timeoutMs);
     const renewedAtMs = Math.max(this.#renewedAtMs, this.#openedAtMs);
     let isOver = false;
     return {
@@ -101,7 +102,7 @@ export class WritePermits {
         isOver = true;
       },
       leftMs: () => {
-        const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USED_SHARE * SUSPECT_MS : endMs;
+        const renewedUntilMs = sent ? Math.max(sentAtMs, this.#renewedAtMs) + USABLE_FRACTION * SUSPECT_MS : endMs;
         const atMs = this.#clock.monotonicMs();
         const leftMs = Math.min(endMs, renewedUntilMs) - atMs;
         // After a suspension, only a write that follows the response to a new ping is known to be fresh.

@@ -63,20 +63,20 @@ export class PeerCalls {
   /** A forwarded write has a `permit`, which expires when its caller may have stopped waiting for it. */
   onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
     const call = request[REQUEST_FIELD.call];
-    // A stopping node still serves the replica that takes over its read-modify-writes (`isDeciding`), because that
-    // replica needs this store's last commits.
+    // A stopping node serves only calls marked `isDeciding`. They come from the replica that takes over this store's
+    // read-modify-writes, and so needs this store's last commits.
     if (this.#context.lifecycle.isStopping && !extraOf(request, EXTRA.isDeciding, flag))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
       );
-    if (this.#isFromRetired(from, call))
+    if (this.#isReadByRetiredStore(from, call))
       return Promise.reject(
         new MeridianError(
           'REPLICA_UNAVAILABLE',
           `The store of ${from} was retired. It must bootstrap again before it can count towards a quorum.`,
         ),
       );
-    if (permit?.leftMs() === 0 || this.#isLate(from, request)) return Promise.reject(permitExpired());
+    if (permit?.leftMs() === 0 || this.#mayBeAbandoned(from, request)) return Promise.reject(permitExpired());
     // The epoch numbers the phases of layout changes. It is 0 while nodes still place keys by their cluster files.
     const epoch = extraOf(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
@@ -88,14 +88,14 @@ export class PeerCalls {
           `The cluster files of ${from} and ${this.#context.self.node} have different stores. Correct the one that "meridian status" names.`,
         ),
       );
-    return this.#onKnownLayout(from, request, permit);
+    return this.#dispatch(from, request, permit);
   }
 
   /**
    * Whether a forwarded write may have waited so long, while this process was paused or suspended, that its caller has given up.
    * This applies to writes that carry no send time, such as those before the first ping of a connection.
    */
-  #isLate(from: NodeName, request: Request): boolean {
+  #mayBeAbandoned(from: NodeName, request: Request): boolean {
     const call = request[REQUEST_FIELD.call];
     if (!isForwardedWrite(call) || extraOf(request, EXTRA.permit, sentPermit)?.[sentPermit.field.sentAtMs])
       return false;
@@ -117,7 +117,7 @@ export class PeerCalls {
     if (layoutNews.fitOf(from, epoch) === 'ahead')
       await layoutNews.learnFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
     const fit = layoutNews.fitOf(from, epoch);
-    if (fit === 'fits') return this.#onKnownLayout(from, request, permit);
+    if (fit === 'fits') return this.#dispatch(from, request, permit);
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
@@ -125,7 +125,7 @@ export class PeerCalls {
     );
   }
 
-  #onKnownLayout(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
+  #dispatch(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
     const [, _id, requestId, timeoutMs, call] = request;
     const unknownKeys = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
@@ -156,9 +156,9 @@ export class PeerCalls {
         return catalog.knows(call[KEY]) ? NO_KEYS : [call[KEY]];
       case rpc.REGISTER:
       case rpc.READ_STEP:
-        return this.#unknownNamespacesOf(call[KEYS]);
+        return this.#oneKeyPerUnknownNamespace(call[KEYS]);
       case rpc.WRITE_STEP:
-        return this.#unknownNamespacesOf(call[rpc.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
+        return this.#oneKeyPerUnknownNamespace(call[rpc.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
       case rpc.MERGE:
         return call[rpc.MERGE_FIELD.rows].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
       default:
@@ -167,7 +167,7 @@ export class PeerCalls {
   }
 
   /** Picks one key from each namespace that this node does not know. */
-  #unknownNamespacesOf(keys: readonly RecordKey[]): readonly RecordKey[] {
+  #oneKeyPerUnknownNamespace(keys: readonly RecordKey[]): readonly RecordKey[] {
     const { catalog } = this.#context;
     if (keys.every((key) => catalog.knows(key))) return NO_KEYS;
     return [...new Map(keys.filter((key) => !catalog.knows(key)).map((key) => [namespaceIdOf(key), key])).values()];
@@ -178,7 +178,7 @@ export class PeerCalls {
    * know it yet. That store may still hold values whose tombstones this store has removed. Merging the
    * response with its own data could resurrect those deleted values.
    */
-  #isFromRetired(from: NodeName, call: rpc.Call): boolean {
+  #isReadByRetiredStore(from: NodeName, call: rpc.Call): boolean {
     const { peers } = this.#context;
     const peer = peers.get(from);
     // Serve the reads of a retired store that is being bootstrapped again. It knows that it was retired,

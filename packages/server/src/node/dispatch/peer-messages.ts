@@ -43,10 +43,10 @@ export class PeerMessages implements TransportHandler {
 
   onUp(node: NodeName, protocol: number): void {
     this.#context.calls.onUp(node);
-    this.#meet(node, protocol);
+    this.#onConnected(node, protocol);
   }
 
-  #meet(node: NodeName, protocol: number): void {
+  #onConnected(node: NodeName, protocol: number): void {
     const peer = this.#context.peers.onMessage(node);
     if (!peer) {
       this.#strangers.set(node, protocol);
@@ -69,7 +69,7 @@ export class PeerMessages implements TransportHandler {
     for (const [node, protocol] of this.#strangers) {
       if (!this.#context.peers.get(node)) continue;
       this.#strangers.delete(node);
-      this.#meet(node, protocol);
+      this.#onConnected(node, protocol);
     }
   }
 

@@ -40,8 +40,8 @@ export interface Absence {
  * was restored from a snapshot, still has these records, and would resurrect deleted values.
  *
  * For example, this store has write 7 of store A. A fully bootstrapped peer has merged A's writes up to 9, yet has no
- * record of the key. So the peer once had the value, and has deleted it. That conclusion is drawn only if this store
- * may have missed the tombstone. Otherwise the peer has lost the row (`repair/missing-rows.ts`).
+ * record of the key. So the peer once had the value, and has deleted it. Callers conclude that only if this store may
+ * have missed the tombstone. Otherwise the peer has lost the row (`repair/missing-rows.ts`).
  */
 export class AbsentRecords {
   readonly #context: Dependencies;
@@ -62,12 +62,12 @@ export class AbsentRecords {
     const wasCounted = this.#context.status.isCounted;
     const claims = appliedSequences.allClaims();
     const mustBeHere = keys.map((key) => catalog.isHeldHere(key) && !catalog.isArriving(key));
-    const found = await localStore.readAllBytes(keys);
-    const areAbsent = keys.map((_key, at) => mustBeHere[at] === true && holdsNothing(found[at]));
+    const localRows = await localStore.readAllBytes(keys);
+    const areAbsent = keys.map((_key, at) => mustBeHere[at] === true && holdsNothing(localRows[at]));
     // Check that the database was not rolled back. If it has lost commits, it lacks records that were never deleted.
     await store.shared?.refresh();
-    const isSure = wasCounted && this.#context.status.isCounted && store.id === id;
-    return [id, isSure ? vectorEntries(claims) : [], areAbsent];
+    const canVouch = wasCounted && this.#context.status.isCounted && store.id === id;
+    return [id, canVouch ? vectorEntries(claims) : [], areAbsent];
   }
 
   /** Asks a peer which of these keys it lacks. @throws CallFailed, MeridianError */
@@ -119,12 +119,16 @@ export class AbsentRecords {
   async remove(keys: readonly RecordKey[], claims: VersionVector): Promise<ReadonlySet<RecordKey>> {
     if (keys.length === 0 || claims.size === 0) return new Set();
     const { localStore, storeChunks } = this.#context;
-    const removed = await localStore.update(keys, (view) => this.#decide(view, keys, claims));
+    const removed = await localStore.update(keys, (view) => this.#planRemoval(view, keys, claims));
     storeChunks.onRemoved(removed);
     return removed;
   }
 
-  #decide(view: UpdateView, keys: readonly RecordKey[], claims: VersionVector): UpdateDecision<ReadonlySet<RecordKey>> {
+  #planRemoval(
+    view: UpdateView,
+    keys: readonly RecordKey[],
+    claims: VersionVector,
+  ): UpdateDecision<ReadonlySet<RecordKey>> {
     const writes: RecordWrite[] = [];
     const { catalog, localStore, clusterClock } = this.#context;
     const nowMs = clusterClock.wallMs();
@@ -151,9 +155,9 @@ export class AbsentRecords {
   }
 
   /**
-   * Drops from a local record the values that another replica has deleted, and returns the rest. That replica must be
-   * fully bootstrapped and have no record of the key. `claims` identifies the writes that it had merged: it once had
-   * their values, so it must have deleted them. Without `claims`, nothing is dropped.
+   * Returns a local record without the values that a peer has deleted, and changes nothing on disk. The peer must be
+   * fully bootstrapped and have no record of the key. Each value that the peer's `claims` cover then counts as deleted.
+   * Without `claims`, nothing is dropped.
    */
   withoutDeleted(
     key: RecordKey,
@@ -174,7 +178,7 @@ export class AbsentRecords {
 
 /**
  * Whether this store reports to a peer that it has nothing for a key: it has no row, or a register that has accepted no value.
- * A register also counts as empty if it only records that another replica has proposed a value (`missed`). The proposal
+ * That includes a register that only records that another replica has proposed a value. The proposal
  * may have come from the requesting peer itself, before that peer noticed that the key was deleted.
  */
 function holdsNothing(bytes: Uint8Array | undefined): boolean {

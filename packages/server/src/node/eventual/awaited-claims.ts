@@ -47,9 +47,9 @@ const TRIES_LEFT_MIN = 3;
 const LARGE_BYTES = 32 * 1024;
 
 /**
- * Confirms through the replication streams that other replicas have a write. The stream carries the record anyway, and
- * the follower's claim (its replication watermark) shows that the record is on its disk. That is true only for keys
- * that the follower holds, so claims are relied on only while the layout is unchanged.
+ * Lets a write that needs other replicas wait for the replication streams, instead of sending its record by RPC. For
+ * example, a write has sequence 7. Once a peer reports a claim (replication watermark) of 7 or more, the record is on
+ * its disk. That is true only for keys that the peer holds, so claims are relied on only while the layout is unchanged.
  */
 export class AwaitedClaims {
   readonly #context: Dependencies;

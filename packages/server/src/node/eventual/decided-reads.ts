@@ -47,7 +47,7 @@ export class DecidedReads {
     this.#reservations = reservations;
   }
 
-  /** The result includes the decider's state, and everything that the request's consistency level guarantees. */
+  /** Reads one key. The result includes the decider's record, and whatever the consistency level guarantees. */
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
     const { level, turn: reservation } = request;
     // The decider is needed for a reservation, or if a region has several replicas and the level is below `quorum`.
@@ -67,11 +67,14 @@ export class DecidedReads {
     token: SessionToken,
     request: RunningRequest,
   ): Promise<ReadOutcome> {
-    const first = (await deciderOutcomes)[0]?.record;
-    const second = await this.#reads.read(key, token, request);
+    const deciderRecord = (await deciderOutcomes)[0]?.record;
+    const levelOutcome = await this.#reads.read(key, token, request);
     return {
-      ...second,
-      record: first && second.record ? mergeRecords(first, second.record).record : (first ?? second.record),
+      ...levelOutcome,
+      record:
+        deciderRecord && levelOutcome.record
+          ? mergeRecords(deciderRecord, levelOutcome.record).record
+          : (deciderRecord ?? levelOutcome.record),
     };
   }
 
@@ -164,10 +167,11 @@ export class DecidedReads {
     );
     // `null` means that the records are too large for one response.
     if (!result) return null;
-    const [store, behindMs, records] = result;
+    const [store, peerStalenessMs, records] = result;
     countBytes?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
     const hops = [hopTo(this.#context, peer, startedAtMs)];
-    const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(clock.monotonicMs() - startedAtMs);
+    const stalenessMs =
+      peerStalenessMs === null ? null : peerStalenessMs + Math.ceil(clock.monotonicMs() - startedAtMs);
     const served = { node: peer.node, region: peer.region, store, asked: 1, answered: 1, hops, rounds: 1, stalenessMs };
     return records.map((bytes) => ({ ...served, record: bytes ? decodeStored(bytes) : undefined }));
   }

@@ -40,8 +40,8 @@ export function decidersIn(context: DeciderContext, key: RecordKey, region: Regi
   if (replicas.length < 2) return replicas;
   const stores = placement.storesOf(region).map(({ name }) => name);
   if (!stores.every((name) => replicas.some(({ store }) => store === name))) return replicas;
-  // Every store has all keys of the namespace. The keys all get the same decider, so that a step (an
-  // atomic multi-key operation) can use any of them.
+  // Every store of the region holds every key of the namespace. Order the stores by a hash of the namespace, so that
+  // all its keys get the same decider, and an atomic multi-key operation can combine any of them.
   const rotation = Number(hashes.text(namespaceIdOf(key)) % BigInt(stores.length));
   stores.sort();
   const rankOf = ({ store }: Replica): number =>
@@ -51,7 +51,7 @@ export function decidersIn(context: DeciderContext, key: RecordKey, region: Regi
 
 /** Whether keys of one namespace have the same decider while all stores are up. */
 export function haveOneDecider(context: DeciderContext, keys: readonly RecordKey[]): boolean {
-  const [region] = regionsOf(context, keys[0] as RecordKey);
+  const [region] = regionsByDistance(context, keys[0] as RecordKey);
   const stores = new Set(keys.map((key) => region && decidersIn(context, key, region)[0]?.store));
   return stores.size === 1;
 }
@@ -61,13 +61,15 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
   const { catalog, peers, self } = context;
   const first = keys[0] as RecordKey;
   const replicaLists = [...new Set(keys.map((key) => catalog.replicas(key)))];
-  const holders = regionsOf(context, first).flatMap((region, distance) =>
+  const holders = regionsByDistance(context, first).flatMap((region, distance) =>
     decidersIn(context, first, region)
       .filter(({ store }) => replicaLists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
   // A *grade* rates a store's health, and higher is worse. `AWAY` is the worst: the store is unavailable.
   const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.own.grade : AWAY;
+  // Unavailable stores come last, and the others by their region's distance. Within a region, fit stores come first,
+  // best grade first.
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {
@@ -93,7 +95,7 @@ function isFitHere({ bootstrap, status }: DeciderContext): boolean {
   return bootstrap.isBootstrapped() && status.isStoreFit;
 }
 
-function regionsOf({ catalog, peers, self }: DeciderContext, key: RecordKey): readonly RegionName[] {
+function regionsByDistance({ catalog, peers, self }: DeciderContext, key: RecordKey): readonly RegionName[] {
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   return [...new Set(replicas.map(({ region }) => region))];
 }

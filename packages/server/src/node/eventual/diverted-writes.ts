@@ -27,8 +27,10 @@ export class DivertedWrites {
   readonly #context: Dependencies;
   /** For each store that has received diverted writes, the sequence of the last of them. */
   readonly #last = new Map<StoreId, Sequence>();
-  #arrival: Promise<void> | undefined;
+  #runningPoll: Promise<void> | undefined;
+  /** When this node stops waiting for the diverted writes. `undefined` until a write waits for them. */
   #givesUpAtMs: number | undefined;
+  /** Whether some were diverted because the database was *stalled*: serving reads, but taking seconds per commit. */
   #isAfterStall = false;
 
   constructor(context: Dependencies) {
@@ -57,7 +59,8 @@ export class DivertedWrites {
   }
 
   /**
-   * Records a diverted write. Does nothing with an embedded store, which always gets its node's writes below quorum.
+   * Records a diverted write. Does nothing if this node has an embedded store, because it then diverts only writes at
+   * the levels quorum and strong.
    */
   record({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;
@@ -68,12 +71,12 @@ export class DivertedWrites {
   /** Waits briefly for the diverted writes, once the database is back. Waiters continue in arrival order. Never rejects. */
   wait(deadline: Deadline): Promise<void> {
     this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + DIVERT_MS_MAX;
-    this.#arrival ??= this.#poll().finally(() => {
-      this.#arrival = undefined;
+    this.#runningPoll ??= this.#poll().finally(() => {
+      this.#runningPoll = undefined;
     });
     return deadline
       .share(1 / 2)
-      .race(this.#arrival, () => new Error('the diverted writes are late'))
+      .race(this.#runningPoll, () => new Error('the diverted writes are late'))
       .catch(() => undefined);
   }
 

@@ -33,18 +33,17 @@ interface AnnouncedUpdate {
 }
 
 /** The timeout for a neighbour that is unlikely to be deciding, and may never respond: it has a stalled disk, no database or bad links. */
-const NOT_AWAITED_MS = 50;
+const SHORT_FETCH_TIMEOUT_MS = 50;
 /** The minimum delay before a create or an edit is announced again. */
 const REANNOUNCE_MS = 5;
 
 /**
- * Keeps updates, creates and ordered edits correct while the decider role (`deciders.ts`) passes from one running store to
- * another, in a restart or a layout change. Nodes learn of the change at different times, so both stores receive updates for a
- * while.
- * Each of these stores announces an update to all its neighbours (the key's other replicas in the region) before
- * committing it. A neighbour first finishes the commits that it has started, aborts those of the same keys that it
- * has only announced, and responds with its records. So of two updates, at least one sees the other or is aborted,
- * and restarts. Stores that cannot reach each other still both decide.
+ * Keeps updates, creates and edits such as `INCR` correct while the decider role (`deciders.ts`) passes from store A to
+ * store B, in a restart or a layout change. Nodes learn of the change at different times, so both stores receive
+ * updates for a while.
+ * When A announces an update, B finishes the commits that it has started, aborts the updates of the same keys that it
+ * has only announced, and responds with its records. So of two updates, at least one sees the other or is aborted, and
+ * restarts. Stores that cannot reach each other still both decide.
  */
 export class Handover {
   readonly #context: Dependencies;
@@ -59,7 +58,7 @@ export class Handover {
   isNeeded(accesses: readonly KeyAccess[], request: RunningRequest): boolean {
     return accesses.some(
       (one) =>
-        (hasRead(one) || one.mutation?.kind === 'create' || isOrderedEdit(one.mutation, request)) &&
+        (dependsOnRead(one) || one.mutation?.kind === 'create' || isOrderedEdit(one.mutation, request)) &&
         neighboursOf(this.#context, one.key).length > 0,
     );
   }
@@ -76,7 +75,7 @@ export class Handover {
   ): Promise<Result> {
     const { clock, lifecycle } = this.#context;
     const keys = accesses.map(({ key }) => key);
-    const accessWithRead = accesses.find(hasRead);
+    const accessWithRead = accesses.find(dependsOnRead);
     while (keys.some((key) => mayLagNeighbours(this.#context, key))) {
       const announced = { keys, isOvertaken: false };
       this.#announced.add(announced);
@@ -90,11 +89,11 @@ export class Handover {
       if (accessWithRead) throw changedSinceRead(accessWithRead.key);
       // Any other write has nothing to reread, so it is only announced again. The delay keeps two such writes from colliding every time.
       await sleep(clock, REANNOUNCE_MS * this.#rankAmongNeighbours(keys));
-      if (request.deadline.leftMs < request.timeoutMs / 4) throw undecided();
+      if (request.deadline.leftMs < request.timeoutMs / 4) throw announcementFailedError();
     }
     // The next decider may have taken over as soon as this node announced its shutdown.
     if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
-      throw accessWithRead ? changedSinceRead(accessWithRead.key) : stopping();
+      throw accessWithRead ? changedSinceRead(accessWithRead.key) : stoppingError();
     const committing = commitWrite();
     this.#committing.add(committing);
     return await committing.finally(() => this.#committing.delete(committing));
@@ -142,7 +141,7 @@ export class Handover {
     const { calls, clock } = this.#context;
     let haveAllResponded = true;
     const ask = ({ node }: Peer, isAwaited: boolean): Promise<RowEntries> => {
-      const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : NOT_AWAITED_MS, request.deadline.leftMs / 4));
+      const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : SHORT_FETCH_TIMEOUT_MS, request.deadline.leftMs / 4));
       return calls
         .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
         .catch((error: unknown) => {
@@ -152,11 +151,11 @@ export class Handover {
     };
     await untilNeighboursAreMet(this.#context, keys, request);
     const neighbours = this.#neighboursOf(keys);
-    // These are the neighbours that may be deciding. Slow ones that have announced nothing recently may be omitted.
-    const rivals = withoutLate(this.#context, neighbours, keys);
+    // Slow neighbours that have announced nothing recently are not deciding, and may be omitted.
+    const possibleDeciders = withoutLate(this.#context, neighbours, keys);
     const responses = neighbours.flatMap((peer) => {
       const { isServing, isLeaving, upAtMs } = peer;
-      if (rivals.includes(peer)) return ask(peer, isServing || isLeaving);
+      if (possibleDeciders.includes(peer)) return ask(peer, isServing || isLeaving);
       // A reconnected neighbour may have decided alone while it was cut off. But a bad link reconnects all
       // the time, so use the short timeout.
       return clock.monotonicMs() - upAtMs <= SUSPECT_MS ? ask(peer, false) : [];
@@ -171,26 +170,26 @@ export class Handover {
    */
   async #rejectIfStale(accesses: readonly KeyAccess[]): Promise<void> {
     const { clusterClock, localStore, peers, self } = this.#context;
-    const accessesWithRead = accesses.filter(hasRead);
+    const accessesWithRead = accesses.filter(dependsOnRead);
     const records = await localStore.readAllBytes(accessesWithRead.map(({ key }) => key));
     for (const [at, { key, update, rejectsOverlap, context = NOTHING_SEEN }] of accessesWithRead.entries()) {
       const bytes = records[at];
       const record = bytes && isReadable(bytes) ? decodeStored(bytes) : undefined;
       // `update` marks a read-modify-write. Otherwise the client has asked, with `rejectsOverlap`, that its write be
       // rejected if there are writes that it has not seen.
-      const hasOvertaken = (store: StoreId): boolean =>
+      const hasUnseenWriteFrom = (store: StoreId): boolean =>
         peers.ofStore(storeNameOf(store))?.region === self.region &&
         (update
           ? hasWrittenSince(record, context, store)
           : hasNewerWriteAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
             (rejectsOverlap === 'region' && hasUnseenFieldOf(store, record as VersionedRecord, context)));
-      if ([...(record?.vector.keys() ?? [])].some(hasOvertaken)) throw changedSinceRead(key);
+      if ([...(record?.vector.keys() ?? [])].some(hasUnseenWriteFrom)) throw changedSinceRead(key);
     }
   }
 }
 
 /** Whether a write is valid only if its key is unchanged since it was read. */
-function hasRead({ update, rejectsOverlap }: KeyAccess): boolean {
+function dependsOnRead({ update, rejectsOverlap }: KeyAccess): boolean {
   return update !== undefined || Boolean(rejectsOverlap);
 }
 
@@ -202,7 +201,7 @@ export function isOrderedEdit(mutation: KeyAccess['mutation'], { isOrderedWithUp
   return isOrderedWithUpdates === true && mutation?.kind === 'edit';
 }
 
-function stopping(): MeridianError {
+function stoppingError(): MeridianError {
   return new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.');
 }
 
@@ -210,7 +209,7 @@ function stopping(): MeridianError {
  * The error for a write whose announcements kept failing. Its code is not `REPLICA_UNAVAILABLE`, which would send the
  * write on to another region, whose copy lags behind the replicas that are writing here.
  */
-function undecided(): MeridianError {
+function announcementFailedError(): MeridianError {
   return new MeridianError(
     'RATE_LIMITED',
     'Another replica in this region may be writing this key, and did not respond in time. Nothing was written. Try again later.',

@@ -51,14 +51,20 @@ export class KeyReservations {
     const siblings = peers.sharingStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
     for (const node of [self.node, ...siblings].sort()) {
       if (node === self.node) await this.takeHere(name, keys, request);
-      else await this.#ask(node, name, keys, Math.ceil(Math.min(RESERVATION_MS / 2, request.deadline.leftMs / 4)));
+      else
+        await this.#reserveAtNode(
+          node,
+          name,
+          keys,
+          Math.ceil(Math.min(RESERVATION_MS / 2, request.deadline.leftMs / 4)),
+        );
     }
     const reservation = this.#reservations.get(name);
     if (reservation) reservation.siblings = siblings;
   }
 
   /** Requests a reservation from another node of this store. With no keys, ends the reservation. */
-  #ask(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
+  #reserveAtNode(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
     return this.#context.calls
       .call(node, 'turn', timeoutMs, [READ_STEP, keys, name], readStepResult)
       .catch(() => undefined);
@@ -80,7 +86,8 @@ export class KeyReservations {
       existing.cancelTimer = timer();
       return Promise.resolve();
     }
-    return new Promise((begin, fail) => {
+    // Take an exclusive lock on the keys, and hold it until `end` calls `unlock`. Resolve as soon as it is granted.
+    return new Promise((resolve, reject) => {
       const untilEnded = () =>
         new Promise<void>((unlock) => {
           this.end(name);
@@ -90,9 +97,11 @@ export class KeyReservations {
             beganAtMs: this.#context.clock.monotonicMs(),
             cancelTimer: timer(),
           });
-          begin();
+          resolve();
         });
-      this.#locks.hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded).catch(fail);
+      this.#locks
+        .hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded)
+        .catch(reject);
     });
   }
 
@@ -101,7 +110,7 @@ export class KeyReservations {
     this.#reservations.delete(name);
     reservation?.cancelTimer();
     reservation?.unlock();
-    for (const node of reservation?.siblings ?? []) void this.#ask(node, name, [], RESERVATION_MS);
+    for (const node of reservation?.siblings ?? []) void this.#reserveAtNode(node, name, [], RESERVATION_MS);
   }
 
   /**

@@ -40,15 +40,15 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (sleeps.sleptSinceMs(nowMs - SILENCE_MS - SUSPECT_MS, nowMs) > 0) return true;
   // This store must have kept up with each neighbour for `SUSPECT_MS`, with no sign that the neighbour decides in its
   // place. Other nodes may keep sending updates to the neighbour until they have noticed that this node is back.
-  const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
+  const isCaughtUpWith = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
     freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - Math.max(freshSinceMs, rivalAtMs) > SUSPECT_MS;
-  return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
+  return !others.every(({ store }) => peers.nodesOf(store).some(isCaughtUpWith));
 }
 
 /**
  * Omits the neighbours that respond slowly, where that is safe. With replicas A (this store), B and slow C, asking B is
- * enough: A and B are a majority, and so have every acknowledged write. But C may be deciding updates itself. A slow
- * store announces each update to the others before it commits, so C is omitted only if it has announced none recently.
+ * enough: A and B are a majority, and so have every acknowledged write. But C may be acting as decider itself. A slow
+ * decider announces each write to the others before it commits, so C is omitted only if it has announced none recently.
  */
 export function withoutLate(
   context: Dependencies,
@@ -57,9 +57,9 @@ export function withoutLate(
 ): readonly Peer[] {
   const { catalog, clock, peers } = context;
   const nowMs = clock.monotonicMs();
-  const isIdle = ({ reportedGrades, decidingAtMs }: Peer): boolean =>
+  const isSlowAndIdle = ({ reportedGrades, decidingAtMs }: Peer): boolean =>
     reportedGrades.links !== WELL && nowMs - decidingAtMs > SUSPECT_MS;
-  const remainingNeighbours = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isIdle));
+  const remainingNeighbours = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isSlowAndIdle));
   // Omit nobody while the others may consider this node itself slow (`lateUntilMs`), or during a layout change.
   if (remainingNeighbours.length === neighbours.length || nowMs < peers.own.lateUntilMs || catalog.layout.isChanging)
     return neighbours;

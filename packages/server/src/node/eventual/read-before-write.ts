@@ -33,20 +33,23 @@ export const NOTHING_READ: ReadBefore = { rounds: 0, hops: [] };
 const CONTEXT_WAIT_MS = 1_000;
 
 /**
- * Reads a key from other replicas before it is written, and merges their records into this store. The reasons:
- * - A write at level session must follow everything that its session has seen.
- * - A store that is being bootstrapped may lack values that the write replaces or deletes.
- * - So may a store whose node was down, until it has caught up, and a store that is known to have lost rows.
- * - A context may include an earlier write by the same client that this store lacks, and that the new write must replace.
- * - In a last-writer-wins namespace, a context may include values that the winner hides. This store
- * needs them to keep them in the ledger.
- * - The client has read a counter in a field, including an increment that this store lacks. With the increment fetched,
- * the write replaces it directly. Otherwise the write must leave a placeholder that cancels it when it arrives.
- * - A write that replaces only one of several siblings can replace only those partial updates that this store has.
- * - An edit that asks to be rejected on a concurrent write (`rejectsOverlap`) must replace the fields that its client
- * has read, so this store needs them.
- * - A create, a delete or an edit at level quorum depends on what a majority holds.
- * - A write at level strong must follow everything that a majority holds (the writer of Attiya, Bar-Noy and Dolev, 1995).
+ * Reads a key from other replicas before it is written, and merges their records into this store. There are three
+ * kinds of reasons.
+ *
+ * This store may lack values that the write replaces or deletes: it is being bootstrapped, has not caught up since its
+ * node was down, or is known to have lost rows.
+ *
+ * The consistency level requires it:
+ * - At level session, a write must follow everything that its session has seen.
+ * - At level quorum, a create, a delete or an edit (a partial update) depends on what a majority holds.
+ * - At level strong, a write must follow everything that a majority holds (Attiya, Bar-Noy and Dolev, 1995).
+ *
+ * The client's context includes something that the write must replace, and that this store may lack:
+ * - The client's own earlier write.
+ * - Values that lost under last writer wins. This store needs them to keep them in the ledger.
+ * - An increment of a counter in a field. Without it, the write must leave a placeholder that cancels it on arrival.
+ * - Partial updates, if the write replaces only one of several siblings. It can replace only those that this store has.
+ * - The fields that the client has read, for an edit that asks to be rejected on a concurrent write (`rejectsOverlap`).
  */
 export class ReadBeforeWrite {
   readonly #context: Dependencies;
@@ -69,13 +72,13 @@ export class ReadBeforeWrite {
     if (!context || !mutation) return false;
     if (mutation.kind === 'edit') return Boolean(write.rejectsOverlap);
     // `own` is an earlier write by the same client, which the context's vector does not cover.
-    return context.own !== undefined || needsAllChanges(context) || this.#isLastWriterWins(key);
+    return context.own !== undefined || needsAllPartialUpdates(context) || this.#isLastWriterWins(key);
   }
 
   async read(write: KeyAccess, request: RunningRequest): Promise<ReadBefore> {
     const { key } = write;
     if (mayHaveMissed(this.#context, key)) await fetchMissed(this.#context, [key], request);
-    const lostRowRead = this.#context.incompleteStores.hasOwn ? await this.#fetchLost(key, request) : undefined;
+    const lostRowRead = this.#context.incompleteStores.hasOwn ? await this.#fetchLostRow(key, request) : undefined;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
     // `mergedBefore` is set if a replica had merged these writes and yet has no record, so their values were deleted.
@@ -85,7 +88,7 @@ export class ReadBeforeWrite {
         request.deadline.leftMs,
         this.#absentRecords.remove([key], current.mergedBefore),
       );
-    const contextRead = await this.#readContext(write, request);
+    const contextRead = await this.#fetchContextVersions(write, request);
     return {
       rounds: (lostRowRead?.rounds ?? 0) + (current?.rounds ?? 0) + (contextRead?.rounds ?? 0),
       hops: [...(lostRowRead?.hops ?? []), ...(current?.hops ?? []), ...(contextRead?.hops ?? [])],
@@ -97,7 +100,7 @@ export class ReadBeforeWrite {
    * For a store that has lost rows: fetches the key's record from another replica, if it is missing here. Without that
    * record, the write would replace this store's earlier writes of the key on all replicas.
    */
-  async #fetchLost(key: RecordKey, request: RunningRequest): Promise<ReadOutcome | undefined> {
+  async #fetchLostRow(key: RecordKey, request: RunningRequest): Promise<ReadOutcome | undefined> {
     const { localStore } = this.#context;
     const inTime = <Result>(work: Promise<Result>) => storeWithin(this.#context, request.deadline.leftMs, work);
     if (await inTime(localStore.read(key))) return undefined;
@@ -107,7 +110,7 @@ export class ReadBeforeWrite {
     if (!found?.record) return found;
     const row = { key, bytes: encodeRecord(found.record) };
     // The key may have been deleted and garbage-collected while the response was in flight. Only a new read can determine that.
-    if (localStore.removedFrom(id) !== removedBefore) return this.#fetchLost(key, request);
+    if (localStore.removedFrom(id) !== removedBefore) return this.#fetchLostRow(key, request);
     await inTime(localStore.merge([row], true));
     return found;
   }
@@ -128,14 +131,14 @@ export class ReadBeforeWrite {
   }
 
   /** Fetches and merges the versions that the client's context includes and this store lacks, if the write needs them. */
-  async #readContext(
+  async #fetchContextVersions(
     { key, mutation, context, rejectsOverlap }: KeyAccess,
     request: RunningRequest,
   ): Promise<ReadOutcome | undefined> {
     const isLastWriterWins = this.#isLastWriterWins(key);
     const isEdit = mutation?.kind === 'edit';
     if (!context || (isEdit && !rejectsOverlap)) return undefined;
-    const needsAll = isEdit || needsAllChanges(context);
+    const needsAll = isEdit || needsAllPartialUpdates(context);
     if (!(context.own || needsAll || isLastWriterWins)) return undefined;
     const localRecord = await storeWithin(this.#context, request.deadline.leftMs, this.#context.localStore.read(key));
     const localVector = localRecord?.vector ?? EMPTY_VECTOR;
@@ -182,7 +185,7 @@ export class ReadBeforeWrite {
  * Whether this store needs all partial updates that the client has seen: the client has read counters in fields, or
  * replaces only one of several conflicting values.
  */
-function needsAllChanges({ fieldTotals, shownAs }: Context): boolean {
+function needsAllPartialUpdates({ fieldTotals, shownAs }: Context): boolean {
   return fieldTotals !== undefined || shownAs === BY_DOT;
 }
 
