@@ -1,4 +1,5 @@
-// Replicates a write to a quorum: through the replication streams if possible, and otherwise by RPC.
+// Gets a write to an eventual key confirmed by a quorum of its replicas. The replication streams deliver every write
+// anyway, so it first waits for them. If they cannot confirm it in time, it sends the record by RPC.
 
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
@@ -46,6 +47,7 @@ export interface WriteToReplicate {
 
 export interface ReplicatedWrite {
   readonly write: QuorumWrite;
+  /** The calls to other nodes that succeeded, for the receipt. */
   readonly hops: readonly Hop[];
 }
 
@@ -202,10 +204,11 @@ async function replicateOnce(
   if (isWriteDecided(write))
     return { ...served, asked: replicas.length, answered: reached, hops: [...served.hops, ...hops], rounds: round };
   const missing = replicas.filter(({ store }) => !write.durable.has(store));
-  throw stored.sequence === undefined ? quorumUnavailable(quorum, reached, missing) : notConfirmed(write, missing);
+  // Without a sequence, nothing new was stored. Otherwise the write may still replicate, so its outcome is unknown.
+  throw stored.sequence === undefined ? quorumUnavailable(quorum, reached, missing) : notConfirmedError(write, missing);
 }
 
-function notConfirmed({ quorum, durable }: QuorumWrite, missing: readonly Replica[]): MeridianError {
+function notConfirmedError({ quorum, durable }: QuorumWrite, missing: readonly Replica[]): MeridianError {
   const required = requiredBeyond(quorum, durable.size);
   const missingRegions = regionsOf(missing);
   const summary = `${durable.size} of ${required} required replicas confirmed the write. Not confirmed by: ${missingRegions.join(', ')}.`;
@@ -270,10 +273,10 @@ async function mergeAt(
   store: StoreName,
   { key, bytes, request }: WriteToReplicate,
 ): Promise<Peer> {
-  const asked = new Set<Peer>();
+  const triedPeers = new Set<Peer>();
   let failure: unknown;
-  for (let peer = peers.ofStore(store); peer; peer = otherNode(peers, store, asked)) {
-    asked.add(peer);
+  for (let peer = peers.ofStore(store); peer; peer = findUntriedNode(peers, store, triedPeers)) {
+    triedPeers.add(peer);
     try {
       await calls.call(peer.node, request.requestId, request.deadline.leftMs, [MERGE, [[key, bytes]]], mergeResult);
       return peer;
@@ -284,6 +287,6 @@ async function mergeAt(
   throw failure ?? new CallFailed(`${store} has no node`, false);
 }
 
-function otherNode(peers: Peers, store: StoreName, asked: ReadonlySet<Peer>): Peer | undefined {
-  return peers.nodesOf(store).find((peer) => !asked.has(peer) && peers.isLive(peer));
+function findUntriedNode(peers: Peers, store: StoreName, triedPeers: ReadonlySet<Peer>): Peer | undefined {
+  return peers.nodesOf(store).find((peer) => !triedPeers.has(peer) && peers.isLive(peer));
 }

@@ -26,7 +26,7 @@ export function sessionAttempts(
 ): HedgedAttempt<ReadOutcome>[] {
   const holders = context.catalog.holders(read.key);
   const holdsKey = (name: StoreName): boolean => holders.some(({ store }) => store === name);
-  const covers = (peer: Peer): boolean => coversSession((id) => reportedBy(peer, id), token, holdsKey);
+  const covers = (peer: Peer): boolean => coversSession((id) => reportedSequence(peer, id), token, holdsKey);
   const live = liveReplicas(context, read.key);
   // A replica in this region that is ordered after a distant replica is very slow or incomplete, and keeps its position.
   const firstFar = live.findIndex(({ region }) => region !== context.self.region);
@@ -43,10 +43,11 @@ export function sessionAttempts(
 }
 
 /**
- * The sequence up to which the peer has reported having the writes of store `id`. In a token, the pseudo-id `SETTLED`
- * replaces writes that had already reached every store. Any bootstrapped peer has those, and reports 1 instead of 0.
+ * The sequence up to which the peer has reported having the writes of store `id`.
+ * To stay small, a token replaces the writes that have reached every store with one entry: the pseudo-id `SETTLED`,
+ * with sequence 1. Any bootstrapped peer has those writes. So for that id the result is 1 if the peer is bootstrapped.
  */
-function reportedBy(peer: Peer, id: StoreId): number {
+function reportedSequence(peer: Peer, id: StoreId): number {
   if (id === SETTLED) return Number(peer.isBootstrapped);
   return id === peer.storeId ? peer.sequence : (peer.applied.get(id) ?? 0);
 }

@@ -1,3 +1,5 @@
+// Lets `record-writes.ts` forward writes to other stores while this node's shared database (PostgreSQL) is stalled.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { hasStalledDatabase, type Peer } from '../cluster/peer.ts';
 import { targetsOf } from '../routing/forward.ts';

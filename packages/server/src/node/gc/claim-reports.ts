@@ -24,7 +24,7 @@ interface Comparisons {
 }
 
 /**
- * Tracks how far each other store has merged all writes (its claims), which determines when a tombstone
+ * Tells the garbage collector which writes each other store has merged (its claims), which determines when a tombstone
  * may be removed. Each ping of a store is a *report* of its claims.
  * Example: B reports that it has merged a delete, and C's writes up to 40. One of C's writes may be concurrent with the
  * delete. So removal relies on the report (it is *counted*) only once this store also has C's writes up to 40.
@@ -63,7 +63,10 @@ export class ClaimReports {
     }
   }
 
-  /** Builds `#down`. Omits a retired store, which may have missed the layout change that moved a key away from it. */
+  /**
+   * Builds `#down`. Omits retired stores, whose writes must never be ignored: a retired store may have missed a layout
+   * change, and so have written a key of which it is no longer a replica.
+   */
   #downStores(): VersionVector {
     const { catalog, peers } = this.#context;
     const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isRetiredAndAway(name);
@@ -84,10 +87,9 @@ export class ClaimReports {
     // stores have removed.
     if (!report || !peer.isBootstrapped) return NO_REPORTS;
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);
-    // While an anti-entropy comparison with the peer is pending, ignore the peer's expiry promise,
-    // `pastMs`: its promise never to extend the TTL of a value that had expired by that time.
-    // A value's TTL may already have been extended by a lost disk's write that reached the peer
-    // but not this store. Only the comparison would bring that write here.
+    // The peer promises never to extend the TTL of a value that had expired by `pastMs`. But the peer may hold a lost
+    // disk's write that already extended a TTL, and only a comparison would bring that write here. So while a
+    // comparison is pending, set `pastMs` to 0, which promises nothing.
     const latest = awaitsComparison ? { ...report, pastMs: 0 } : report;
     return addReport(earlierReports, latest, merged);
   }

@@ -20,11 +20,9 @@ export interface RemovableRow extends StoredRow {
   readonly vector: VersionVector;
 }
 
-/**
- * A deleted or expired row that cannot be removed yet. `waitsFor` lists the replicas that block its removal. Each of them has not
- * yet confirmed that it has merged all writes of the row, or not yet given an expiry promise that covers the row.
- */
+/** A deleted or expired row that cannot be removed yet. */
 export interface WaitingRow extends StoredRow {
+  /** The replicas that have not yet reported all writes of the row, or not yet given an expiry promise for it. */
   readonly waitsFor: readonly StoreName[];
   /**
    * Whether the row depends on a lost disk's write that this store may have missed. That is the case if
@@ -56,8 +54,8 @@ export function sortDeadRows(
     const vector = decodeVector(row.record);
     // 0 for a deleted row, which needs no expiry promise.
     const expiryMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    // A peer's report may ignore the writes of stores that are down, unless one of them is a replica of the key. So
-    // pass all replicas, including one that was retired a moment ago, whose writes the reports may still ignore.
+    // A store that is down delays removal only of the keys that it holds, so `reports` needs the key's replicas. Pass
+    // all of them, even a retired one: if it was retired a moment ago, `reports` may still treat it as down.
     const replicas = catalog.replicas(row.key);
     const waitsFor = catalog
       .replicasRequiredForGc(row.key)

@@ -57,7 +57,8 @@ const MARKER_WAIT_MS = 30_000;
  * - `remove` waits until garbage collection has removed the rows of those keys. The usual rules apply, except for the
  *   retention period that lets watchers see deletions.
  * - `erase` does the same, then blanks the old values of updated fields in live keys, and rewrites the store's files.
- * Replicas merge their ledgers, so an erasure is complete only when every node has done it.
+ * An erasure is complete only when every node has done it: until then, a ledger that was dropped here can be merged
+ * back in from another replica.
  */
 export class Erasure implements ErasureService {
   readonly job: Job;
@@ -91,6 +92,7 @@ export class Erasure implements ErasureService {
     return {
       ...this.#state,
       hasOwnFiles,
+      // Until when tombstones must stay for retries.
       answersUntilMs: this.#responsesUntilMs,
       waitingFor: waitingFor.map(({ store }) => store),
     };
@@ -104,14 +106,14 @@ export class Erasure implements ErasureService {
   }
 
   async #runStep(step: ErasureStep): Promise<PassEnd> {
-    const problem = await this.#run(step).catch((error: unknown) => (error as Error).message);
+    const problem = await this.#eraseAndFindProblems(step).catch((error: unknown) => (error as Error).message);
     this.#state = { ...this.#state, problem, phase: --this.#pendingSteps === 0 ? 'ended' : 'removing' };
     if (problem !== null) return { problem: 'it is incomplete, and "meridian erase" says why' };
     return { isUnfinished: this.#state.keysLeft > 0 };
   }
 
   /** Runs a step as far as possible. Returns the reason why the erasure is incomplete, or `null`. */
-  async #run(step: ErasureStep): Promise<string | null> {
+  async #eraseAndFindProblems(step: ErasureStep): Promise<string | null> {
     const { catalog, store } = this.#context;
     const { keptRows, leftoverBytes, purge } = this.#collaborators;
     await store.shared?.refresh();
@@ -120,11 +122,11 @@ export class Erasure implements ErasureService {
     // Suspend the retention period of deleted and expired rows, so that garbage collection may remove them now.
     keptRows.isWaived = true;
     try {
-      await this.#untilFormerValuesDropped();
-      const behind = await this.#untilReplicated();
+      await this.#waitForFormerValuesToGo();
+      const behind = await this.#waitForReplication();
       if (behind.length > 0) problems.push(`its writes have not reached ${behind.join(', ')}`);
       for (const id of catalog.dropped()) await purge.removeAll(id);
-      await this.#untilRemoved();
+      await this.#waitForRowRemoval();
     } finally {
       keptRows.isWaived = false;
     }
@@ -145,7 +147,7 @@ export class Erasure implements ErasureService {
    * Waits for strong keys to drop their former values. A row keeps its former value until a transaction's markers are
    * gone, and the next value is marked as chosen.
    */
-  async #untilFormerValuesDropped(): Promise<void> {
+  async #waitForFormerValuesToGo(): Promise<void> {
     const { clock } = this.#context;
     for (const backlog of [this.#collaborators.markerSweep, this.#collaborators.chosenFlags]) {
       const [isBacklogDone, endMs] = [backlog.watchPresent(), clock.monotonicMs() + MARKER_WAIT_MS];
@@ -157,7 +159,7 @@ export class Erasure implements ErasureService {
    * Waits for this store's writes to replicate, because a store that lacks a write still has the value
    * that the write replaced. Returns the stores that did not catch up in time.
    */
-  async #untilReplicated(): Promise<readonly StoreName[]> {
+  async #waitForReplication(): Promise<readonly StoreName[]> {
     const { catalog, clock, lifecycle, peers, store } = this.#context;
     const [{ id, sequence }, startedAtMs] = [store, clock.monotonicMs()];
     const hasAllWrites = ({ applied }: Peer) => sequenceIn(applied, id) >= sequence;
@@ -175,23 +177,25 @@ export class Erasure implements ErasureService {
    * Waits for the deleted and expired rows to be removed. Keys that are deleted or expire in the meantime are not
    * waited for, so that this ends under any load.
    */
-  async #untilRemoved(): Promise<void> {
+  async #waitForRowRemoval(): Promise<void> {
     const { clock, clusterClock, peers, store } = this.#context;
     const atMs = Math.floor(clusterClock.wallMs());
-    let answersUntilMs = 0;
-    await this.#eachPage(TIME_MS_MAX, (rows) => {
+    // First pass, over all rows that are deleted or have a TTL: drop ledgers, and find how long tombstones must stay.
+    let responsesUntilMs = 0;
+    await this.#forEachDeadPage(TIME_MS_MAX, (rows) => {
       // `unseenFromMs` is 0 for a deleted row. A deleted register keeps its responses for retries until `deadFromMs`.
       for (const { record } of rows)
         if (isRegisterBytes(record) && unseenFromMs(record) === 0)
-          answersUntilMs = Math.max(answersUntilMs, deadFromMs(record) ?? 0);
+          responsesUntilMs = Math.max(responsesUntilMs, deadFromMs(record) ?? 0);
       return this.#dropLedgers(rows, atMs);
     });
-    this.#responsesUntilMs = answersUntilMs > atMs ? answersUntilMs : null;
+    this.#responsesUntilMs = responsesUntilMs > atMs ? responsesUntilMs : null;
     const startSequence: Sequence = store.sequence;
+    // Then poll until garbage collection has removed the rows, or has stopped making progress.
     let [fewestKeysLeft, lastProgressMs] = [Number.POSITIVE_INFINITY, 0];
     for (;;) {
       let keysLeft = 0;
-      await this.#eachPage(atMs, async (rows) => {
+      await this.#forEachDeadPage(atMs, async (rows) => {
         // The catalog holds no client data, and keeps its rows.
         const clientRows = rows.filter(({ key }) => !isInCatalog(key));
         // Count the rows from before this wait, and all expired rows. `deadFromMs` is the expiry time, or 0 if deleted.
@@ -212,7 +216,7 @@ export class Erasure implements ErasureService {
   }
 
   /** Pages through the rows that are deleted, or expire by `atMs`. */
-  async #eachPage(atMs: number, onPage: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
+  async #forEachDeadPage(atMs: number, onPage: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
     const { clock, lifecycle, store } = this.#context;
     let position: DeadPlace | undefined;
     do {

@@ -46,21 +46,21 @@ export class ExpiryPromises {
    * in the future because the clock was set back, lowers it instead.
    */
   #alignWithPeers(): Promise<void> {
-    return this.#isPromiseInFuture ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#wantedMs);
+    return this.#isPromiseInFuture ? this.#lowerTo(this.dueMs) : this.raiseTo(this.#targetPastMs);
   }
 
   #isDue(): boolean {
     const { clusterClock, status } = this.#context;
     if (!clusterClock.isAgreed || !status.mayVote) return false;
-    return this.#isPromiseInFuture || this.#wantedMs > this.pastMs;
+    return this.#isPromiseInFuture || this.#targetPastMs > this.pastMs;
   }
 
   get #isPromiseInFuture(): boolean {
     return this.pastMs > this.#context.clusterClock.wallMs();
   }
 
-  get #wantedMs(): number {
-    return Math.min(this.#highestOfPeers(), this.dueMs);
+  get #targetPastMs(): number {
+    return Math.min(this.#highestPeerPromiseMs(), this.dueMs);
   }
 
   /**
@@ -81,7 +81,7 @@ export class ExpiryPromises {
    * this store adopts the highest promise of any peer, regardless of this node's clock.
    */
   adoptHighestPromise(): Promise<void> {
-    return this.raiseTo(this.#highestOfPeers());
+    return this.raiseTo(this.#highestPeerPromiseMs());
   }
 
   #lowerTo(pastMs: number): Promise<void> {
@@ -90,7 +90,7 @@ export class ExpiryPromises {
     );
   }
 
-  #highestOfPeers(): number {
+  #highestPeerPromiseMs(): number {
     let highestMs = 0;
     for (const { promisedPastMs } of this.#context.peers.all()) highestMs = Math.max(highestMs, promisedPastMs);
     return highestMs;

@@ -37,15 +37,16 @@ const PASS_SHARE = 0.1;
 const RESCAN_AFTER_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 /**
- * Page size bounds for a pass that has fallen behind. Such a pass does not pause, and each page has twice as many rows as the
- * store wrote during the previous page. Removals share a queue with writes, so under any load it is the writers that slow down.
+ * Page size bounds for a pass that has fallen behind. That pass does not pause, and removes faster than clients write:
+ * if the store wrote 3,000 rows during one page, the next page has 6,000. Removals share a queue with writes, so the
+ * larger pages slow the writers down.
  */
 const ROWS_WHEN_BEHIND = { min: 1_024, max: 2 * WRITES_PENDING_MAX };
 /** The maximum number of rows removed per store update. */
 const REMOVAL_BATCH_ROWS = 1_024;
 /** A pass counts as behind once it has run for this long. */
 const BEHIND_MS = 2_000;
-/** The number of rows to which a page is enlarged if it contains Paxos registers. See `#pageFrom`. */
+/** The number of rows to which a page is enlarged if it contains Paxos registers. See `#readPage`. */
 const REGISTERS_AT_ONCE = 4_096;
 /**
  * The estimated CPU time per row, which determines the pause after a page. Most of a page's elapsed time is spent waiting for
@@ -53,7 +54,7 @@ const REGISTERS_AT_ONCE = 4_096;
  */
 const WORK_MS = { record: 0.01, register: 0.1 };
 /** The name of the task of removing records. If several nodes share the store, `LinkOwner` picks one to do it. */
-const TASK = 'removal';
+const REMOVAL_TASK = 'removal';
 
 /** The counters of one garbage collection pass. */
 interface Pass {
@@ -109,7 +110,7 @@ export class GarbageCollector {
       name: 'removal',
       everyMs: () => collaborators.everyMs,
       retryMs: { min: collaborators.everyMs, max: 2 * collaborators.everyMs },
-      pass: () => this.#pacedPass(),
+      pass: () => this.#runPassAndChoosePause(),
       backlog: () => this.#waiting.keys,
     });
   }
@@ -126,12 +127,12 @@ export class GarbageCollector {
     };
   }
 
-  async #pacedPass(): Promise<PassEnd> {
+  async #runPassAndChoosePause(): Promise<PassEnd> {
     const { clock } = this.#context;
     const pass = { startedAtMs: clock.monotonicMs(), waiting: new WaitingRows(), useful: 0, futile: 0, failed: 0 };
     let pauseMs: number | undefined;
     try {
-      await this.#pass(pass);
+      await this.#runPass(pass);
       const isUnfinished = this.#doneUpToMs < pass.startedAtMs;
       if (!isWorthwhile(pass)) return { isUnfinished, pace: { share: PASS_SHARE, pauseMsMax: REMOVE_EVERY_MS_MAX } };
       pauseMs = Math.max(0, this.#collaborators.everyMs - (clock.monotonicMs() - pass.startedAtMs));
@@ -149,15 +150,15 @@ export class GarbageCollector {
     return status.mayVote;
   }
 
-  async #pass(pass: Pass): Promise<void> {
-    const isAssignedHere = this.#collaborators.linkOwner.isDoneHere(TASK);
+  async #runPass(pass: Pass): Promise<void> {
+    const isAssignedHere = this.#collaborators.linkOwner.isDoneHere(REMOVAL_TASK);
     if (isAssignedHere && this.#mayRemove()) {
       this.#collaborators.keptRows.sample();
       const lastDeletedPageStart = await this.#scanSection(this.#skippedDeletedPages, 0, undefined, pass);
       // Rows that had expired by `dueMs` may be removed. It is 0 while the cluster time is unknown.
       const { dueMs } = this.#collaborators.promises;
       if (dueMs > 0) await this.#scanSection(this.#skippedExpiredPages, dueMs, lastDeletedPageStart, pass);
-    } else if (isAssignedHere && (await this.#hasDeadRows())) return;
+    } else if (isAssignedHere && (await this.#hasDeadRows())) return; // Removal is blocked, so let the lag grow.
     this.#waiting = pass.waiting;
     // The lag grows only if most removals failed. A few always fail, because clients write the keys again.
     if (pass.failed <= pass.useful) this.#doneUpToMs = pass.startedAtMs;
@@ -191,9 +192,9 @@ export class GarbageCollector {
     skippedPages.beginPass();
     let [position, rowsMax] = [from, PAGE.rowsMax];
     while (this.#mayRemove()) {
-      const [startedAtMs, sequence, useful] = [clock.monotonicMs(), store.sequence, pass.useful];
+      const [startedAtMs, sequenceBefore, usefulBefore] = [clock.monotonicMs(), store.sequence, pass.useful];
       position = skippedPages.skip(position, pass.waiting);
-      const page = skippedPages.trim(await this.#pageFrom(atMs, position, rowsMax));
+      const page = skippedPages.trim(await this.#readPage(atMs, position, rowsMax));
       // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, whose
       // `deadFromMs` is 0, because this pass has already handled them.
       const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => deadFromMs(record) !== 0);
@@ -202,9 +203,9 @@ export class GarbageCollector {
       if (page.next === undefined) break;
       if (mayBeDue) skippedPages.add({ after: position, next: page.next, rows: waiting, mayBeDue });
       position = page.next;
-      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.useful > useful;
+      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.useful > usefulBefore;
       const { min, max } = ROWS_WHEN_BEHIND;
-      rowsMax = isBehind ? Math.min(Math.max(min, 2 * (store.sequence - sequence)), max) : PAGE.rowsMax;
+      rowsMax = isBehind ? Math.min(Math.max(min, 2 * (store.sequence - sequenceBefore)), max) : PAGE.rowsMax;
       if (isBehind) continue;
       const workMs =
         rows.length * (rows.some(({ record }) => isRegisterBytes(record)) ? WORK_MS.register : WORK_MS.record);
@@ -234,30 +235,32 @@ export class GarbageCollector {
     const { pastMs } = promises;
     if (backedUp.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
       await promises.raiseTo(atMs);
-    const { left, isDone } = await this.#removeFrom(backedUp, atMs, pass);
+    const { left: blockedRows, isDone } = await this.#removeEligible(backedUp, atMs, pass);
     const notBackedUp = old.filter(({ sequence }) => sequence > upTo);
     const waiting = new WaitingRows();
     waiting.add([...retained, ...notBackedUp].map((row) => ({ ...row, waitsFor: [] })));
-    waiting.add(left);
-    // The rows that are `left` have a long wait ahead if each needs a lost disk's write, or a store that is down.
-    const isStuck = left.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isDown(name)));
+    waiting.add(blockedRows);
+    // The blocked rows have a long wait ahead if each needs a lost disk's write, or a store that is down.
+    const isStuck = blockedRows.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isDown(name)));
     if (!isDone || !isStuck) {
-      pass.futile += left.length;
+      pass.futile += blockedRows.length;
       return { waiting };
     }
-    const downStores = [...new Set(left.flatMap(({ waitsFor }) => waitsFor))].filter((name) => this.#isDown(name));
+    const downStores = [...new Set(blockedRows.flatMap(({ waitsFor }) => waitsFor))].filter((name) =>
+      this.#isDown(name),
+    );
     const firstNotBackedUp = notBackedUp.reduce(
       (first, { sequence }) => Math.min(first, sequence),
       Number.POSITIVE_INFINITY,
     );
-    return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(retained), downStores, firstNotBackedUp) };
+    return { waiting, mayBeDue: this.#createRescanTest(keptRows.waitOf(retained), downStores, firstNotBackedUp) };
   }
 
   /**
    * Returns a test of whether a skipped page must be scanned again, because what its rows waited for may have happened.
    * This is a separate method, so that the returned closure does not keep the page's rows in memory.
    */
-  #endOfWait(retained: KeptWait, downStores: readonly StoreName[], firstNotBackedUp: number): () => boolean {
+  #createRescanTest(retained: KeptWait, downStores: readonly StoreName[], firstNotBackedUp: number): () => boolean {
     const { catalog, clock } = this.#context;
     const { fingerprint } = catalog;
     const rescanAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, retained.slackMs);
@@ -274,7 +277,7 @@ export class GarbageCollector {
    * larger page, because removing a page's registers costs a round trip to all replicas. Registers within
    * their retention period do not enlarge a page, because each pass rereads the last page.
    */
-  async #pageFrom(atMs: number, position: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
+  async #readPage(atMs: number, position: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
     const { store } = this.#context;
     const rows: StoredRow[] = [];
     let bytes = 0;
@@ -292,7 +295,7 @@ export class GarbageCollector {
   }
 
   /** Removes the eligible rows. Returns the rows that must wait, and in `isDone` whether every attempted removal succeeded. */
-  async #removeFrom(
+  async #removeEligible(
     rows: readonly StoredRow[],
     atMs: number,
     pass: Pass,
@@ -316,7 +319,7 @@ export class GarbageCollector {
   /** Removes records in one transaction. Returns false if some were kept, for example because they had changed meanwhile. */
   async #removeRecords(removable: readonly RemovableRow[], atMs: number): Promise<boolean> {
     const keys = removable.map(({ key }) => key);
-    const removed = await this.#context.store.update(keys, (view) => this.#decide(view, removable, atMs));
+    const removed = await this.#context.store.update(keys, (view) => this.#decideRemovals(view, removable, atMs));
     this.#removedCount += removed.length;
     this.#context.storeChunks.onRemoved(removed.map(({ key }) => key));
     this.#collaborators.removedKeys.add(
@@ -330,7 +333,11 @@ export class GarbageCollector {
   }
 
   /** Decides inside the transaction which records to delete. It checks each again, because it may have changed since the scan read it. */
-  #decide(view: UpdateView, rows: readonly RemovableRow[], atMs: number): UpdateDecision<readonly RemovableRow[]> {
+  #decideRemovals(
+    view: UpdateView,
+    rows: readonly RemovableRow[],
+    atMs: number,
+  ): UpdateDecision<readonly RemovableRow[]> {
     const { applied, store } = view;
     if (store !== this.#context.store.id || !this.#mayRemove()) return { writes: [], result: [] };
     const removed = rows.filter(({ vector }, at) => {
@@ -349,6 +356,7 @@ export class GarbageCollector {
   }
 }
 
+/** Whether the pass achieved enough, compared with the rows that it read in vain, to keep the normal interval. */
 function isWorthwhile({ useful, futile }: Pass): boolean {
   return useful >= futile / 4;
 }

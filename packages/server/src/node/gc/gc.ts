@@ -48,8 +48,14 @@ export interface GcOptions {
 }
 
 interface Collaborators {
+  /**
+   * `chosenFlags` records that Paxos chose a value. `markerSweep` removes what transactions leave on keys, such as
+   * intents. `knownStores` has the current id of each store.
+   */
   readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'markerSweep' | 'knownStores'>;
+  /** Anti-entropy. `pending` has the scheduled comparisons, and `lostClaims` tracks the writes of lost disks. */
   readonly repair: Pick<Repair, 'pending' | 'lostClaims' | 'compareInBootstrap'>;
+  /** Picks the node that collects garbage, if several nodes share the store. */
   readonly linkOwner: LinkOwner;
   /** The sequence up to which all backups have copied the store. They need the later tombstones. */
   readonly backedUpTo: () => Sequence;
@@ -82,7 +88,9 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
   const { proposer, chosenFlags, markerSweep, knownStores } = collaborators.strong;
   const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
   const throttle = new WriteThrottle(clock);
+  // This store's promise not to extend the TTL of expired values, which other replicas need before they remove them.
   const promises = new ExpiryPromises(context);
+  // Which writes the other stores have merged. A tombstone stays until every replica has it.
   const reports = new ClaimReports(context, {
     comparedAt: repair.lostClaims.comparedAt,
     pendingStores: () => repair.pending.pendingStores(),

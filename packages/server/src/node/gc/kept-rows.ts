@@ -69,7 +69,7 @@ export class KeptRows {
       this.#samples ?? (JSON.parse(store.metadataEntry(METADATA_NAME) ?? '[]') as readonly Sample[])
     ).filter(([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence);
     if (validSamples.at(-1)?.[SEQUENCE] !== store.sequence) validSamples.push([nowMs, store.sequence]);
-    this.#samples = thinned(validSamples, nowMs);
+    this.#samples = thinOutSamples(validSamples, nowMs);
     const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
     if (!isDue || catalog.held().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
     this.#storedAtMs = clock.monotonicMs();
@@ -102,6 +102,7 @@ export class KeptRows {
     // An erasure or a full disk overrides retention, although watchers that miss a deletion must then start over.
     if (this.isWaived || this.#context.status.isStoreFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
+    // The row is retained if it arrived after `sinceMs`, as far as the samples show, or expired after that time.
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[SEQUENCE] ?? NO_SEQUENCE)) return true;
     return expiredAtMs > sinceMs;
   }
@@ -121,7 +122,7 @@ function ageOf({ key, sequence, record }: StoredRow): Age {
 }
 
 /** Drops each sample whose neighbours are close together, relative to their age. So old samples are sparser. */
-function thinned(samples: readonly Sample[], nowMs: number): readonly Sample[] {
+function thinOutSamples(samples: readonly Sample[], nowMs: number): readonly Sample[] {
   const keptSamples: Sample[] = [];
   for (const [at, sample] of samples.entries()) {
     const [previousSample, nextSample] = [keptSamples.at(-1), samples[at + 1]];

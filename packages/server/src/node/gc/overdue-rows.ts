@@ -38,7 +38,7 @@ export async function confirmOverdue(
   const possiblyChanged = new Set<RecordKey>();
   for (const store of new Set(overdue.flatMap(({ waitsFor }) => waitsFor))) {
     const rowsToCheck = overdue.filter(({ waitsFor }) => waitsFor.includes(store));
-    for (const key of await mayBeChangedAt(context, store, rowsToCheck)) possiblyChanged.add(key);
+    for (const key of await fetchPossiblyChangedKeys(context, store, rowsToCheck)) possiblyChanged.add(key);
   }
   return overdue.filter(({ key }) => !possiblyChanged.has(key));
 }
@@ -60,7 +60,7 @@ function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: Stor
  * Fetches the rows' keys from `store`, and returns the keys for which `store` has a write that the
  * local row lacks. If `store` does not respond, all keys are returned.
  */
-async function mayBeChangedAt(
+async function fetchPossiblyChangedKeys(
   { peers, calls }: Dependencies,
   store: StoreName,
   rows: readonly RemovableRow[],

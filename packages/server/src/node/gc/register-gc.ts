@@ -50,7 +50,7 @@ const REMOVAL_BATCH_SIZE = 256;
 const PROMISES_KEPT_MS_MAX = 15 * 60_000;
 
 /** Tracks which rows were written at least `keptMs` ago. */
-class OldRows {
+class SequenceAgeTracker {
   /** Rows with a sequence up to this one are old enough. */
   upTo = NO_SEQUENCE;
   readonly #keptMs: number;
@@ -67,6 +67,7 @@ class OldRows {
   }
 }
 
+/** A register that may be removable: a chosen delete, or a row that holds only a Paxos promise. */
 interface Tombstone {
   readonly row: StoredRow;
   readonly state: RegisterState;
@@ -75,14 +76,14 @@ interface Tombstone {
 }
 
 /** Tombstones of one namespace that have the same replicas, so that the replicas can be asked about removing all of them at once. */
-interface Group {
+interface TombstoneGroup {
   readonly id: NamespaceId;
   readonly stores: readonly StoreName[];
   readonly tombstones: Tombstone[];
 }
 
 /** The tombstones that all replicas have agreed to remove, each with the highest round that any of the replicas had promised. */
-type Agreed = ReadonlyMap<Tombstone, number>;
+type AgreedRemovals = ReadonlyMap<Tombstone, number>;
 
 interface Outcome {
   /** The rows that cannot be removed yet. */
@@ -110,13 +111,13 @@ interface Collaborators {
 export class RegisterGc {
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
-  readonly #pastRetention: OldRows;
-  readonly #pastPromiseRetention = new OldRows(PROMISES_KEPT_MS_MAX);
+  readonly #pastRetention: SequenceAgeTracker;
+  readonly #pastPromiseRetention = new SequenceAgeTracker(PROMISES_KEPT_MS_MAX);
 
   constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
     this.#collaborators = collaborators;
-    this.#pastRetention = new OldRows(collaborators.keptMs);
+    this.#pastRetention = new SequenceAgeTracker(collaborators.keptMs);
   }
 
   /**
@@ -136,13 +137,14 @@ export class RegisterGc {
     const promisesUpTo = (links.isArrivingFromAny(FLOW.requests) ? this.#pastPromiseRetention : this.#pastRetention)
       .upTo;
     const left: WaitingRow[] = [];
-    const groups = new Map<string, Group>();
+    const groups = new Map<string, TombstoneGroup>();
     const expired: RecordKey[] = [];
     let recentTombstones = 0;
     for (const row of rows) {
       const namespace = this.#context.catalog.byId(namespaceIdOf(row.key));
       // Skip the catalog's definitions, which are never removed, and rows of dropped namespaces, which are purged separately.
       if (!namespace || namespace === 'dropped' || namespace.mode !== 'strong') continue;
+      // `addChosen` adds what this node knows only in memory: which of the key's values Paxos has chosen.
       const state = this.#context.localStore.addChosen(row.key, decodeRegister(row.record));
       const tombstone = removableProposal(state);
       if (state.accepted?.value?.body) expired.push(row.key);
@@ -151,14 +153,14 @@ export class RegisterGc {
         row.sequence > (state.accepted ? this.#pastRetention.upTo : promisesUpTo) ||
         (tombstone?.value && this.#holdsRetryResults(tombstone.value));
       if (isTooRecent || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
-      else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
+      else addToGroup(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
-    const removable = [...groups.values()].filter(({ stores }) => this.#downStoresOf(stores).length === 0);
+    const reachableGroups = [...groups.values()].filter(({ stores }) => this.#downStoresOf(stores).length === 0);
     this.#collaborators.throttle.onPage([
       ...expired,
-      ...removable.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
+      ...reachableGroups.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
     ]);
-    const { replaced, failed } = await this.#deleteExpired(expired);
+    const { replaced, failed } = await this.#replaceExpiredValues(expired);
     const outcomes = await Promise.all([...groups.values()].map((group) => this.#removeGroup(group, mayRemove)));
     const unremoved = outcomes.flatMap((outcome) => outcome.left);
     return {
@@ -184,7 +186,9 @@ export class RegisterGc {
    * Turns expired values into tombstones. A strong read of an expired key does that as a side effect, so this reads each key. To avoid
    * duplicate work, a key is read only by its first live replica.
    */
-  async #deleteExpired(keys: readonly RecordKey[]): Promise<{ readonly replaced: number; readonly failed: number }> {
+  async #replaceExpiredValues(
+    keys: readonly RecordKey[],
+  ): Promise<{ readonly replaced: number; readonly failed: number }> {
     const { clock, self, peers } = this.#context;
     const assignedKeys = keys.filter(
       (key) => this.#storesOf(key).find((store) => store === self.store || peers.isStoreLive(store)) === self.store,
@@ -203,21 +207,20 @@ export class RegisterGc {
     return stores.filter((store) => store !== self.store && !peers.isStoreLive(store));
   }
 
-  async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
+  async #removeGroup({ id, stores, tombstones }: TombstoneGroup, mayRemove: () => boolean): Promise<Outcome> {
     const downStores = this.#downStoresOf(stores);
     const members = this.#collaborators.questions.membersOf(stores);
     // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the
-    // other replicas. Its promise is preserved by raising the namespace's floor, the ballot that the store
-    // treats as promised for every key without a row.
+    // other replicas. Its promise is preserved by raising the namespace's floor.
     const tombstonesToAsk = tombstones.filter(({ ballot }) => ballot !== undefined);
     const agreed = new Map(
       members && downStores.length === 0 ? await this.#askForAgreement(id, members, tombstonesToAsk) : [],
     );
     const removable = tombstones.filter((tombstone) => tombstone.ballot === undefined || agreed.has(tombstone));
-    const isCurrent = (): boolean => mayRemove() && this.#haveSameDisks(members, stores);
+    const mayStillRemove = (): boolean => mayRemove() && this.#haveSameDisks(members, stores);
     const removed = new Set<Tombstone>();
     for (let at = 0; at < removable.length; at += REMOVAL_BATCH_SIZE)
-      for (const one of await this.#remove(id, removable.slice(at, at + REMOVAL_BATCH_SIZE), agreed, isCurrent))
+      for (const one of await this.#remove(id, removable.slice(at, at + REMOVAL_BATCH_SIZE), agreed, mayStillRemove))
         removed.add(one);
     const left = tombstones.filter((tombstone) => !removed.has(tombstone));
     return { left: left.map(({ row }) => ({ ...row, waitsFor: downStores })), removed: removed.size };
@@ -229,10 +232,9 @@ export class RegisterGc {
     return members?.every(({ id }, at) => id === currentMembers?.[at]?.id) ?? false;
   }
 
-  async #askForAgreement(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<Agreed> {
-    // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A floor is the Paxos ballot that
-    // counts as promised for every key without a row. A store with a much higher floor than the others would reject their ballots for new
-    // keys.
+  async #askForAgreement(id: NamespaceId, members: Members, tombstones: readonly Tombstone[]): Promise<AgreedRemovals> {
+    // Keep the floors of all replicas close, by asking them to raise theirs to at least this store's. A store with a
+    // much higher floor than the others would reject their ballots for new keys.
     const ownFloor = floorOfNamespace(this.#context.store, id);
     const floor = highestFloor([ownFloor, ...tombstones.map(({ state }) => floorFor(state))]);
     const tombstonesToAsk = tombstones.map(({ row, state }) => ({ key: row.key, ...(state.committed as Proposal) }));
@@ -245,12 +247,14 @@ export class RegisterGc {
   async #remove(
     id: NamespaceId,
     tombstones: readonly Tombstone[],
-    agreed: Agreed,
-    isCurrent: () => boolean,
+    agreed: AgreedRemovals,
+    mayStillRemove: () => boolean,
   ): Promise<readonly Tombstone[]> {
     const { localStore, storeChunks } = this.#context;
     const keys = tombstones.map(({ row }) => row.key);
-    const removed = await localStore.update(keys, (view) => this.#decide(view, id, tombstones, agreed, isCurrent));
+    const removed = await localStore.update(keys, (view) =>
+      this.#decideRemovals(view, id, tombstones, agreed, mayStillRemove),
+    );
     storeChunks.onRemoved(removed.map(({ row }) => row.key));
     // Clear the in-memory flag that marks the tombstone as chosen by Paxos. With the row gone, the flag
     // would suggest that this store had missed a chosen value.
@@ -267,15 +271,15 @@ export class RegisterGc {
   /**
    * Decides inside the transaction which rows to delete. It checks each row again, because a row may have changed since the scan read it.
    */
-  #decide(
+  #decideRemovals(
     view: UpdateView,
     id: NamespaceId,
     tombstones: readonly Tombstone[],
-    agreed: Agreed,
-    isCurrent: () => boolean,
+    agreed: AgreedRemovals,
+    mayStillRemove: () => boolean,
   ): UpdateDecision<readonly Tombstone[]> {
     const { store, localStore } = this.#context;
-    if (view.store !== store.id || !isCurrent()) return { writes: [], result: [] };
+    if (view.store !== store.id || !mayStillRemove()) return { writes: [], result: [] };
     const floors: Floor[] = [];
     const removed = tombstones.filter((tombstone, at) => {
       const { row, ballot, state: scannedState } = tombstone;
@@ -290,6 +294,7 @@ export class RegisterGc {
       floors.push(floorAfterRemoval(state, agreed.get(tombstone) ?? 0));
       return true;
     });
+    // Remember which keys were removed, and at which Paxos round.
     const rounds = removed.flatMap(({ row, ballot }) => (ballot ? [[row.key, ballot.round] as const] : []));
     localStore.removedRegisters.add(view, id, rounds);
     const rows = removed.map(({ row }) => ({
@@ -311,7 +316,7 @@ export class RegisterGc {
   }
 }
 
-function addTo(groups: Map<string, Group>, stores: readonly StoreName[], tombstone: Tombstone): void {
+function addToGroup(groups: Map<string, TombstoneGroup>, stores: readonly StoreName[], tombstone: Tombstone): void {
   const id = namespaceIdOf(tombstone.row.key);
   const name = [id, ...stores].join('\0');
   const group = groups.get(name) ?? { id, stores, tombstones: [] };

@@ -49,10 +49,7 @@ type Dependencies = ClusterView &
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;
 
-/**
- * Reports to a bootstrapping peer what this store has garbage-collected. The response has two summaries per namespace. The floor
- * is an upper bound on the ballots and versions of the removed Paxos registers. The version vector covers all removed records.
- */
+/** Sends a bootstrapping peer both summaries of what this store has garbage-collected, for each requested namespace. */
 export async function handleRemovedCall(
   context: Pick<Dependencies, 'localStore' | 'store'>,
   [, namespaces]: RemovedCall,
@@ -62,7 +59,8 @@ export async function handleRemovedCall(
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
     const { round, version } = floorOfNamespace(store, id);
-    // `seen` is the version vector that covers the namespace's removed records.
+    // `seen` is the version vector that covers the namespace's removed records. `scope` says to which partitions each
+    // of its entries applies.
     const { seen = EMPTY_VECTOR, scope } = localStore.removedFrom(id) ?? {};
     const summary = [[round, version], vectorEntries(seen)] as const;
     return scope && protocol >= REMOVAL_SCOPES_SINCE ? ([...summary, encodeScope(scope)] as const) : summary;
@@ -90,9 +88,7 @@ export async function learnRemovals(
 }
 
 /**
- * Learns from the peers what they have garbage-collected in the namespaces `ids`, and saves it on disk.
- * Each namespace has two summaries. The floor is an upper bound on the ballots and versions of the
- * removed Paxos registers. The version vector covers all removed records.
+ * Fetches the peers' floors and vectors of removed records for the namespaces `ids`, and saves them on disk.
  * Peers that are still bootstrapping are asked too, because after a change to the cluster file all stores bootstrap
  * simultaneously. `mayFinishWithout` returns whether it is safe to continue without the unreachable peers.
  */
@@ -104,7 +100,7 @@ export async function adoptPeerFloors(
   if (ids.length === 0) return;
   const { peers, store, calls, localStore } = context;
   const others = peers.otherStores().map(([name]) => name);
-  const unreachable = others.filter((name) => !sourceOf(context, name));
+  const unreachable = others.filter((name) => !findNodeToQuery(context, name));
   if (!mayFinishWithout(unreachable))
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
@@ -112,7 +108,7 @@ export async function adoptPeerFloors(
       { stores: unreachable },
     );
   // Ask only peers that have writes, because no other peer can have removed anything. So a new cluster sends no messages here.
-  const reachablePeers = others.flatMap((name) => sourceOf(context, name) ?? []);
+  const reachablePeers = others.flatMap((name) => findNodeToQuery(context, name) ?? []);
   const nodesToAsk = reachablePeers.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (nodesToAsk.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
@@ -127,8 +123,9 @@ export async function adoptPeerFloors(
       const floors = peerSummaries.map(([[round, version]]) => ({ round, version }));
       for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) metadata.set(name, text);
       localStore.removedRegisters.forget(id);
-      // A write must not appear to supersede writes that this store has never merged. The first write of a key starts from the version
-      // vector of all removed records. So cap the vector that the peers report at this store's claims.
+      // A key's first write starts from the vector of removed records, and so supersedes every write in that vector.
+      // Example: the peers report store A's writes up to 90, but this store has merged them only up to 70. Adopting 90
+      // would supersede writes that this store never saw. So cap the vector at this store's claims (`view.applied`).
       const all = joinRemoved(
         peerSummaries.map(([, seen, scope]) => ({ seen: vectorOf(seen), scope: decodeScope(scope) })),
       );
@@ -141,11 +138,13 @@ export async function adoptPeerFloors(
 }
 
 /**
- * The node to query for the contents of store `name`. A bootstrap also accepts a retired store that is
- * rejoining. Waiting for its readmission could deadlock, because the majority that readmits it may need this store.
- * The retired store is not accepted if no intact store could say which of its old values have been deleted.
+ * The node to query for the contents of store `name`, or `undefined` if there is none.
+ * During a bootstrap, that may be the node of a retired store that is rejoining. Waiting for its readmission could
+ * deadlock, because the majority that readmits it may need this store. But the retired store may hold deleted values.
+ * So it is used only if a bootstrapped peer can identify those, or if this store and all live peers have lost their
+ * former data.
  */
-function sourceOf(context: Dependencies, name: StoreName): Peer | undefined {
+function findNodeToQuery(context: Dependencies, name: StoreName): Peer | undefined {
   const { peers, bootstrap } = context;
   if (peers.isStoreServing(name)) return peers.ofStore(name);
   const returning = peers.returning(name);
@@ -164,19 +163,21 @@ async function removeStaleRegisters(context: Dependencies, id: NamespaceId): Pro
     // A store that is recopying its data (a refill) has missed no delete, so it keeps the values that it already had.
     const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.currentUpTo ?? 0) && hasValue(row);
     const registers = page.filter((row) => isRegisterBytes(row.record) && !isCurrent(row));
-    const absentFrom = await storesWithoutKeys(
+    const absentFrom = await askWhichStoresLackKeys(
       context,
       registers.filter(hasValue).map(({ key }) => key),
     );
     // Also remove registers that hold only a Paxos promise and no value. That promise may be too low: the peers may have used higher
     // ballots for the key, and then removed it. Once the row is gone, the key falls under the namespace's floor, which covers those
     // ballots.
-    const removable = registers.filter((row) => !hasValue(row) || isRemoved(context, row.key, absentFrom.get(row.key)));
-    if (removable.length > 0) await remove(context, id, removable);
+    const removable = registers.filter(
+      (row) => !hasValue(row) || isRemovedByPeers(context, row.key, absentFrom.get(row.key)),
+    );
+    if (removable.length > 0) await removeRegisters(context, id, removable);
     const suspects = registers.filter(
       (row) => mayHaveMissedRemoval(context, row.key, absentFrom.get(row.key)) && !removable.includes(row),
     );
-    const probablyRemoved = await belowFloors(context, id, suspects, absentFrom);
+    const probablyRemoved = await filterBelowPeerFloors(context, id, suspects, absentFrom);
     if (probablyRemoved.length > 0) await removeAndRecordLoss(context, id, probablyRemoved, absentFrom);
   }
 }
@@ -200,7 +201,7 @@ function mayHaveMissedRemoval(
  * store that lacks it has floor 5. That store has removed nothing above ballot 5, so it has merely missed the register.
  * This store's own floor is of no use here: it also covers the promises that this store made while it was disconnected.
  */
-async function belowFloors(
+async function filterBelowPeerFloors(
   { calls, peers }: Dependencies,
   id: NamespaceId,
   rows: readonly StoredRow[],
@@ -232,10 +233,10 @@ async function removeAndRecordLoss(
     .filter(({ record }) => !isAbsent(decodeRegister(record).accepted?.value ?? null))
     .flatMap(({ key }) => catalog.replicas(key).flatMap(({ store }) => (absentFrom.get(key)?.has(store) ? [] : store)));
   if (stores.length > 0) await losses.add([...new Set(stores)], [id]);
-  await remove(context, id, rows);
+  await removeRegisters(context, id, rows);
 }
 
-async function remove(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
+async function removeRegisters(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
   const { bootstrap, store, localStore, storeChunks, clusterClock } = context;
   const keys = removable.map(({ key }) => key);
   await store.update(keys, (view) => {
@@ -261,7 +262,7 @@ async function remove(context: Dependencies, id: NamespaceId, removable: readonl
  * Asks the other replicas that are fully bootstrapped whether they hold `keys`. The result has the keys that none of them holds, each with
  * the stores that confirmed its absence.
  */
-async function storesWithoutKeys(
+async function askWhichStoresLackKeys(
   context: Dependencies,
   keys: readonly RecordKey[],
 ): Promise<ReadonlyMap<RecordKey, ReadonlySet<StoreName>>> {
@@ -290,17 +291,22 @@ async function storesWithoutKeys(
 /**
  * Whether the other replicas have garbage-collected a Paxos register that this store still holds.
  * `absentFrom` lists the replicas that confirmed that they do not have it.
- * True if every possible quorum includes one of those replicas. One of them then helped to choose the value, and can lack it only
- * because it has removed it. This holds even if this store's lost disk was in the quorum that chose the value.
+ * True if every possible quorum includes one of those replicas. Example: of the replicas A, B and C, both A and B lack
+ * the key. Any majority that chose its value included A or B, so that store had the register and has removed it.
+ * This holds even if this store's lost disk was in the quorum that chose the value.
  * @throws REPLICA_UNAVAILABLE if the result depends on an unreachable replica
  */
-function isRemoved(context: Dependencies, key: RecordKey, absentFrom: ReadonlySet<StoreName> | undefined): boolean {
+function isRemovedByPeers(
+  context: Dependencies,
+  key: RecordKey,
+  absentFrom: ReadonlySet<StoreName> | undefined,
+): boolean {
   const { catalog, self } = context;
   if (!absentFrom || absentFrom.size === 0) return false;
   const replicas = catalog.replicas(key);
   const others = replicas.filter(({ store }) => !absentFrom.has(store)).map(({ store }) => store);
   if (!isEnough(catalog.quorum(replicas), new Set(others))) return true;
-  const unreachable = replicas.filter(({ store }) => store !== self.store && !sourceOf(context, store));
+  const unreachable = replicas.filter(({ store }) => store !== self.store && !findNodeToQuery(context, store));
   // The replicas that have not responded are up, but are bootstrapping too. Waiting for them could
   // deadlock, because they may be waiting for this store. So keep the register.
   if (unreachable.length === 0) return false;

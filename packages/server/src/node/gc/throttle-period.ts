@@ -13,8 +13,9 @@ const THROTTLE_ALL_AFTER_MS = 300_000;
 export type KeyEffect = number | 'delete' | undefined;
 
 /**
- * A period during which garbage collection is behind in one namespace. Distinguishes writers that add to the backlog from writers
- * that merely coincide with a mass expiry. Throttling the latter would not clear the backlog any sooner.
+ * A period during which garbage collection is behind in one namespace. `WriteThrottle` asks it which writes to slow
+ * down. Writers of short-lived keys add to the backlog, so they are throttled. Writers of long-lived keys may merely
+ * coincide with a mass expiry, and throttling them would not clear the backlog any sooner.
  */
 export class ThrottlePeriod {
   readonly #sinceMs: number;
@@ -28,7 +29,8 @@ export class ThrottlePeriod {
   }
 
   /**
-   * Records an operation, and returns whether to throttle it. Only short-lived new keys are throttled.
+   * Records an operation, and returns whether to throttle it. Only new keys that are *short-lived* are throttled: their
+   * TTL is at most the length of this period so far.
    * Example: after 60 s of backlog, a key with a TTL of 30 s counts as short-lived, and one with an hour does not. But
    * each delete makes one later key count as short-lived whatever its TTL, because clients are replacing their keys.
    */

@@ -55,8 +55,8 @@ export class TombstoneQuestions {
   }
 
   /**
-   * Asks the other replicas in `members` whether the tombstones may be removed. Returns for each
-   * tombstone whether all of them agree. A missing response counts as a rejection.
+   * Asks the other replicas in `members` whether the tombstones may be removed. Returns one `Agreement` per
+   * tombstone, which is `undefined` unless all of them agree. A missing response counts as a rejection.
    * A replica may reject a removal because it holds the same tombstone under an earlier Paxos ballot. Neither
    * replication nor anti-entropy would repair that, so the rejecting replica is sent this store's copy.
    */
@@ -66,7 +66,7 @@ export class TombstoneQuestions {
     const responses = await Promise.all(
       otherMembers.map(async ({ name, id }) => {
         const peer = peers.ofStore(name);
-        return peer?.storeId === id ? this.#askOne(peer, members, floor, tombstones) : [];
+        return peer?.storeId === id ? this.#askReplica(peer, members, floor, tombstones) : [];
       }),
     );
     return tombstones.map((_tombstone, at) => {
@@ -75,7 +75,7 @@ export class TombstoneQuestions {
     });
   }
 
-  async #askOne(
+  async #askReplica(
     { node, storeId }: Peer,
     members: Members,
     floor: Floor,
@@ -145,10 +145,10 @@ export class TombstoneQuestions {
   }
 
   /**
-   * Whether the peer that requests a tombstone's removal is asking every disk that may hold the key. `ids` lists
-   * the disks that the peer asks, and must exactly match the replicas that this store knows.
-   * Otherwise this store may have sent an older value to a new disk that is unknown to the peer. This store
-   * knows every such disk, because it records a disk's id before sending it any rows.
+   * Whether the disks that the peer is asking (`ids`) are exactly the key's replicas as this store knows them.
+   * Example: replica C got a new disk, and copied the key's old value from this store. A peer that still knows only C's
+   * former disk would remove the tombstone while the new disk has that value. This store detects the mismatch, because
+   * it records a disk's id before sending it any rows.
    */
   #includesAllReplicas(ids: ReadonlyMap<StoreName, string>, key: RecordKey): boolean {
     const replicas = this.#context.catalog.replicasRequiredForGc(key);

@@ -8,6 +8,7 @@ export interface WaitingPage {
   /** The scan positions at which the page starts (exclusive) and ends. */
   readonly after: DeadPlace | undefined;
   readonly next: DeadPlace;
+  /** The counts of the page's rows, for the metrics. The rows themselves are not kept. */
   readonly rows: WaitingRows;
   mayBeDue(): boolean;
 }

@@ -10,7 +10,8 @@ type WaitingForStore = GcHealth['waitingFor'][number];
 const UNKNOWN_TIME = Number.POSITIVE_INFINITY;
 
 /**
- * Counts the deleted and expired rows that cannot be removed yet: in total, and per store that they wait for. A row can wait for several.
+ * Counts, for the garbage collector's metrics, the deleted and expired rows that cannot be removed yet: in total, and
+ * per store that blocks their removal. Several stores can block the same row.
  */
 export class WaitingRows {
   keys = 0;
@@ -26,7 +27,7 @@ export class WaitingRows {
         // Rows arrive in the order in which they were deleted or expired, so the first row for a store has waited longest.
         const firstMs = this.#byStore.get(store)?.sinceMs ?? UNKNOWN_TIME;
         const sinceMs = firstMs === UNKNOWN_TIME ? deletedOrExpiredAtMs(record) || UNKNOWN_TIME : firstMs;
-        this.#count({ store, keys: 1, bytes, sinceMs });
+        this.#addToStoreTotal({ store, keys: 1, bytes, sinceMs });
       }
     }
   }
@@ -34,10 +35,10 @@ export class WaitingRows {
   join(other: WaitingRows): void {
     this.keys += other.keys;
     this.bytes += other.bytes;
-    for (const waiting of other.#byStore.values()) this.#count(waiting);
+    for (const waiting of other.#byStore.values()) this.#addToStoreTotal(waiting);
   }
 
-  #count({ store, keys, bytes, sinceMs }: WaitingForStore): void {
+  #addToStoreTotal({ store, keys, bytes, sinceMs }: WaitingForStore): void {
     const sum = this.#byStore.get(store) ?? { keys: 0, bytes: 0, sinceMs };
     const firstMs = Math.min(sum.sinceMs, sinceMs);
     this.#byStore.set(store, { store, keys: sum.keys + keys, bytes: sum.bytes + bytes, sinceMs: firstMs });

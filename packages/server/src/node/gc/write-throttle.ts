@@ -31,10 +31,11 @@ const REPORT_EXPIRY_MS = 2_000;
 export class WriteThrottle {
   readonly #clock: Clock;
   /** The namespaces that cause this node's backlog. */
-  readonly #namespaces = new Set<NamespaceId>();
+  readonly #backloggedNamespaces = new Set<NamespaceId>();
   /** Rises while garbage collection works on registers that are due, and falls while it works on other rows. */
   #busyMs = 0;
   #isBusy = false;
+  /** How many new keys writers may still create. Negative after a commit has taken more than was left. */
   #allowance = 0;
   /** The allowance of new keys accrued since the last report. */
   #keysToReport = 0;
@@ -51,27 +52,27 @@ export class WriteThrottle {
    * due. Rows that are only waiting do not throttle writers.
    */
   onPage(dueKeys: readonly RecordKey[]): void {
-    this.#update();
+    this.#advanceToNow();
     const backloggedNamespaces = [...Map.groupBy(dueKeys, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
-    for (const [id] of backloggedNamespaces) this.#namespaces.add(id);
+    for (const [id] of backloggedNamespaces) this.#backloggedNamespaces.add(id);
     this.#isBusy = backloggedNamespaces.length > 0;
-    this.#earn(dueKeys.length / ROWS_PER_NEW_KEY);
+    this.#addAllowance(dueKeys.length / ROWS_PER_NEW_KEY);
   }
 
   /** Ends the throttling that this node's own backlog causes. Called when garbage collection has time to pause. */
   release(): void {
-    this.#namespaces.clear();
+    this.#backloggedNamespaces.clear();
     [this.#busyMs, this.#isBusy, this.#keysToReport] = [0, false, 0];
     if (this.#peersBehind.size === 0) this.#allowance = 0;
   }
 
   /** Returns the report for the next heartbeat, if garbage collection is behind on this node. */
   report(): AnnouncedThrottle | undefined {
-    this.#update();
+    this.#advanceToNow();
     if (!this.#isBehind) return undefined;
     const keys = Math.floor(this.#keysToReport);
     this.#keysToReport -= keys;
-    return [[...this.#namespaces], keys];
+    return [[...this.#backloggedNamespaces], keys];
   }
 
   /** Handles the report of a peer that is behind. If this node is keeping up, its writers get the average allowance of all such peers. */
@@ -81,9 +82,9 @@ export class WriteThrottle {
   }
 
   isThrottling(id: NamespaceId): boolean {
-    if (!this.#namespaces.has(id) && this.#peersBehind.size === 0) return false;
-    this.#update();
-    return (this.#isBehind && this.#namespaces.has(id)) || this.#isBehindAtPeer(id);
+    if (!this.#backloggedNamespaces.has(id) && this.#peersBehind.size === 0) return false;
+    this.#advanceToNow();
+    return (this.#isBehind && this.#backloggedNamespaces.has(id)) || this.#isBehindAtPeer(id);
   }
 
   /**
@@ -125,19 +126,19 @@ export class WriteThrottle {
     return this.#busyMs >= BEHIND_MS;
   }
 
-  #earn(keys: number): void {
+  #addAllowance(keys: number): void {
     this.#allowance += keys;
     this.#keysToReport += keys;
   }
 
-  #update(): void {
+  #advanceToNow(): void {
     const ms = this.#clock.monotonicMs() - this.#updatedAtMs;
     this.#updatedAtMs += ms;
     this.#busyMs = Math.min(Math.max(0, this.#busyMs + (this.#isBusy ? ms : -ms)), 2 * BEHIND_MS);
-    if (this.#isBehind) this.#earn((KEYS_PER_SECOND_MIN * ms) / 1_000);
+    if (this.#isBehind) this.#addAllowance((KEYS_PER_SECOND_MIN * ms) / 1_000);
     for (const [node, { atMs }] of this.#peersBehind)
       if (this.#updatedAtMs - atMs > REPORT_EXPIRY_MS) this.#peersBehind.delete(node);
     for (const id of this.#periods.keys())
-      if (!this.#namespaces.has(id) && !this.#isBehindAtPeer(id)) this.#periods.delete(id);
+      if (!this.#backloggedNamespaces.has(id) && !this.#isBehindAtPeer(id)) this.#periods.delete(id);
   }
 }

@@ -83,9 +83,9 @@ export class Heartbeat {
   }
 
   /**
-   * Whether this node may send hellos and pings to the peer. Nodes that share this node's database get
-   * neither until this node has verified that the database lost no writes. They use its messages as evidence of how
-   * far the database had got. Before the check, a message would only repeat the database's state, even after a loss.
+   * Whether this node may send hellos and pings to the peer. A peer on the same database uses them to verify that the
+   * database has lost no writes. So this node must have verified that itself first. Otherwise, after a rollback, it
+   * would report the rolled-back state, and the peer would take that as confirmation.
    */
   #maySendTo(peer: Peer): boolean {
     return this.#context.status.mayReplicate || !this.#context.peers.sharesStore(peer);
@@ -106,7 +106,7 @@ export class Heartbeat {
     // Ping immediately, without waiting for the next tick. Only a ping carries this node's clock, which
     // the peer may need for its first write. This ping also lists the data losses that an operator has accepted, so
     // that a peer that missed such a decision learns of it before it assigns versions to new writes.
-    this.#ping(peer, this.#state(this.#context.losses.known));
+    this.#ping(peer, this.#buildCommonFields(this.#context.losses.known));
   }
 
   /**
@@ -133,7 +133,7 @@ export class Heartbeat {
     reportOthersProgress(this.#context);
     abandonUnusedTimeline(this.#context);
     const { toAll, toRegion } = collectReports(this.#context, this.#collaborators.throttle);
-    const state = this.#state(this.#context.losses.lossesToSend());
+    const state = this.#buildCommonFields(this.#context.losses.lossesToSend());
     for (const peer of peers.all()) {
       if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node);
       if (!peer.isUp || !this.#maySendTo(peer)) continue;
@@ -142,7 +142,7 @@ export class Heartbeat {
   }
 
   /** Sends a ping, and returns its wall time, which identifies the matching pong. */
-  #ping(peer: Peer, state = this.#state(), reports: Extras = []): number {
+  #ping(peer: Peer, state = this.#buildCommonFields(), reports: Extras = []): number {
     const { store, bootstrap, clock, catalog } = this.#context;
     // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these times.
     const wallMs = Math.floor(clock.wallMs());
@@ -173,7 +173,7 @@ export class Heartbeat {
   }
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
-  #state(losses = this.#context.losses.open): Extras {
+  #buildCommonFields(losses = this.#context.losses.open): Extras {
     this.#claims.snapshot(this.#context.appliedSequences.claims());
     const state = ownState(this.#context, this.#collaborators.layout, losses, this.#isLeaving);
     if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
@@ -185,6 +185,7 @@ export class Heartbeat {
     const { identity } = this.#collaborators.replication;
     const [, wallMs, storeId, sequence, isBootstrapped] = ping;
     const claims = this.#claims.onPing(peer, ping);
+    // Pings and pongs also renew the *permits* that tell a forwarded write's receiver that its sender still waits.
     const permitRenewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
     this.#context.links.send(
       peer.node,
@@ -222,6 +223,7 @@ export class Heartbeat {
     peers.refresh(peer, appliedSequences.appliedOf);
     appliedSequences.onProgress();
     this.#context.catchUp.onProgress();
+    // The check for a rollback waits to hear from the peers. `false` means that this is not the very first hello.
     if (isFirstPing) identity.onMet(false);
   }
 

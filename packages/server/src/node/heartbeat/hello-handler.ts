@@ -45,6 +45,7 @@ export class HelloHandler {
       // The peer's disk was lost, or is older than the state that its peers last saw.
       if (formerId !== undefined) this.#collaborators.repair.pending.onStoreReplaced(peer, formerId);
     }
+    // The check for a rollback waits until enough peers have been heard from.
     identity.onMet(isFirstHelloOfAnyPeer);
   }
 

@@ -25,6 +25,7 @@ export function lossFields(losses: readonly Loss[]): Extras {
     placedBy,
     fenced,
   ]);
+  // A separate field lists the `mark` of each loss that was caused by rolling disks back to a snapshot.
   const marks = rollbackMarks(losses);
   return [
     ...(lossEntries.length === 0 ? [] : [[EXTRA.losses, lossEntries] as const]),
@@ -33,8 +34,8 @@ export function lossFields(losses: readonly Loss[]): Extras {
 }
 
 /**
- * Builds the ping field that lists the ids of incomplete stores. Omits an id if its store is known to have a new one.
- * But a store lists its own former id until it has finished copying its data from the other replicas again.
+ * Builds the ping field that lists the ids of incomplete stores. Omits ids that a new id has replaced, with one
+ * exception: this store lists its own former id until it has copied its data from the other replicas again.
  */
 export function incompleteFields({
   bootstrap,

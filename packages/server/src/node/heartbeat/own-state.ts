@@ -57,6 +57,7 @@ export function ownState(
     // This node has recently failed to tell a replica that Paxos chose a value.
     ...(peers.hasUnannounced ? [[EXTRA.untold, true] as const] : []),
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
+    // The node is shutting down, although its store could still take work.
     ...(isLeaving && status.isStoreOffered ? [[EXTRA.isLeaving, true] as const] : []),
     ...(lacksFormerData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
@@ -64,6 +65,7 @@ export function ownState(
     ...timelineFields(context),
     ...lossFields(losses),
     ...incompleteFields(context),
+    // The store is being bootstrapped because its disk was, or may have been, rolled back to a snapshot.
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
   ];

@@ -1,3 +1,5 @@
+// The types that pass between the stages of a write. A *commit* is one client request's operations on one or more keys.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
@@ -50,7 +52,7 @@ export interface CommitResult {
 
 /**
  * Whether a commit was rejected because of what it would write, so that other values might have
- * succeeded. An outage or overload, by contrast, fails any commit.
+ * succeeded. That covers the HTTP statuses below 429, and 507 (no space). An outage or overload fails any commit.
  */
 export function isRejection(error: unknown): boolean {
   return error instanceof MeridianError && (error.status < 429 || error.status === 507);

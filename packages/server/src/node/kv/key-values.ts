@@ -115,7 +115,7 @@ export class KeyValues implements KeyValueService {
     const commit = (operations = mutations): Promise<CommitResult> => {
       const committing = writes.commit(namespace, { kind: 'each', operations }, options);
       return operations.some(incrementsFields)
-        ? committing.then((result) => withNamedSums(operations, result))
+        ? committing.then((result) => withFieldNamesInSums(operations, result))
         : committing;
     };
     if (options.writeId) return recent.once(namespace, mutations, options, commit);
@@ -132,10 +132,10 @@ function incrementsFields({ action }: KeyMutation): boolean {
 }
 
 /**
- * An increment of several fields returns their new sums in the request's order. This adds the field names before the
- * result is cached, because a duplicate request may order its fields differently.
+ * An increment of several fields returns their new sums in the request's order, without names. This adds the field
+ * names before the result is cached, because a duplicate request may order its fields differently.
  */
-function withNamedSums(operations: readonly KeyMutation[], result: CommitResult): CommitResult {
+function withFieldNamesInSums(operations: readonly KeyMutation[], result: CommitResult): CommitResult {
   const outcomes = result.outcomes.map((outcome, at) => {
     const { action } = operations[at] as KeyMutation;
     if (outcome instanceof Error || action.kind !== 'edit' || action.edit.kind !== 'increment-fields') return outcome;

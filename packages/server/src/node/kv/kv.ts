@@ -1,3 +1,5 @@
+// The entry file of kv/: builds the stages of a client's read, write, update and listing, and connects them.
+
 import type { Sequence } from '@meridian/core/base/ids';
 import { SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
 import type { Meter } from '../../ports/meter.ts';
@@ -59,9 +61,11 @@ interface Collaborators {
 
 export interface Kv {
   readonly keyValues: KeyValues;
+  /** Atomic operations on several keys, in both modes. */
   readonly severalKeys: SeveralKeys;
   readonly transactions: Transactions;
   readonly listing: Listing;
+  /** Signs and verifies contexts and session tokens. */
   readonly tokens: Tokens;
   readonly slowRequests: SlowRequests;
   /** The client load on this node: operation counts per namespace, and the hottest keys. */
@@ -71,7 +75,6 @@ export interface Kv {
   readonly calls: CallHandlers<typeof SCAN | typeof SCAN_BACK>;
 }
 
-/** Builds the stages of a client's read, write, update and listing. */
 export function buildKv(context: Dependencies, collaborators: Collaborators): Kv {
   const { namespaces, catalogMonitor, throttle, random } = collaborators;
   const { recordReads, decidedReads, recordWrites } = collaborators.eventual;

@@ -53,8 +53,8 @@ export class OperationRecords {
 
   add({ requestId, traceId, trace, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
-    // `isTentative` means that the caller will retry a rejected step in smaller parts. No client sees that rejection,
-    // so it is not recorded.
+    // `isTentative` means that the caller will retry a rejected multi-key operation in smaller parts. No client sees
+    // that rejection, so it is not recorded.
     if (isTentative && REJECTIONS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
     const tookMs = deadline.spentMs;
@@ -84,7 +84,10 @@ export class OperationRecords {
     this.#slowRequests.add(slow, count);
   }
 
-  /** A transaction, a multi-key update, or a failed step counts as one operation. In any other commit, each key counts separately. */
+  /**
+   * Records a commit. It counts as one operation if it is a transaction, part of a multi-key read-modify-write,
+   * or an atomic multi-key operation (`step`) that failed. In any other commit, each key counts separately.
+   */
   addCommit(
     request: RunningRequest,
     namespace: string,
@@ -96,7 +99,7 @@ export class OperationRecords {
     for (const { key } of operations) this.demand.onUse(namespace, key);
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = catalog.get(namespace)?.mode === 'strong' ? 'strong' : request.level;
-    // A step is part of a multi-key update if it reads for one (`forUpdate`), or checks that its keys are unchanged.
+    // `forUpdate` marks the read of a read-modify-write, and `checks` marks its write.
     if (kind === 'transaction' || (kind === 'step' && (checks || commit.forUpdate || failure))) {
       if (!failure && operations.some(({ action }) => typeof action !== 'string')) metrics.writesAcknowledged += 1;
       this.add(request, { operation: 'transaction', namespace, level, outcome: failure ? codeOf(failure) : 'ok' });

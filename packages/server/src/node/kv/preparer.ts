@@ -16,7 +16,7 @@ import { wholeMutationOf } from './whole-mutation.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
 
-type Prepared = readonly Outcome<PreparedOperation>[];
+type PreparedOutcomes = readonly Outcome<PreparedOperation>[];
 
 /** The state that all operations of one commit share. */
 interface CommitScope {
@@ -52,10 +52,10 @@ export class Preparer {
     commit: ClientCommit,
     session: VersionVector,
     request: RunningRequest,
-  ): Prepared | Promise<Prepared> {
+  ): PreparedOutcomes | Promise<PreparedOutcomes> {
     if (commit.kind === 'transaction' && namespace.mode !== 'strong') throw needsStrongNamespace(namespace);
     const scope = { namespace, checks: commit.checks, session, request };
-    const prepared = mapAll(withChecks(commit), (operation) => this.#prepareOrFail(scope, operation));
+    const prepared = mapAll(withCheckOperations(commit), (operation) => this.#prepareOrFail(scope, operation));
     if (prepared instanceof Promise || namespace.quotaBytes !== undefined)
       return this.#withQuotaCheck(scope, commit, prepared);
     return withRejectionsApplied(prepared, commit, request);
@@ -80,7 +80,8 @@ export class Preparer {
     const asked =
       found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, clientOperation, found) : clientOperation;
     const { action } = asked;
-    if (typeof action === 'string') return this.#prepared(scope, asked, found, undefined, undefined);
+    // The actions 'get' and 'check' write nothing.
+    if (typeof action === 'string') return this.#buildOperation(scope, asked, found, undefined, undefined);
 
     // With `rejectsOverlap`, the write must fail if the key was written after the client's read.
     if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
@@ -91,13 +92,13 @@ export class Preparer {
     // that the update runs again and finds the key without a value.
     if (rejection && checks) throw new Conflict();
     if (rejection && !mayBeRetry(request)) throw rejection;
-    const mutation = this.#toStore(namespace, action);
+    const mutation = this.#toStoredMutation(namespace, action);
     return mutation instanceof Promise
-      ? mutation.then((compressed) => this.#prepared(scope, asked, found, compressed, rejection))
-      : this.#prepared(scope, asked, found, mutation, rejection);
+      ? mutation.then((compressed) => this.#buildOperation(scope, asked, found, compressed, rejection))
+      : this.#buildOperation(scope, asked, found, mutation, rejection);
   }
 
-  #prepared(
+  #buildOperation(
     { namespace, session, request }: CommitScope,
     asked: CommitOperation,
     found: KeyReadResult | undefined,
@@ -130,7 +131,7 @@ export class Preparer {
     return { key, action: wholeMutationOf(this.#context, { namespace, key, found: values[0] }, updated) };
   }
 
-  #toStore(namespace: Namespace, asked: Mutation<PutValue>): Mutation | Promise<Mutation> {
+  #toStoredMutation(namespace: Namespace, asked: Mutation<PutValue>): Mutation | Promise<Mutation> {
     if (asked.kind === 'delete') return asked;
     if (asked.kind === 'edit') return { kind: 'edit', edit: withDefaultTtl(asked.edit, namespace) };
     const { valueCompressor, clusterClock } = this.#context;
@@ -148,8 +149,8 @@ export class Preparer {
   async #withQuotaCheck(
     { namespace, request }: CommitScope,
     commit: ClientCommit,
-    preparing: Prepared | Promise<Prepared>,
-  ): Promise<Prepared> {
+    preparing: PreparedOutcomes | Promise<PreparedOutcomes>,
+  ): Promise<PreparedOutcomes> {
     const prepared = await preparing;
     const valid = prepared.filter((operation): operation is PreparedOperation => !(operation instanceof Error));
     const groups = commit.kind === 'each' ? valid.map((operation) => [operation]) : [valid];
@@ -168,7 +169,7 @@ export class Preparer {
   }
 }
 
-function withChecks({ operations, checks }: ClientCommit): readonly CommitOperation[] {
+function withCheckOperations({ operations, checks }: ClientCommit): readonly CommitOperation[] {
   if (!checks) return operations;
   if (checks.size === operations.length && operations.every(({ key }) => checks.has(key))) return operations;
   const unwrittenKeys = new Set(checks.keys());
@@ -181,7 +182,11 @@ function withChecks({ operations, checks }: ClientCommit): readonly CommitOperat
  * rejection stays pending, because a retry of an applied write must still get its original result.
  * @throws the first failure of an atomic commit
  */
-function withRejectionsApplied(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {
+function withRejectionsApplied(
+  prepared: PreparedOutcomes,
+  { kind }: ClientCommit,
+  request: RunningRequest,
+): PreparedOutcomes {
   if (prepared.every(isAccepted)) return prepared;
   return prepared.map((operation) => {
     const outcome = operation instanceof Error || mayBeRetry(request) ? operation : (operation.refusal ?? operation);

@@ -68,7 +68,7 @@ export class QuotaCheck {
     const leftBytes = quotaBytes - usedBytes;
     if (writes.reduce((sum, write) => sum + bytesOf(write), 0) <= leftBytes) return undefined;
     const request = begin(this.#context.clock, { ...options, level: 'eventual' });
-    const growths = await Promise.all(writes.map((write) => this.#growthOf(write, namespace, request)));
+    const growths = await Promise.all(writes.map((write) => this.#estimateAddedBytes(write, namespace, request)));
     const neededBytes = growths.reduce((sum, bytes) => sum + bytes, 0);
     return neededBytes <= 0 || neededBytes <= leftBytes
       ? undefined
@@ -98,7 +98,7 @@ export class QuotaCheck {
       : this.rejectionOf(namespace, [...nonDeletes, ...deleted.values(), ...record], options);
   }
 
-  async #growthOf(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
+  async #estimateAddedBytes(write: PlannedWrite, namespace: Namespace, request: RunningRequest): Promise<number> {
     const replaced =
       namespace.mode === 'strong'
         ? await this.#currentStrongValue(write, request)

@@ -7,8 +7,8 @@ import { seenWithFields, type ValueReader } from '../seen-values.ts';
 import { plainValueOfPut } from '../whole-mutation.ts';
 
 /**
- * No register has this ETag, so a client that watches the key sees it as changed. The tokens are
- * empty, so that none refers to a value that may never be stored.
+ * The metadata of a simulated read. No stored value has this ETag, so a client that watches the key sees it as changed.
+ * The context and session token are empty, so that neither refers to a value that may never be stored.
  */
 const UNCOMMITTED = { etag: 'uncommitted', context: '', session: '' };
 
@@ -26,6 +26,7 @@ export function readResultAfter(
   const head: ResultHead = { ...UNCOMMITTED, receipt };
   if (mutation.kind === 'delete') return { head, values: NO_VALUES };
   const timeMs = Math.floor(reader.clusterClock.wallMs());
+  // Wrap the value in a record with a placeholder dot, so that the normal read code can present it.
   const sibling = {
     ...plainValueOfPut(mutation.value, namespace, reader.clusterClock),
     dot: { store: receipt.store, sequence: 1 as Sequence },

@@ -18,6 +18,7 @@ import type { ValueReader } from '../seen-values.ts';
 import { wholeMutationOf } from '../whole-mutation.ts';
 import { readResultAfter } from './uncommitted-result.ts';
 
+/** The callbacks of an update. `decide` computes its writes. `schedule` lets the caller choose when a read starts. */
 export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
   /** Called before each read of the keys. */
   readonly onRead?: () => void;
@@ -88,7 +89,10 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   #updates: readonly QueuedUpdate[];
   /** The outcomes of the current attempt. Empty from the start of its read until its updates have decided. */
   #outcomes: readonly UpdateOutcome[] = [];
-  /** The most recently decided outcomes. They survive a new read, which may only confirm the values that they used. */
+  /**
+   * The outcomes of the latest `decide`. Unlike `#outcomes`, a new read does not clear them: if that read only confirms
+   * the values of an optimistic read, `decide` does not run again, and these are the final outcomes.
+   */
   #lastOutcomes: readonly UpdateOutcome[] | undefined;
 
   constructor(dependencies: BatchDependencies, updates: readonly QueuedUpdate[]) {
@@ -130,6 +134,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     const found = new Map(read);
     const lastWrites = new Map<string, Write>();
     let writtenBytes = 0;
+    // Each `break` ends the batch early. The current update and all later ones are then deferred.
     for (const update of this.#updates) {
       const isFirst = outcomes.length === 0;
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
@@ -173,13 +178,15 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * Handles a failed attempt. If the commit failed, the updates that had writes fail. They must not run again, because
-   * the commit may still take effect. If the read failed, the first update fails, unless the updates' keys differ.
-   * The other updates are deferred, because the values that they saw may never have been the keys' real values.
+   * Handles a failed attempt:
+   * - If one update may have caused the error, all are deferred, and each then gets its own commit.
+   * - Otherwise, if the commit failed, the updates that had writes fail. They must not run again, because the commit
+   *   may still take effect. If the read failed, the first update fails.
+   * All other updates are deferred, because the values that they saw may never have been the keys' real values.
    */
   fail(error: unknown): void {
     if (isRejection(error) || this.#mayBeDueToOneKey(error)) {
-      // Nothing was written, and any of the updates may be the cause. So each is retried with its own commit.
+      // Nothing was written, so it is safe to run the updates again.
       for (const update of this.#updates) update.isAlone = true;
       this.deferAll();
       return;
@@ -190,7 +197,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
   }
 
   /**
-   * Whether a read has failed that might have succeeded for some of the updates. Overload does not
+   * Whether the read failed, perhaps because of a key that only some of the updates need. Overload does not
    * count, because separate commits would add to it.
    */
   #mayBeDueToOneKey(error: unknown): boolean {

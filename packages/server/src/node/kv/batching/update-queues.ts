@@ -83,6 +83,7 @@ export class UpdateQueues {
     return promise as Promise<Result>;
   }
 
+  /** Appends the update. From now on, the queue is found only under the names that it shares with this update. */
   #join(queue: Queue, update: QueuedUpdate, names: readonly string[]): void {
     const { common = [], other = [] } = Object.groupBy(queue.names, (name) =>
       names.includes(name) ? 'common' : 'other',
@@ -102,7 +103,7 @@ export class UpdateQueues {
     let hadConflict = false;
     while (updates.length > 0) {
       const locked = keysToLock(updates);
-      const runNext = (): Promise<boolean> => this.#runNext(updates, locked, hadConflict);
+      const runNext = (): Promise<boolean> => this.#runNextBatch(updates, locked, hadConflict);
       hadConflict = await this.#collaborators.locks.hold(lockRequest, [...locked], runNext);
     }
     for (const name of queue.names) this.#queues.delete(name);
@@ -113,7 +114,7 @@ export class UpdateQueues {
    * its read may miss a write that their clients have seen.
    * Returns whether the updates lost a conflict and were requeued.
    */
-  async #runNext(queue: QueuedUpdate[], locked: ReadonlySet<string>, followsConflict: boolean): Promise<boolean> {
+  async #runNextBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>, followsConflict: boolean): Promise<boolean> {
     const updates = takeBatch(queue, locked);
     const [first] = updates;
     if (!first) return false;
@@ -125,7 +126,7 @@ export class UpdateQueues {
     let isRequeued = false;
     const returnsToQueue = (): boolean => {
       const next = batch?.deferred[0] ?? queue[0];
-      isRequeued = !expectsConflict && next !== undefined && fitTogether(first, next);
+      isRequeued = !expectsConflict && next !== undefined && canShareCommit(first, next);
       return isRequeued;
     };
     const contention = { expectsConflict, returnsToQueue };
@@ -135,8 +136,8 @@ export class UpdateQueues {
       );
       return isRequeued;
     }
-    // Use the last update's deadline. On a constantly overloaded key, the first update's deadline has nearly passed,
-    // so the batch would get no second attempt, which is the attempt that has a reservation.
+    // Use the last update's deadline. On a constantly overloaded key, the first update's deadline has nearly passed.
+    // That would leave no time for a second attempt, which has a reservation and so is the one likely to succeed.
     const { deadline } = updates.at(-1) as QueuedUpdate;
     await run({ namespace, read: batch.read, deadline, updater: batch, options: batch.options }, contention).then(
       () => batch.succeed(),
@@ -166,7 +167,7 @@ function keysToLock(queue: readonly QueuedUpdate[]): ReadonlySet<string> {
   const [read, locked] = [new Set(first.read), new Set(first.locked)];
   for (const update of queue.slice(1, BATCH_UPDATES_MAX)) {
     const added = update.read.filter((key) => !read.has(key));
-    if (!fitTogether(first, update) || (added.length > 0 && !fitsIntoTransaction([...read, ...added]))) break;
+    if (!canShareCommit(first, update) || (added.length > 0 && !fitsIntoTransaction([...read, ...added]))) break;
     for (const key of added) read.add(key);
     for (const key of update.locked) locked.add(key);
   }
@@ -182,7 +183,7 @@ function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly
   let dequeuedCount = 0;
   for (const update of queue) {
     const [first] = batch;
-    if (batch.length === BATCH_UPDATES_MAX || (first && !fitTogether(first, update))) break;
+    if (batch.length === BATCH_UPDATES_MAX || (first && !canShareCommit(first, update))) break;
     if (!update.locked.every((key) => locked.has(key))) break;
     dequeuedCount += 1;
     if (update.deadline.spentMs > update.deadline.timeoutMs) update.reject(tooManyWaiting());
@@ -192,7 +193,7 @@ function takeBatch(queue: QueuedUpdate[], locked: ReadonlySet<string>): readonly
   return batch;
 }
 
-function fitTogether(first: QueuedUpdate, other: QueuedUpdate): boolean {
+function canShareCommit(first: QueuedUpdate, other: QueuedUpdate): boolean {
   return !first.isAlone && !other.isAlone && first.options.timeoutMs === other.options.timeoutMs;
 }
 

@@ -11,10 +11,7 @@ export function firstEdge({ from, to }: KeySpan, isReverse: boolean): RecordKey 
   return isReverse ? to : from;
 }
 
-/**
- * The position at which a listing continues after this key. Such a position, an *edge*, lies between keys. It is written as the lowest
- * possible key above it.
- */
+/** The edge at which a listing continues after this key. */
 export function edgeBeyond(key: RecordKey, isReverse: boolean): RecordKey {
   return isReverse ? key : (`${key}\0` as RecordKey);
 }

@@ -60,23 +60,23 @@ export class ListedItems {
   /** Yields one item per key, by merging the rows that its replicas returned. */
   *merged(progress: ListingProgress, rows: MergedPages['rows']): Generator<readonly [RecordKey, ListedItem]> {
     for (const [key, rowsByReplica] of rows)
-      yield [key, this.#itemOf(progress, key, this.#combined(key, rowsByReplica))];
+      yield [key, this.#buildItem(progress, key, this.#mergeReadableRows(key, rowsByReplica))];
   }
 
   /**
    * Merges the replicas' copies of a key, skipping corrupt copies.
    * @throws REPLICA_UNAVAILABLE if all copies are corrupt
    */
-  #combined(key: RecordKey, rowsByReplica: RowsByReplica): VersionedRecord {
+  #mergeReadableRows(key: RecordKey, rowsByReplica: RowsByReplica): VersionedRecord {
     try {
-      return combined(rowsByReplica.values());
+      return mergeRows(rowsByReplica.values());
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
       const readable = [...rowsByReplica].filter(([, bytes]) => isReadable(bytes));
       const { self, localStore } = this.#context;
       if (rowsByReplica.has(self.store) && readable.every(([store]) => store !== self.store)) localStore.onCorrupt(key);
       if (readable.length === 0) throw corruptRecord(key);
-      return combined(readable.map(([, bytes]) => bytes));
+      return mergeRows(readable.map(([, bytes]) => bytes));
     }
   }
 
@@ -86,15 +86,15 @@ export class ListedItems {
    * needs a separate read. Returns `undefined` instead of a list if merging the rows is enough for all keys.
    */
   proofsOf({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
-    if (isStrong) return rows.map(([key, rowsByReplica]) => this.#proofOf(namespace, key, rowsByReplica));
-    return options.level === 'quorum' ? this.#quorumProofsOf(namespace, rows) : undefined;
+    if (isStrong) return rows.map(([key, rowsByReplica]) => this.#proveStrongValue(namespace, key, rowsByReplica));
+    return options.level === 'quorum' ? this.#proveQuorumValues(namespace, rows) : undefined;
   }
 
   /**
    * At level `quorum`, a separate read is needed only for a value that too few replicas returned. The
    * other replicas may lack it because they have removed its tombstone meanwhile.
    */
-  #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): Proofs | undefined {
+  #proveQuorumValues(namespace: Namespace, rows: MergedPages['rows']): Proofs | undefined {
     const { catalog } = this.#context;
     const needsRead = rows.map(
       ([key, rowsByReplica]) =>
@@ -104,7 +104,7 @@ export class ListedItems {
     );
     if (!needsRead.includes(true)) return undefined;
     return rows.map(([key, rowsByReplica], at) =>
-      needsRead[at] ? undefined : { record: this.#combined(key, rowsByReplica) },
+      needsRead[at] ? undefined : { record: this.#mergeReadableRows(key, rowsByReplica) },
     );
   }
 
@@ -124,11 +124,11 @@ export class ListedItems {
     for (const [at, [key]] of rows.entries()) {
       const proof = proofs[at];
       if (proof) {
-        yield [key, this.#itemOf(progress, key, proof.record ?? EMPTY_RECORD)];
+        yield [key, this.#buildItem(progress, key, proof.record ?? EMPTY_RECORD)];
         continue;
       }
       if (readCount % CONCURRENT_READS === 0)
-        batch = await this.#read(progress, unproven.slice(readCount, readCount + CONCURRENT_READS));
+        batch = await this.#readSeparately(progress, unproven.slice(readCount, readCount + CONCURRENT_READS));
       const outcome = batch[readCount % CONCURRENT_READS] as PromiseSettledResult<ListedItem>;
       readCount += 1;
       if (outcome.status === 'rejected') throw outcome.reason;
@@ -145,7 +145,7 @@ export class ListedItems {
     return items.map((item) => ({ ...item, values: item.values.map(() => decompressedValues[next++] as SeenValue) }));
   }
 
-  #itemOf(
+  #buildItem(
     { namespace, withBodies, withConflicts }: ListingProgress,
     key: RecordKey,
     record: VersionedRecord,
@@ -155,8 +155,9 @@ export class ListedItems {
     // The token gains only the writes that the value's writer had seen.
     const recordForSession = namespace.mode === 'strong' ? { ...record, vector: EMPTY_VECTOR } : record;
     return {
-      // A listing without bodies needs no read permission, so its contexts must omit the totals of counter fields.
-      // That is unnecessary in a listing without conflicts, whose contexts never leave the node.
+      // A context can contain the totals of counter fields, and the second argument says whether to include them. A
+      // listing without bodies needs no read permission, so it must not reveal them. The exception is a listing without
+      // conflicts: it is internal, and its contexts never leave the node.
       context: this.#tokens.context(key, contextOfAll(record, withBodies || !withConflicts)),
       version: namespace.mode === 'strong' ? versionOf(record) : undefined,
       values: withConflicts
@@ -167,7 +168,7 @@ export class ListedItems {
     };
   }
 
-  #proofOf(namespace: Namespace, key: RecordKey, rowsByReplica: RowsByReplica): Proven | undefined {
+  #proveStrongValue(namespace: Namespace, key: RecordKey, rowsByReplica: RowsByReplica): Proven | undefined {
     const replicas = this.#context.catalog.replicasIn(namespace, key);
     const isReplica = (store: StoreName): boolean => replicas.some((replica) => replica.store === store);
     // Count only the key's current replicas. Other stores may still hold copies from an earlier layout.
@@ -177,7 +178,7 @@ export class ListedItems {
     return provenBy(currentReplicaRows, this.#context.catalog.quorum(replicas));
   }
 
-  async #read(
+  async #readSeparately(
     progress: ListingProgress,
     keys: readonly RecordKey[],
   ): Promise<readonly PromiseSettledResult<ListedItem>[]> {
@@ -211,7 +212,7 @@ export class ListedItems {
  * Combines the replicas' copies of a key. In an eventual namespace the records are merged. In a strong namespace the copy with the highest
  * chosen version wins. If no copy has a value that is known to be chosen, the result has no values.
  */
-function combined(rows: Iterable<Uint8Array>): VersionedRecord {
+function mergeRows(rows: Iterable<Uint8Array>): VersionedRecord {
   let record: VersionedRecord | undefined;
   for (const bytes of rows) {
     if (!isRegisterBytes(bytes)) {

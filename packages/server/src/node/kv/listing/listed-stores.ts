@@ -41,15 +41,17 @@ export function storesToAsk(
   failed?: ReadonlySet<StoreName>,
 ): readonly StoreName[] {
   const { placement, peers, self, catalog } = context;
+  // The lists of replicas that hold the listed keys.
   const lists = catalog.replicaListsIn(keys.namespace, keys.span);
-  // A layout change may advance to later phases while the pages are being read, and other stores then serve the keys.
+  // Normally only those replicas are candidates. During a layout change (`catalog.change`), every store in the
+  // namespace's regions is, because the keys may move while the pages are being read.
   const replicas = catalog.change ? undefined : new Set(storesSharingReplicasWith(lists));
   const candidates = storesInRegionsOf(context, keys.namespace).filter((store) => replicas?.has(store) ?? true);
   const ranks = new Map(candidates.map((store) => [store, failed?.has(store) ? Infinity : rankOf(context, store)]));
-  const rankIn = (store: StoreName): number => ranks.get(store) ?? Infinity;
+  const knownRankOf = (store: StoreName): number => ranks.get(store) ?? Infinity;
   if (options.level === 'quorum') {
     const live = candidates.filter(
-      (store) => rankIn(store) < Infinity && (store !== self.store || context.bootstrap.isBootstrapped()),
+      (store) => knownRankOf(store) < Infinity && (store !== self.store || context.bootstrap.isBootstrapped()),
     );
     const problem = quorumProblem(context, keys, new Set(live));
     if (problem) throw problem;
@@ -57,7 +59,7 @@ export function storesToAsk(
   }
   const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
   const preferences = {
-    rankOf: rankIn,
+    rankOf: knownRankOf,
     // If this node's own links are slow, every peer looks slow, so slower stores are tolerated.
     worstToleratedRank: peers.own.links === WELL ? SLOW : VERY_SLOW,
     distanceOf: (region: RegionName) => (region === self.region ? -1 : (distances.get(region) as number)),
@@ -71,7 +73,7 @@ export function storesToAsk(
   // During a layout change, also ask the stores in a chosen store's region that are at least as healthy.
   const isLikeChosen = (name: StoreName): boolean =>
     [...chosen.values()].some(
-      ({ store, region }) => region === placement.regionOfStore(name) && rankIn(name) <= rankIn(store),
+      ({ store, region }) => region === placement.regionOfStore(name) && knownRankOf(name) <= knownRankOf(store),
     );
   return candidates.filter((store) => chosen.has(store) || (catalog.change !== undefined && isLikeChosen(store)));
 }

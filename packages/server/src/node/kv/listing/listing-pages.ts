@@ -87,10 +87,12 @@ export class ListingPages {
    * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE, SESSION_NOT_COVERED
    */
   async read(stores: readonly StoreName[], request: ListingPageRequest): Promise<MergedPages> {
-    const { pages: firstPages, failed } = await this.#pagesOf(stores, request);
+    const { pages: firstPages, failed } = await this.#requestPages(stores, request);
     const firstRounds = [...firstPages.keys()].some((store) => store !== this.#context.self.store) ? 1 : 0;
     const hasReferrals = [...firstPages.values()].some(({ referrals }) => referrals?.length);
-    const referred = hasReferrals ? await this.#referredBy(firstPages, request, request.round + firstRounds) : NO_PAGES;
+    const referred = hasReferrals
+      ? await this.#readReferredPages(firstPages, request, request.round + firstRounds)
+      : NO_PAGES;
     const pages = referred.size === 0 ? firstPages : new Map([...firstPages, ...referred]);
     const { isReverse } = request;
     const compare = keyOrder(isReverse);
@@ -104,7 +106,7 @@ export class ListingPages {
         else byKey.set(key, new Map([[store, bytes]]));
       }
     }
-    const { rows, seen } = this.#withoutDead(byKey);
+    const { rows, seen } = this.#dropDeadKeys(byKey);
     if (pages.size > 1) rows.sort(([a], [b]) => compare(a, b));
     // Only the first pages count toward staleness: referred pages can only make the merged page fresher.
     const knownStalenessesMs = [...firstPages.values()]
@@ -121,7 +123,7 @@ export class ListingPages {
     };
   }
 
-  #referredBy(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
+  #readReferredPages(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
     const { options, referred } = request;
     // The first pages already cover the session token.
     const referredRequest = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
@@ -134,7 +136,7 @@ export class ListingPages {
    * Drops the keys that are deleted or expired in every store that has them. A range may have far more of those than live keys, and
    * building and signing an item for each would take several times as long.
    */
-  #withoutDead(byKey: ReadonlyMap<RecordKey, ReadonlyMap<StoreName, Uint8Array>>) {
+  #dropDeadKeys(byKey: ReadonlyMap<RecordKey, ReadonlyMap<StoreName, Uint8Array>>) {
     const wallMs = this.#context.clusterClock.wallMs();
     const seen = new Map<StoreId, Sequence>();
     const rows: (readonly [RecordKey, ReadonlyMap<StoreName, Uint8Array>])[] = [];
@@ -149,7 +151,7 @@ export class ListingPages {
    * Requests a page from each store. At level `quorum`, resolves once a majority for every key has
    * responded; at other levels, once all stores have.
    */
-  #pagesOf(
+  #requestPages(
     stores: readonly StoreName[],
     request: ListingPageRequest,
   ): Promise<{ readonly pages: ReadonlyMap<StoreName, ListingPage>; readonly failed: readonly StoreName[] }> {

@@ -23,7 +23,9 @@ export interface ListingProgress {
   /** Whether to list only the keys that have a conflict. */
   readonly isOnlyConflicts: boolean;
   readonly options: RunningRequest;
+  /** Whether the listing is served at level `strong`. `options.level` is then `quorum`. */
   readonly isStrong: boolean;
+  /** The client's session token. */
   readonly token: SessionToken;
   readonly items: ListItem[];
   /** The messages to other nodes so far, which the response reports. */
@@ -42,7 +44,9 @@ export interface ListingProgress {
   /** The position at which the next page starts. */
   edge: RecordKey;
   isComplete: boolean;
+  /** The size of the values in `items`. */
   bytes: number;
+  /** The rounds of messages to other nodes so far. */
   rounds: number;
   /** The session token for the result: the client's token, plus the writes in the records of all keys listed so far. */
   seen: SessionToken;

@@ -3,13 +3,13 @@ import type { Deadline } from '../../runtime/deadline.ts';
 import { isOverloaded, type LoadShedding, LoadWindow } from '../../runtime/load-window.ts';
 
 /**
- * The load window limits concurrent work to a number of slots. A listing occupies one slot per `perSlot` keys that it
- * asks for. Keys beyond `max` do not count.
+ * `LoadWindow` is a concurrency limit, measured in slots. A listing occupies one slot per 50 keys that it asks for,
+ * counting at most 1,000 keys.
  */
 const KEYS = { perSlot: 50, max: 1_000 };
 const TOO_MANY = 'Too many listings are queued at this node. Nothing was done. Try again later.';
 
-interface Waiting {
+interface QueuedListing {
   readonly deadline: Deadline;
   readonly begin: () => void;
 }
@@ -18,7 +18,7 @@ interface Waiting {
 export class ListingQueue {
   readonly #clock: Clock;
   readonly #window: LoadWindow;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<QueuedListing>();
 
   constructor(clock: Clock, shedding: LoadShedding) {
     this.#clock = clock;

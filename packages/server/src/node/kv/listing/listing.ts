@@ -145,14 +145,14 @@ export class Listing implements ListingService {
     if (namespace.mode === 'strong' && (isStrong || level === 'quorum'))
       this.#context.losses.rejectIfNamespaceLost(namespace.id);
     const options = begin(this.#context.clock, { ...clientOptions, level: isStrong ? 'quorum' : level });
-    const cursorScope = cursorPurpose(namespace, range);
-    const progress = this.#begin(namespace, range, cursorScope, options, isStrong);
+    const cursorScope = buildCursorScope(namespace, range);
+    const progress = this.#createProgress(namespace, range, cursorScope, options, isStrong);
     let outcome = 'ok';
     try {
       let stores: readonly StoreName[] = [];
       await this.#queue.run(range.limit, options.deadline, () => {
         stores = storesToAsk(this.#context, progress, options);
-        return this.#run(progress, stores);
+        return this.#readPages(progress, stores);
       });
       ensureMayRead(this.#context);
       const { items, isComplete, edge, seen } = progress;
@@ -199,7 +199,7 @@ export class Listing implements ListingService {
     return { deleted: deleteResults.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
   }
 
-  #begin(
+  #createProgress(
     namespace: Namespace,
     range: KeyRange,
     cursorScope: string,
@@ -230,6 +230,7 @@ export class Listing implements ListingService {
       answered: new Set(),
       isWithoutDeleted: isStrong && namespace.mode === 'strong',
       edge: start,
+      // There is nothing to list if the range is empty, or if only conflicts are wanted: strong keys have none.
       isComplete:
         compareKeys(rest.from, rest.to) >= 0 || (range.isOnlyConflicts === true && namespace.mode === 'strong'),
       bytes: 0,
@@ -268,7 +269,7 @@ export class Listing implements ListingService {
     };
   }
 
-  async #run(progress: ListingProgress, initialStores: readonly StoreName[]): Promise<void> {
+  async #readPages(progress: ListingProgress, initialStores: readonly StoreName[]): Promise<void> {
     const { clock } = this.#context;
     let stores = initialStores;
     let rowsMax = Math.min(progress.limit, this.#rowsMax(stores));
@@ -280,14 +281,15 @@ export class Listing implements ListingService {
         stores = stores.filter((store) => !pages.failed.includes(store));
         await this.#addPages(progress, pages);
         if (progress.isOnlyConflicts) {
-          // Deleted keys are not among the rows, but they were read too.
+          // Conflicts may be rare, so limit how much one request searches. Deleted keys are not among the rows, but
+          // they were read too.
           searched.rows += Math.max(rowsMax, pages.rows.length);
           searched.bytes += bytesIn(pages);
           if (searched.rows >= SEARCHED_ROWS_MAX || searched.bytes >= SEARCHED_BYTES_MAX) return;
         }
       } catch (error) {
         if (!(error instanceof MeridianError)) throw error;
-        const replacementStores = this.#otherStores(progress);
+        const replacementStores = this.#chooseReplacementStores(progress);
         if (replacementStores) {
           stores = replacementStores;
           continue;
@@ -310,7 +312,7 @@ export class Listing implements ListingService {
    * Chooses other stores to read from after a store has failed. Returns `undefined` if there are none,
    * and at level `quorum`, where all stores were already queried.
    */
-  #otherStores(progress: ListingProgress): readonly StoreName[] | undefined {
+  #chooseReplacementStores(progress: ListingProgress): readonly StoreName[] | undefined {
     const { options, failed } = progress;
     if (options.level === 'quorum' || failed.size === 0 || options.deadline.isOver) return undefined;
     return orUndefined(() => storesToAsk(this.#context, progress, options, failed));
@@ -334,7 +336,7 @@ export class Listing implements ListingService {
       }
       for await (const [key, item] of this.#items.provenOrRead(progress, rows, proofs)) {
         rowsConsumed += 1;
-        if (add(progress, key, item)) break;
+        if (addItem(progress, key, item)) break;
         if (rowsConsumed % PROOFS_PER_SLICE === 0) await yieldToOthers(this.#context.clock);
       }
     } else {
@@ -342,7 +344,7 @@ export class Listing implements ListingService {
       let changeBytes = 0;
       for (const [key, item] of this.#items.merged(progress, rows)) {
         rowsConsumed += 1;
-        if (add(progress, key, item)) break;
+        if (addItem(progress, key, item)) break;
         changeBytes += ITEM_BYTES + item.changeBytes;
         if (changeBytes < CHANGE_BYTES_PER_SLICE) continue;
         changeBytes = 0;
@@ -371,28 +373,28 @@ export class Listing implements ListingService {
     const isWithoutDeleted = extraOf(request, EXTRA.listing, leavesOutDeleted);
     const [, from, to, rowsMax, bytesMax, sessionToCover, isFingerprints] = call;
     const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
-    const page = await this.#pageFor(request, { from, to, rowsMax, bytesMax }, sessionToCover, kind, deadline);
+    const page = await this.#readPageForPeer(request, { from, to, rowsMax, bytesMax }, sessionToCover, kind, deadline);
     const rowsToSend: RowEntries = isFingerprints
       ? page.rows.map(([key, bytes]) => [key, fingerprintOf(bytes, this.#context.hashes)] as const)
       : page.rows;
-    return this.#resultOf(page, rowsToSend, isWithoutDeleted !== undefined);
+    return this.#buildPeerResponse(page, rowsToSend, isWithoutDeleted !== undefined);
   }
 
   /** Handles a peer's request for a page in reverse order, from the end of a range. */
   async onBackCall(request: Request, call: ScanBackCall, deadline: Deadline) {
     const [, from, to, rowsMax, bytesMax, sessionToCover, isWithoutDeleted] = call;
     const range = { from, to, rowsMax, bytesMax, isReverse: true };
-    const page = await this.#pageFor(
+    const page = await this.#readPageForPeer(
       request,
       range,
       sessionToCover,
       isWithoutDeleted ? 'without deleted' : 'all',
       deadline,
     );
-    return this.#resultOf(page, page.rows, true);
+    return this.#buildPeerResponse(page, page.rows, true);
   }
 
-  #pageFor(request: Request, ...[range, sessionToCover, kind, deadline]: Parameters<LocalPages['pageFor']>) {
+  #readPageForPeer(request: Request, ...[range, sessionToCover, kind, deadline]: Parameters<LocalPages['pageFor']>) {
     const read = (rows: PageKind) => this.#local.pageFor(range, sessionToCover, rows, deadline);
     return extraOf(request, EXTRA.takesReferrals, flag) ? this.#local.withReferrals(range, kind, read) : read(kind);
   }
@@ -401,7 +403,7 @@ export class Listing implements ListingService {
    * Builds the response to a peer. Its *coverage* is the position up to which the store was scanned, and the writes in
    * the omitted tombstones. `referrals` names the stores that have writes that this store has missed.
    */
-  #resultOf(
+  #buildPeerResponse(
     { until, seen, isCounted, stalenessMs, referrals }: ListingPage,
     rows: RowEntries,
     withCoverage: boolean,
@@ -435,7 +437,7 @@ function bytesIn({ rows }: MergedPages): number {
 }
 
 /** Adds an item, and returns whether the result is full. */
-function add(progress: ListingProgress, key: RecordKey, { context, version, values, seen }: ListedItem): boolean {
+function addItem(progress: ListingProgress, key: RecordKey, { context, version, values, seen }: ListedItem): boolean {
   progress.edge = edgeBeyond(key, progress.isReverse);
   progress.seen = join(progress.seen, seen);
   if (!isWanted(progress, values)) return false;
@@ -457,7 +459,7 @@ function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): K
 }
 
 /** The string that a cursor's signature covers, so that the cursor is valid only for this namespace and range. */
-function cursorPurpose(namespace: Namespace, { prefix, start, end, isReverse }: KeyRange): string {
+function buildCursorScope(namespace: Namespace, { prefix, start, end, isReverse }: KeyRange): string {
   const range = [namespace.id, prefix, start ?? null, end ?? null, ...(isReverse ? ['reverse'] : [])];
   return `cursor\0${JSON.stringify(range)}`;
 }

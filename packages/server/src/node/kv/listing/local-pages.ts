@@ -104,10 +104,10 @@ export class LocalPages {
     deadline: Deadline,
     kind: PageKind = 'all',
   ): Promise<ListingPage> {
-    // Rows from an outdated disk must not count toward a majority. So if the caller asks for it, wait until this store has verified that it
-    // lost no writes.
+    // Rows from a rolled-back disk must not count toward a majority. So with `mustBeCurrent`, wait until this store has
+    // verified that it lost no writes.
     if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
-    if (sessionToCover && sessionToCover.size > 0) await this.#waitFor(sessionToCover, range, deadline);
+    if (sessionToCover && sessionToCover.size > 0) await this.#waitForSessionWrites(sessionToCover, range, deadline);
     if (kind !== 'for comparison') this.#context.lostKeys.rejectIfLost(range.from, range.to);
     const countedBefore = countsInQuorum();
     const behindMs = rangeStalenessMs(this.#context, range);
@@ -132,12 +132,12 @@ export class LocalPages {
     read: (kind: PageKind) => Promise<ListingPage>,
   ): Promise<ListingPage> {
     // Decide before the scan. A store that catches up during the scan may have read some rows too early.
-    const referrals = this.#referralsIn(span);
+    const referrals = this.#findReferrals(span);
     return referrals.length === 0 ? read(kind) : { ...(await read('all')), referrals };
   }
 
   /** The stores from which single-key reads in this range would fetch the writes that this store has missed. */
-  #referralsIn(span: KeySpan): readonly StoreName[] {
+  #findReferrals(span: KeySpan): readonly StoreName[] {
     const { catalog, catchUp, self } = this.#context;
     const namespace = catchUp.isBehind ? catalog.byId(namespaceIdOf(span.from)) : undefined;
     if (!namespace || namespace === 'dropped') return [];
@@ -154,10 +154,12 @@ export class LocalPages {
     const isVisible = (key: RecordKey) =>
       kind === 'for comparison' ||
       (!isIdempotencyRecordKey(key) && (catalog.layout.epoch === 0 || catalog.isReplicaHere(key)));
+    // For a strong key, `#view` adds what this node knows only in memory, such as that Paxos has chosen its value.
     const toListedRow = ({ key, record }: StoredRow) => [key, this.#view.ofBytes(key, record)] as const;
     if (kind !== 'without deleted') {
       const { rows, isComplete } = await store.scan(range.from, range.to, range);
       const last = rows.at(-1);
+      // A listing jumps over transactions' idempotency records. Anti-entropy must read them too.
       const positionAfter = kind === 'all' ? edgeAfter : edgeBeyond;
       const until = isComplete || !last ? undefined : positionAfter(last.key, range.isReverse ?? false);
       return { rows: rows.filter(({ key }) => isVisible(key)).map(toListedRow), until, seen: EMPTY_VECTOR };
@@ -175,9 +177,9 @@ export class LocalPages {
     return { rows: rows.map(toListedRow), until, seen };
   }
 
-  async #waitFor(sessionToCover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
+  async #waitForSessionWrites(sessionToCover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
     const { appliedSequences } = this.#context;
-    const isRelevantWriter = this.#writersOf(span);
+    const isRelevantWriter = this.#createWriterFilter(span);
     const session = { token: sessionToCover, matters: isRelevantWriter };
     const isCovered = await appliedSequences.wait(
       () => appliedSequences.isListingCovered(sessionToCover, isRelevantWriter),
@@ -187,7 +189,7 @@ export class LocalPages {
   }
 
   /** Returns a predicate for the stores that may have written this store's keys in a range. */
-  #writersOf(span: KeySpan): (name: StoreName) => boolean {
+  #createWriterFilter(span: KeySpan): (name: StoreName) => boolean {
     const { catalog, placement, self } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(span.from));
     if (namespace === 'dropped') return () => false;

@@ -1,3 +1,6 @@
+// Reads one page of a listing from the local store, and skips the rows that the listing does not need, such as
+// tombstones. An *edge* is the position between two keys at which a scan continues.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import {
   beyondIdempotencyRecords,
