@@ -49,7 +49,7 @@ export interface HttpServerOptions {
   readonly history: HistorySource;
   readonly machine: Machine;
   readonly compressor: Compressor;
-  /** Only with `--wan-lab`. */
+  /** Controls the simulated delays and failures of links between regions. Set only with `--wan-lab`. */
   readonly wan?: WanLab | undefined;
   /** Default: true. */
   readonly hasConsole?: boolean | undefined;
@@ -223,7 +223,8 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
 function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides = true }: HttpServerOptions): App {
   const app = fastify({
     // A request passes through these stages in order: the cross-site guard, the queue, the rate limit of its
-    // address, authentication, and the rate limit of its token. Then it reaches its route.
+    // address, authentication, and the rate limit of its token. Then it reaches its route. Before all of these,
+    // `fromProxySafeForm` applies the `?method=` and `?key=` overrides.
     serverFactory: (handle) => {
       const authenticatingHandler = authenticated(http, limitedByToken(http, handle));
       const { onConnection, onRequest } = queued(http, limitedByAddress(http, authenticatingHandler));

@@ -1,4 +1,5 @@
-// Adapts the schemas in `/openapi.json` to client code generators. Validation is not affected: the routes use the original schemas.
+// Adapts the schemas in `/openapi.json` to client code generators, mainly by turning each schema with a `title` into a
+// shared, named *model*. Validation is not affected: the routes use the original schemas.
 
 import { isDeepStrictEqual } from 'node:util';
 
@@ -67,7 +68,7 @@ function asBoolean(schema: Schema): Schema {
 function toPublishedSchema(schema: Schema, models: Map<string, Model>): Schema {
   const { title, description, ...shape } = mapSubschemas(schema, (part) => toPublishedSchema(part, models));
   if (title === undefined) return description === undefined ? shape : { ...shape, description };
-  const reference: Reference = { $ref: pathOf(title), description };
+  const reference: Reference = { $ref: modelPath(title), description };
   const model: Model = models.get(title) ?? { schema: shape, references: [] };
   if (!isDeepStrictEqual(model.schema, shape)) throw new Error(`Two different schemas have the name "${title}".`);
   models.set(title, model);
@@ -97,7 +98,7 @@ function mapSubschemas(schema: Schema, change: (part: Schema) => Schema): Schema
  * rejects mappings.
  */
 function withMapping(propertyName: string, choices: readonly Schema[]): { propertyName: string; mapping: object } {
-  const paths = choices.map(({ title = '', properties }) => [properties?.[propertyName]?.enum?.[0], pathOf(title)]);
+  const paths = choices.map(({ title = '', properties }) => [properties?.[propertyName]?.enum?.[0], modelPath(title)]);
   return { propertyName, mapping: Object.fromEntries(paths) };
 }
 
@@ -109,6 +110,6 @@ function withSharedDescription({ schema, references }: Model): Schema {
   return { ...schema, description };
 }
 
-function pathOf(name: string): string {
+function modelPath(name: string): string {
   return `#/components/schemas/${name}`;
 }

@@ -48,7 +48,10 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
     },
     transform: ({ schema, url, route }) => {
       if (route.preValidation === allowNoBody) withOptionalBody.add(schema.operationId);
-      return namedOperation(url.endsWith('/kv/*') ? namedKey(schema, url) : { schema, url }, route.method === 'HEAD');
+      return withUniqueOperationId(
+        url.endsWith('/kv/*') ? withKeyParameter(schema, url) : { schema, url },
+        route.method === 'HEAD',
+      );
     },
     transformObject: (document) => {
       if (!('openapiObject' in document)) return document.swaggerObject;
@@ -73,14 +76,14 @@ interface RouteDescription {
 }
 
 /** Gives each operation a unique id. Key routes exist with and without a namespace, and each `GET` is also a `HEAD`. */
-function namedOperation({ schema, url }: RouteDescription, isHead: boolean): RouteDescription {
+function withUniqueOperationId({ schema, url }: RouteDescription, isHead: boolean): RouteDescription {
   const { operationId = '' } = schema;
   const namespaceSuffix = /^\/namespaces\/:ns\/(kv\/|watch|transaction)/.test(url) ? 'InNamespace' : '';
   return { schema: { ...schema, operationId: `${operationId}${namespaceSuffix}${isHead ? 'Head' : ''}` }, url };
 }
 
 /** Renames the router's `*`, the rest of the path, to `key`. */
-function namedKey(schema: FastifySchema, url: string): RouteDescription {
+function withKeyParameter(schema: FastifySchema, url: string): RouteDescription {
   const { '*': key, ...otherParams } = (schema.params as TObject).properties;
   const params = strictObject({ ...otherParams, key: key as TSchema });
   return { schema: { ...schema, params }, url: url.replace(/\*$/, ':key') };

@@ -24,7 +24,7 @@ const SECRET_WORDS = 8;
 /** Creates, lists and removes tokens and roles while the cluster runs. */
 export class AccessAdministration implements AccessService {
   readonly #context: Dependencies;
-  /** Changes the stored tokens and roles by consensus. `catalog.access` is this node's copy of them. */
+  /** The consensus register that holds the stored tokens and roles. `catalog.access` is this node's copy of them. */
   readonly #definitions: DefinitionRegisters<AccessDefinition>;
   /** The access rules of the cluster file. `undefined` if the cluster is open to every client. */
   readonly #rules: AccessRules | undefined;
@@ -66,7 +66,7 @@ export class AccessAdministration implements AccessService {
       roles,
       expiresAtMs: null,
     }));
-    return [...fromFile, ...this.#unexpiredTokens(this.#context.catalog.access).map(infoOf)];
+    return [...fromFile, ...this.#unexpiredTokens(this.#context.catalog.access).map(toTokenInfo)];
   }
 
   #unexpiredTokens({ tokens }: AccessDefinition): readonly StoredToken[] {
@@ -94,15 +94,15 @@ export class AccessAdministration implements AccessService {
       expiresAtMs: ttlSeconds === null ? null : this.#context.clusterClock.wallMs() + ttlSeconds * 1_000,
     };
     await this.#change(options, (current) => {
-      return this.#checked({ ...current, tokens: [...current.tokens, token] }, [token]);
+      return this.#validate({ ...current, tokens: [...current.tokens, token] }, [token]);
     }).catch((error: unknown) => {
       throw isUnknown(error) ? tokenOutcomeUnknown(token, error) : error;
     });
-    return { token: infoOf(token), secret };
+    return { token: toTokenInfo(token), secret };
   }
 
   /** Checks the limits, and that the roles of the `addedTokens` exist. @throws INVALID_BODY, ACCESS_CONFLICT */
-  #checked(access: AccessDefinition, addedTokens: readonly StoredToken[]): AccessDefinition {
+  #validate(access: AccessDefinition, addedTokens: readonly StoredToken[]): AccessDefinition {
     const unknownRole = addedTokens.flatMap(({ roles }) => roles).find((role) => !this.#hasRole(access, role));
     if (unknownRole !== undefined)
       throw invalidBody(`There is no role "${unknownRole}". Create it first.`, { role: unknownRole });
@@ -117,6 +117,7 @@ export class AccessAdministration implements AccessService {
     return BUILT_IN_ROLES.has(name) || this.#rules?.roles.has(name) || roles.some((role) => role.name === name);
   }
 
+  /** Adds a backup's roles and unexpired tokens, except those that already exist. Returns how many it added. */
   async restore(access: AccessDefinition, options: RequestOptions): ReturnType<AccessService['restore']> {
     let counts = { roles: 0, tokens: 0 };
     await this.#change(options, (current) => {
@@ -127,7 +128,7 @@ export class AccessAdministration implements AccessService {
         ({ id, sha256 }) => !current.tokens.some((token) => token.id === id || token.sha256 === sha256),
       );
       counts = { roles: roles.length, tokens: tokens.length };
-      return this.#checked({ roles: [...current.roles, ...roles], tokens: [...current.tokens, ...tokens] }, tokens);
+      return this.#validate({ roles: [...current.roles, ...roles], tokens: [...current.tokens, ...tokens] }, tokens);
     });
     return counts;
   }
@@ -157,7 +158,7 @@ export class AccessAdministration implements AccessService {
     await this.#change(options, (current) => {
       const otherRoles = current.roles.filter((role) => role.name !== name);
       isNew = otherRoles.length === current.roles.length;
-      return this.#checked({ ...current, roles: [...otherRoles, { name, grants }] }, []);
+      return this.#validate({ ...current, roles: [...otherRoles, { name, grants }] }, []);
     });
     return { isNew };
   }
@@ -202,7 +203,7 @@ export class AccessAdministration implements AccessService {
   }
 }
 
-function infoOf({ id, name, roles, expiresAtMs }: StoredToken): TokenInfo {
+function toTokenInfo({ id, name, roles, expiresAtMs }: StoredToken): TokenInfo {
   return { id, name, roles, expiresAtMs };
 }
 

@@ -25,12 +25,12 @@ export function uncheckable(): MeridianError {
 export function forbidden(permission: RequiredPermission): MeridianError {
   return new MeridianError(
     'FORBIDDEN',
-    `The request needs the permission "${permission.verb}" ${scopeOf(permission)}. An administrator can grant it with a role.`,
+    `The request needs the permission "${permission.verb}" ${describeScope(permission)}. An administrator can grant it with a role.`,
     { ...permission },
   );
 }
 
-function scopeOf({ namespace, key, prefix }: RequiredPermission): string {
+function describeScope({ namespace, key, prefix }: RequiredPermission): string {
   if (namespace === undefined) return 'on the whole cluster';
   if (key !== undefined) return 'for this key';
   return prefix === undefined || prefix === '' ? 'in the whole namespace' : 'for all keys with this prefix';

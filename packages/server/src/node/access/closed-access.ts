@@ -92,12 +92,12 @@ export class ClosedAccess implements ServiceAccess {
     this.#dependencies = dependencies;
     this.#roles = rules.roles;
     this.#log = new AccessLog(dependencies.log, dependencies.clock, rules.mode);
-    this.publicService = this.#serviceWith(ANONYMOUS, [], false);
+    this.publicService = this.#guardedServiceFor(ANONYMOUS, [], false);
     this.#anonymousIdentity =
       rules.anonymous.length > 0
-        ? { name: ANONYMOUS, service: this.#serviceWith(ANONYMOUS, rules.anonymous, false) }
-        : this.#withoutPermissions(ANONYMOUS);
-    this.#unknownIdentity = this.#withoutPermissions(UNKNOWN);
+        ? { name: ANONYMOUS, service: this.#guardedServiceFor(ANONYMOUS, rules.anonymous, false) }
+        : this.#identityWithoutPermissions(ANONYMOUS);
+    this.#unknownIdentity = this.#identityWithoutPermissions(UNKNOWN);
     dependencies.jwtVerifier?.onKeysChange(() => this.#clearCaches());
     this.learn(NO_ACCESS_DEFINITION);
   }
@@ -111,10 +111,10 @@ export class ClosedAccess implements ServiceAccess {
     for (const { id, name, sha256, roles: tokenRoles, expiresAtMs } of tokens)
       this.#clientsByTokenHash.set(
         sha256,
-        this.#client(`token ${name} (id ${id})`, tokenRoles, expiresAtMs ?? Infinity),
+        this.#createClient(`token ${name} (id ${id})`, tokenRoles, expiresAtMs ?? Infinity),
       );
     for (const { name, sha256, roles: tokenRoles } of this.#rules.tokens)
-      this.#clientsByTokenHash.set(sha256, this.#client(`token ${name}`, tokenRoles, Infinity));
+      this.#clientsByTokenHash.set(sha256, this.#createClient(`token ${name}`, tokenRoles, Infinity));
     this.#clearCaches();
   }
 
@@ -128,8 +128,8 @@ export class ClosedAccess implements ServiceAccess {
       .sort((one, other) => one.expiresAtMs - other.expiresAtMs);
   }
 
-  #client(name: string, roles: readonly string[], expiresAtMs: number): Client {
-    return { name, service: this.#serviceWith(name, roles, true), expiresAtMs };
+  #createClient(name: string, roles: readonly string[], expiresAtMs: number): Client {
+    return { name, service: this.#guardedServiceFor(name, roles, true), expiresAtMs };
   }
 
   /**
@@ -137,11 +137,15 @@ export class ClosedAccess implements ServiceAccess {
    * it does have a service, which serves its requests and logs that they would have been rejected.
    * `isUnchecked` means that the credentials may be valid, but could not be verified at the moment.
    */
-  #withoutPermissions(name: string, isUnchecked = false): Identity {
-    return { name, isUnchecked, service: this.#rules.mode === 'log' ? this.#serviceWith(name, [], false) : undefined };
+  #identityWithoutPermissions(name: string, isUnchecked = false): Identity {
+    return {
+      name,
+      isUnchecked,
+      service: this.#rules.mode === 'log' ? this.#guardedServiceFor(name, [], false) : undefined,
+    };
   }
 
-  #serviceWith(name: string, roles: readonly string[], isAuthenticated: boolean): Service {
+  #guardedServiceFor(name: string, roles: readonly string[], isAuthenticated: boolean): Service {
     const permissions = permissionsOf(roles.flatMap((role) => BUILT_IN_ROLES.get(role) ?? this.#roles.get(role) ?? []));
     return guardedService(this.#service, { name, roles, isAuthenticated, permissions }, this.#rules.mode, this.#log);
   }
@@ -150,7 +154,7 @@ export class ClosedAccess implements ServiceAccess {
     if (authorization === undefined)
       return certificate ? this.#identityOfCertificate(certificate) : this.#anonymousIdentity;
     const cachedIdentity = this.#clientsByHeader.get(authorization);
-    if (cachedIdentity && this.#isValid(cachedIdentity)) return cachedIdentity;
+    if (cachedIdentity && this.#isUnexpired(cachedIdentity)) return cachedIdentity;
     const token = BEARER.exec(authorization)?.[1];
     if (token === undefined) return this.#unknownIdentity;
     const client = this.#clientOfToken(token);
@@ -160,9 +164,9 @@ export class ClosedAccess implements ServiceAccess {
       return client;
     }
     // The token has the format of those created through the API, so this node may not have learned it yet.
-    if (CREATED_TOKEN.test(token)) return this.#lookUp(token);
+    if (CREATED_TOKEN.test(token)) return this.#identifyAfterRefresh(token);
     const { jwtVerifier } = this.#dependencies;
-    return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknownIdentity;
+    return jwtVerifier && JWT.test(token) ? this.#identifyByJwt(token, jwtVerifier) : this.#unknownIdentity;
   }
 
   /** Reloads the JWT keys, because an issuer may have withdrawn a key while the machine was suspended. */
@@ -172,16 +176,16 @@ export class ClosedAccess implements ServiceAccess {
 
   #clientOfToken(token: string): Client | undefined {
     const client = this.#clientsByTokenHash.get(this.#dependencies.sha256(token));
-    return client && this.#isValid(client) ? client : undefined;
+    return client && this.#isUnexpired(client) ? client : undefined;
   }
 
-  async #lookUp(token: string): Promise<Identity> {
+  async #identifyAfterRefresh(token: string): Promise<Identity> {
     const hasReadQuorum = await this.#refreshTokens();
     return (
       this.#clientOfToken(token) ??
       (hasReadQuorum
         ? this.#unknownIdentity
-        : this.#withoutPermissions(`${UNKNOWN} (not checked: no majority can be reached)`, true))
+        : this.#identityWithoutPermissions(`${UNKNOWN} (not checked: no majority can be reached)`, true))
     );
   }
 
@@ -204,14 +208,14 @@ export class ClosedAccess implements ServiceAccess {
   }
 
   #identityOfCertificate(certificate: ClientCertificate): Identity {
-    if (!this.#isValid(certificate)) return this.#identityOfBadCertificate('expired');
+    if (!this.#isUnexpired(certificate)) return this.#identityOfBadCertificate('expired');
     const cachedIdentity = this.#identitiesByCertificate.get(certificate);
     if (cachedIdentity) return cachedIdentity;
     const { names, expiresAtMs } = certificate;
     const rules = (this.#rules.certificates ?? []).filter(({ subject }) => names.includes(subject));
     const roles = rules.flatMap((rule) => rule.roles);
     const identity = rules[0]
-      ? this.#client(`certificate ${rules[0].subject}`, roles, expiresAtMs)
+      ? this.#createClient(`certificate ${rules[0].subject}`, roles, expiresAtMs)
       : this.#identityOfBadCertificate(sanitizeForLog(names.join(',')));
     this.#identitiesByCertificate.set(certificate, identity);
     return identity;
@@ -223,22 +227,27 @@ export class ClosedAccess implements ServiceAccess {
    */
   #identityOfBadCertificate(problem: string): Identity {
     if (this.#rules.anonymous.length > 0) return this.#anonymousIdentity;
-    return this.#withoutPermissions(`${UNKNOWN} (certificate: ${problem})`);
+    return this.#identityWithoutPermissions(`${UNKNOWN} (certificate: ${problem})`);
   }
 
-  #isValid({ expiresAtMs }: Pick<Client, 'expiresAtMs'>): boolean {
+  #isUnexpired({ expiresAtMs }: Pick<Client, 'expiresAtMs'>): boolean {
     return expiresAtMs === Infinity || expiresAtMs > this.#dependencies.clusterClock.wallMs();
   }
 
-  async #verify(token: string, verifier: JwtVerifier): Promise<Identity> {
+  async #identifyByJwt(token: string, verifier: JwtVerifier): Promise<Identity> {
     // Keep a reference to the current cache. If the issuer's keys change during the check, the cache is replaced and this result is
     // discarded.
     const clientsByHeader = this.#clientsByHeader;
     const result = await verifier.verify(token, this.#dependencies.clusterClock.wallMs());
-    if ('problem' in result) return this.#withoutPermissions(`${UNKNOWN} (JWT: ${result.problem})`, result.isUnchecked);
+    if ('problem' in result)
+      return this.#identityWithoutPermissions(`${UNKNOWN} (JWT: ${result.problem})`, result.isUnchecked);
     const { rule, claims, expiresAtMs } = result;
     const subject = typeof claims.sub === 'string' ? sanitizeForLog(claims.sub) : '?';
-    const client = this.#client(`jwt ${subject} (issuer ${rule.issuer})`, claimedRoles(rule, claims), expiresAtMs);
+    const client = this.#createClient(
+      `jwt ${subject} (issuer ${rule.issuer})`,
+      claimedRoles(rule, claims),
+      expiresAtMs,
+    );
     clientsByHeader.set(`Bearer ${token}`, client);
     return client;
   }

@@ -31,7 +31,7 @@ const NEEDS_DATA = {
   access: false,
 } as const satisfies Record<ServicePart, boolean>;
 
-type DataPart = { [Name in ServicePart]: (typeof NEEDS_DATA)[Name] extends true ? Name : never }[ServicePart];
+type DataSubServiceName = { [Name in ServicePart]: (typeof NEEDS_DATA)[Name] extends true ? Name : never }[ServicePart];
 
 /**
  * Wraps the service, so that each call that needs data fails with REPLICA_UNAVAILABLE while the node may not read,
@@ -40,13 +40,13 @@ type DataPart = { [Name in ServicePart]: (typeof NEEDS_DATA)[Name] extends true 
 export function guardedByStatus<FullService extends Service>(
   service: FullService,
   status: NodeStatus,
-): Omit<FullService, DataPart> & Pick<Service, DataPart> {
+): Omit<FullService, DataSubServiceName> & Pick<Service, DataSubServiceName> {
   const guardedMethod = (part: ServicePart, call: string): ServiceMethod => {
     const target = service[part];
     return (...args) => {
       // The method is looked up on each call, because the simulator replaces it to observe calls.
       if (status.mayRead) return (Reflect.get(target, call) as ServiceMethod).call(target, ...args);
-      // This is the only guarded call that cannot return a promise.
+      // `channels.reach` is the only guarded call that is synchronous, so it throws instead of rejecting a promise.
       if (part === 'channels' && call === 'reach') throw notInLayout(status);
       return Promise.reject(notInLayout(status));
     };
@@ -57,5 +57,5 @@ export function guardedByStatus<FullService extends Service>(
       part,
       Object.fromEntries(Object.keys(PERMISSIONS[part]).map((call) => [call, guardedMethod(part, call)])),
     ]);
-  return { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataPart>) };
+  return { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataSubServiceName>) };
 }

@@ -70,14 +70,14 @@ export class ChangeFeed implements ChangeService {
       .catch(asMeridianError);
     const removed = this.#removedKeys.after(sinceSequence, readerStartTime);
     if (!removed) throw changesForgottenError();
-    const rows = withRemoved(
+    const rows = mergeRemovedKeys(
       page.rows,
       removed.filter(({ sequence }) => sequence <= page.upTo),
       limit,
     );
-    const { changes, read } = this.#changesOf(rows.slice(0, limit), namespaceName);
-    const isTruncated = read < rows.length;
-    const upTo = isTruncated ? (rows[read - 1] as StoredRow).sequence : page.upTo;
+    const { changes, read: rowsUsed } = this.#toChanges(rows.slice(0, limit), namespaceName);
+    const isTruncated = rowsUsed < rows.length;
+    const upTo = isTruncated ? (rows[rowsUsed - 1] as StoredRow).sequence : page.upTo;
     const isComplete = page.isComplete && !isTruncated;
     this.#trackReader(upTo, isComplete ? now : readerStartTime);
     return { store: store.id, changes, upTo, isComplete };
@@ -106,7 +106,7 @@ export class ChangeFeed implements ChangeService {
   }
 
   /** Converts rows until their decompressed values fill a page. `read` is the number of rows that were used. */
-  #changesOf(
+  #toChanges(
     rows: readonly StoredRow[],
     namespaceName: string | undefined,
   ): { readonly changes: Change[]; readonly read: number } {
@@ -115,7 +115,7 @@ export class ChangeFeed implements ChangeService {
     let bytes = 0;
     for (const [read, { key, sequence, record }] of rows.entries()) {
       if (bytes >= CHANGES_BYTES_MAX) return { changes, read };
-      const name = this.#nameOf(namespaceIdOf(key));
+      const name = this.#liveNamespaceName(namespaceIdOf(key));
       if (name === undefined || isIdempotencyRecordKey(key) || (namespaceName !== undefined && name !== namespaceName))
         continue;
       if (!isReadable(record)) {
@@ -137,7 +137,7 @@ export class ChangeFeed implements ChangeService {
   }
 
   /** The name of a live namespace. `undefined` for the catalog, and for namespaces that were dropped. */
-  #nameOf(id: NamespaceId): string | undefined {
+  #liveNamespaceName(id: NamespaceId): string | undefined {
     const { catalog } = this.#context;
     const namespace = catalog.byId(id);
     if (!namespace || namespace === 'dropped') return undefined;
@@ -151,7 +151,11 @@ type Change = ChangesResult['changes'][number];
  * Merges a page of rows with the removed keys, in sequence order. A key that was removed after the
  * page was read is in both lists, and is returned once.
  */
-function withRemoved(rows: readonly StoredRow[], removed: readonly StoredRow[], limit: number): readonly StoredRow[] {
+function mergeRemovedKeys(
+  rows: readonly StoredRow[],
+  removed: readonly StoredRow[],
+  limit: number,
+): readonly StoredRow[] {
   if (removed.length === 0) return rows;
   const inPage = new Set(rows.map(({ sequence }) => sequence));
   const missingFromPage = removed.filter(({ sequence }) => !inPage.has(sequence)).slice(0, limit + 1);

@@ -43,6 +43,7 @@ interface RowGroup {
   readonly rows: RowToMerge[];
 }
 
+/** `applied` counts the rows that changed a replica, and `concurrent` those of them whose key now has a conflict. */
 interface ImportCounts extends SentRows {
   /** The number of rows that no replica has confirmed. */
   readonly unconfirmed: number;
@@ -89,7 +90,7 @@ export class RecordImport implements ImportService {
       if (holdsValue(record)) {
         const writes = writesByNamespace.get(namespace) ?? [];
         writesByNamespace.set(namespace, writes);
-        writes.push({ key, valueBytes: valueBytesOf(record) });
+        writes.push({ key, valueBytes: totalValueBytes(record) });
       }
       rows.push({ key, bytes: encodeRecord(record) });
     }
@@ -118,7 +119,7 @@ export class RecordImport implements ImportService {
    */
   async #rejectFutureWrites(highestSequences: ReadonlyMap<StoreId, Sequence>, options: RequestOptions): Promise<void> {
     for (const [store, sequence] of highestSequences) {
-      const issued = await this.#lastSequenceOf(store, sequence, options);
+      const issued = await this.#findLatestSequence(store, sequence, options);
       if (issued !== undefined && sequence > issued) {
         throw invalidBody(
           'An imported record has a higher sequence number than the store that it names has issued. Check where the records come from.',
@@ -165,13 +166,13 @@ export class RecordImport implements ImportService {
    * the locally known sequence is below `requiredSequence`. Returns `undefined` if no store of this cluster has the
    * id, in which case no future write can collide with the import.
    */
-  async #lastSequenceOf(
+  async #findLatestSequence(
     store: StoreId,
     requiredSequence: Sequence,
     options: RequestOptions,
   ): Promise<Sequence | undefined> {
     const { peers, calls, appliedSequences } = this.#context;
-    if (store === this.#context.store.id) return this.#lastSequenceHere(requiredSequence);
+    if (store === this.#context.store.id) return this.#latestLocalSequence(requiredSequence);
     const peer = peers.ofStore(storeNameOf(store));
     if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
     const knownSequence = Math.max(
@@ -203,14 +204,14 @@ export class RecordImport implements ImportService {
    * the writes of its other nodes.
    * @throws STORE_UNAVAILABLE
    */
-  async #lastSequenceHere(requiredSequence: Sequence): Promise<Sequence> {
+  async #latestLocalSequence(requiredSequence: Sequence): Promise<Sequence> {
     const { store } = this.#context;
     if (store.sequence < requiredSequence) await store.shared?.refresh().catch(asMeridianError);
     return store.sequence;
   }
 
   /** Groups the rows by their replicas. */
-  #groupsOf(rows: readonly RowToMerge[]): readonly RowGroup[] {
+  #groupByReplicas(rows: readonly RowToMerge[]): readonly RowGroup[] {
     const { catalog, self, peers } = this.#context;
     const groups = new Map<string, RowGroup>();
     for (const row of rows) {
@@ -248,7 +249,7 @@ export class RecordImport implements ImportService {
   /** Merges the rows into this store where it is a replica, and sends them to the other replicas. */
   async #mergeAndSend(rows: readonly RowToMerge[], options: RequestOptions): Promise<ImportCounts> {
     const { localStore } = this.#context;
-    const groups = this.#groupsOf(rows);
+    const groups = this.#groupByReplicas(rows);
     const rowsWithoutReplica = groups
       .filter(({ isHere, others }) => !isHere && others.length === 0)
       .flatMap((group) => group.rows);
@@ -299,7 +300,7 @@ export class RecordImport implements ImportService {
   }
 }
 
-function valueBytesOf({ siblings, changes }: VersionedRecord): number {
+function totalValueBytes({ siblings, changes }: VersionedRecord): number {
   return siblings.reduce((sum, { body }) => sum + (body?.length ?? 0), changes?.bytes ?? 0);
 }
 

@@ -41,7 +41,10 @@ const WAIT_MS_MAX = 2_000;
 /** A `DescribeResult` has the version vector, whether a write is pending, the number of values, and their previews. */
 const NO_RECORD: DescribeResult = [[], false, 0, []];
 
-/** Compares the replicas of a key. It reads their stores directly, because an ordinary read would merge and repair them. */
+/**
+ * Shows an operator what each replica stores for one key (its *copy*), and whether the replicas agree. It reads their
+ * stores directly, because an ordinary read would merge and repair them.
+ */
 export class Inspection implements InspectionService {
   readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeLocal(key) };
   readonly #context: Dependencies;
@@ -65,7 +68,7 @@ export class Inspection implements InspectionService {
           store,
           region,
           problem: null,
-          copy: this.#copyOf(namespace, await this.#describeAt(store, key, options)),
+          copy: this.#toInspectedCopy(namespace, await this.#describeAt(store, key, options)),
         };
       } catch (error) {
         return {
@@ -135,13 +138,13 @@ export class Inspection implements InspectionService {
     return [
       vectorEntries(record.vector),
       // A write is pending if a strong key's register has accepted a version above its committed one.
-      latestVersionIn(row) > Math.max(0, ...record.vector.values()),
+      highestAcceptedVersion(row) > Math.max(0, ...record.vector.values()),
       liveValues.length,
       values,
     ];
   }
 
-  #copyOf({ mode }: Namespace, [entries, hasPendingWrite, valueCount, values]: DescribeResult): InspectedCopy {
+  #toInspectedCopy({ mode }: Namespace, [entries, hasPendingWrite, valueCount, values]: DescribeResult): InspectedCopy {
     const vector = vectorOf(entries);
     return {
       clock: mode === 'strong' ? {} : Object.fromEntries(vector),
@@ -158,7 +161,7 @@ export class Inspection implements InspectionService {
 }
 
 /** The highest version that a register has accepted, committed or not. 0 for other rows. */
-function latestVersionIn(row: Uint8Array): number {
+function highestAcceptedVersion(row: Uint8Array): number {
   if (!isRegisterBytes(row)) return 0;
   const { accepted, committed } = decodeRegister(row);
   const value = (accepted ?? committed)?.value;

@@ -21,19 +21,24 @@ import type { LedgerResult, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
+// Lists and restores the values that lost a conflict under last writer wins.
+//
 // Stores A and B write a key concurrently, and B wins. A's value stays in the record, *hidden* behind the winner, until
 // a later write moves it to the record's stored ledger. Clients see both hidden and stored values as ledger entries.
+//
 // If A and B only set the field `size` of an object, to 1 and 2, A's losing value is a *version* of that object: the
-// whole object with `size` 1.
+// whole object with `size` 1. A version is computed on each read, and may share its dot with another value. In that
+// case it gets a dot of its own when it moves to the stored ledger.
 
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
   /**
-   * The value's dot. Some hidden versions get a new dot when they are moved to the stored ledger. Their id also
-   * contains their timestamp, by which `movedEntry` can still find them after the move.
+   * The value's dot, as text. For a version with a shared dot, the id is `dot~timestamp`. A client may still send
+   * that id after the version has moved and changed its dot, so `findMovedEntry` then finds it by the timestamp.
    */
   readonly id: string;
+  /** The losing value. */
   readonly sibling: WholeValue;
   /** When the value lost the conflict. */
   readonly hiddenAtMs: number;
@@ -67,7 +72,7 @@ export class Ledger implements LedgerService {
   }
 
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerResult> {
-    const { entries: allEntries, token } = await this.#find(namespaceName, key, options);
+    const { entries: allEntries, token } = await this.#readLedger(namespaceName, key, options);
     // Remove duplicates: stores that concurrently moved the same version of an object to the ledger have each given it their own dot.
     const entries = allEntries.filter(
       (entry) => entry === allEntries.find((other) => isSameValue(entry.sibling, other.sibling)),
@@ -81,8 +86,8 @@ export class Ledger implements LedgerService {
   }
 
   async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<KeyWriteResult> {
-    const { entries, token, vector } = await this.#find(namespaceName, key, options);
-    const entry = entries.find((one) => one.id === id) ?? movedEntry(id, entries, vector);
+    const { entries, token, vector } = await this.#readLedger(namespaceName, key, options);
+    const entry = entries.find((one) => one.id === id) ?? findMovedEntry(id, entries, vector);
     if (!entry)
       throw new MeridianError(
         'LEDGER_ENTRY_NOT_FOUND',
@@ -104,7 +109,7 @@ export class Ledger implements LedgerService {
    * Reads a key's unexpired values that lost against a concurrent write. At level `session`, the read
    * includes everything that the session has seen.
    */
-  async #find(namespaceName: string, plainKey: string, options: RequestOptions): Promise<FoundLedger> {
+  async #readLedger(namespaceName: string, plainKey: string, options: RequestOptions): Promise<FoundLedger> {
     const token = this.#tokens.openSession(options.session);
     const namespace = await this.#namespaces.find(namespaceName, options);
     if (namespace.conflict !== 'lww') return { entries: [], token };
@@ -119,7 +124,7 @@ export class Ledger implements LedgerService {
     // The winner's time, or the time of the latest write if the record has partial updates (`changes`).
     const hiddenAtMs = record.changes ? lastTimeOf(record) : keyView.parts.siblings[0]?.timeMs;
     const hiddenEntries = hiddenValues(keyView).map((sibling) => ({
-      id: idOf(keyView, sibling),
+      id: hiddenValueId(keyView, sibling),
       sibling,
       hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
     }));
@@ -151,7 +156,7 @@ export class Ledger implements LedgerService {
  * If the losing writer is the put that stored the object (`PUT_PARTY`), the id of its main version has that put's dot
  * (`version.of`).
  */
-function idOf(key: ShownKey, value: WholeValue): string {
+function hiddenValueId(key: ShownKey, value: WholeValue): string {
   const { dot, version, timeMs } = value;
   if (!version || !needsNewDot(key, value)) return dotText(dot);
   const { loser } = version;
@@ -165,7 +170,7 @@ function idOf(key: ShownKey, value: WholeValue): string {
  * Finds a value that was moved to the ledger, by the timestamp in its old id. Returns `undefined` if
  * this replica lacks that write, or if different values have that timestamp.
  */
-function movedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {
+function findMovedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {
   const [, store, sequence, timeMs] = /^(.+):(\d+)~(\d+)$/.exec(id) ?? [];
   const [first, ...others] = entries.filter(({ sibling }) => sibling.timeMs === Number(timeMs));
   if (!first || sequenceIn(vector, store as StoreId) < Number(sequence)) return undefined;

@@ -34,6 +34,7 @@ export function decodeStorage(reported: ReportedStorage | undefined): {
   return { engine, cache: cacheUseOf({ reads, hits }) };
 }
 
+/** Rounds to a non-negative integer. Returns `null` for an unknown or unrepresentable value. */
 function rounded(value: number | null | undefined): number | null {
   const whole = Math.max(0, Math.round(value ?? Number.NaN));
   return Number.isSafeInteger(whole) ? whole : null;

@@ -100,18 +100,19 @@ function portableSibling({ dot, timeMs, body, contentType, expiresAtMs, session,
     ...(isPlain({ contentType }) ? { contentType } : { contentType: '', kind: KINDS.get(contentType) }),
     expiresAtMs,
     ...(session.size === 0 ? {} : { session: Object.fromEntries(session) }),
-    ...(causal && { notes: portableCausalMetadata(causal, timeMs) }),
+    ...(causal && { notes: encodeCausalMetadata(causal, timeMs) }),
   };
 }
 
 const writer = new ByteWriter();
 
-function portableCausalMetadata(causal: CausalMetadata, timeMs: number): string {
+/** Encodes the metadata that a write recorded for later merges. In the JSON form, it is a sibling's `notes`. */
+function encodeCausalMetadata(causal: CausalMetadata, timeMs: number): string {
   writeCausalMetadata(writer, causal, timeMs);
   return writer.take().toBase64();
 }
 
-function causalMetadataFrom(text: string, timeMs: number): CausalMetadata {
+function parseCausalMetadata(text: string, timeMs: number): CausalMetadata {
   try {
     const reader = new ByteReader(Uint8Array.fromBase64(text));
     const causal = readCausalMetadata(reader, timeMs);
@@ -128,15 +129,15 @@ function causalMetadataFrom(text: string, timeMs: number): CausalMetadata {
  * @throws INVALID_BODY if it breaks an invariant of `VersionedRecord`
  */
 export function fromPortable(portable: PortableRecord): VersionedRecord {
-  const vector = vectorFrom(portable.vector);
-  if (portable.stored !== undefined) return storedRecordFrom(bodyFrom(portable.stored), vector);
-  const siblings = portable.siblings.map((sibling) => siblingFrom(sibling, vector)).sort(compareSiblings);
+  const vector = parseVector(portable.vector);
+  if (portable.stored !== undefined) return parseStoredRecord(parseBase64Body(portable.stored), vector);
+  const siblings = portable.siblings.map((sibling) => parseSibling(sibling, vector)).sort(compareSiblings);
   const ledger = (portable.ledger ?? [])
     .map(
       (entry): LedgerEntry => ({
-        sibling: siblingFrom(entry, vector),
-        hiddenAtMs: timeFrom(entry.hiddenAtMs),
-        keepUntilMs: timeFrom(entry.keepUntilMs),
+        sibling: parseSibling(entry, vector),
+        hiddenAtMs: checkTime(entry.hiddenAtMs),
+        keepUntilMs: checkTime(entry.keepUntilMs),
       }),
     )
     .sort(compareEntries);
@@ -146,15 +147,15 @@ export function fromPortable(portable: PortableRecord): VersionedRecord {
   return { vector, siblings, ledger };
 }
 
-function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRecord {
+function parseStoredRecord(bytes: Uint8Array, vector: VersionVector): VersionedRecord {
   try {
     const record = decodeRecord(bytes);
     if (record.changes) checkChanges(record.changes, vector);
     const siblings = [...record.siblings, ...record.ledger.map(({ sibling }) => sibling)];
     const timestampedEntries = [...siblings, ...changesIn(record.changes?.pages ?? [])];
     for (const entry of timestampedEntries) {
-      timeFrom(entry.timeMs, VALUE_TIME_MS_MAX);
-      if ('session' in entry) vectorFrom(Object.fromEntries(entry.session));
+      checkTime(entry.timeMs, VALUE_TIME_MS_MAX);
+      if ('session' in entry) parseVector(Object.fromEntries(entry.session));
     }
     if (
       sameVector(record.vector, vector) &&
@@ -183,7 +184,7 @@ const VALUE_TIME_MS_MAX = 2 ** 47;
 
 const STORE_ID = /^[a-z0-9][a-z0-9._-]{0,120}\.[a-z0-9]{4,64}$/;
 
-function vectorFrom(entries: Readonly<Record<string, number>>): VersionVector {
+function parseVector(entries: Readonly<Record<string, number>>): VersionVector {
   const vector = new Map<StoreId, Sequence>();
   for (const [store, sequence] of Object.entries(entries)) {
     if (!STORE_ID.test(store))
@@ -194,18 +195,18 @@ function vectorFrom(entries: Readonly<Record<string, number>>): VersionVector {
   return vector;
 }
 
-function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling {
+function parseSibling(portable: PortableSibling, vector: VersionVector): Sibling {
   const dot = { store: portable.store, sequence: portable.sequence } as Dot;
   if (!Number.isSafeInteger(dot.sequence) || dot.sequence < 1 || !covers(vector, dot))
     throw invalidBody('A value names a write that is not in the vector of its record.');
   const sibling = {
     dot,
-    timeMs: timeFrom(portable.timeMs, VALUE_TIME_MS_MAX),
-    body: portable.body === null ? null : bodyFrom(portable.body),
+    timeMs: checkTime(portable.timeMs, VALUE_TIME_MS_MAX),
+    body: portable.body === null ? null : parseBase64Body(portable.body),
     contentType: portable.kind === undefined ? portable.contentType : typeOfKind(portable.kind),
-    expiresAtMs: portable.expiresAtMs === null ? null : timeFrom(portable.expiresAtMs),
-    session: vectorFrom(portable.session ?? {}),
-    causal: portable.notes === undefined ? undefined : causalMetadataFrom(portable.notes, portable.timeMs),
+    expiresAtMs: portable.expiresAtMs === null ? null : checkTime(portable.expiresAtMs),
+    session: parseVector(portable.session ?? {}),
+    causal: portable.notes === undefined ? undefined : parseCausalMetadata(portable.notes, portable.timeMs),
   };
   if (portable.kind !== undefined && !isImportable(sibling))
     throw invalidBody(`A "${portable.kind}" has an invalid body.`);
@@ -223,13 +224,13 @@ function isImportable(sibling: Sibling): boolean {
   }
 }
 
-function timeFrom(timeMs: number, maxMs = TIME_MS_MAX): number {
+function checkTime(timeMs: number, maxMs = TIME_MS_MAX): number {
   if (!Number.isSafeInteger(timeMs) || timeMs < 0 || timeMs > maxMs)
     throw invalidBody('A time is out of range. Times are milliseconds since 1970.');
   return timeMs;
 }
 
-function bodyFrom(text: string): Uint8Array {
+function parseBase64Body(text: string): Uint8Array {
   try {
     return Uint8Array.fromBase64(text);
   } catch {

@@ -11,7 +11,10 @@ import type { NodeContext } from '../store/context.ts';
  */
 type PartitionLists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
 
-/** Lists a namespace's partitions per store. During a layout change, the result covers the stores of both layouts. */
+/**
+ * Lists a namespace's partitions per store, grouped by region, for operators. During a layout change, the result covers
+ * the stores of both layouts.
+ */
 export function regionRingsOf(
   { catalog, placement }: Pick<NodeContext, 'catalog' | 'placement'>,
   namespace: Namespace,
@@ -32,9 +35,9 @@ export function regionRingsOf(
     for (const [at, { store, region }] of newReplicas.entries()) {
       add(store, 'held');
       if (newReplicas[at - 1]?.region !== region) add(store, 'owned');
-      if (!has(oldReplicas, store)) add(store, 'arriving');
+      if (!includesStore(oldReplicas, store)) add(store, 'arriving');
     }
-    for (const { store } of oldReplicas) if (!has(newReplicas, store)) add(store, 'leaving');
+    for (const { store } of oldReplicas) if (!includesStore(newReplicas, store)) add(store, 'leaving');
   }
   const regions = [...Map.groupBy(stores.values(), ({ region }) => region)].map(([region, members]) => ({
     name: region,
@@ -43,6 +46,6 @@ export function regionRingsOf(
   return { namespace: namespace.name, partitions: PARTITIONS, regions };
 }
 
-function has(replicas: readonly Replica[], name: StoreName): boolean {
+function includesStore(replicas: readonly Replica[], name: StoreName): boolean {
   return replicas.some(({ store }) => store === name);
 }

@@ -38,7 +38,7 @@ type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' 
 const RESTORE_MS_MAX = 7 * 24 * 3_600_000;
 
 /** The error codes of a read for which no responding replica has the session's writes. */
-const NOT_ARRIVED: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
+const REPLICA_BEHIND_CODES: readonly string[] = ['SESSION_NOT_COVERED', 'REPLICA_UNAVAILABLE'];
 
 interface Collaborators {
   readonly definitions: DefinitionRegisters;
@@ -55,7 +55,7 @@ interface UnexpiredRecord extends Omit<RestoredRecord, 'values'> {
 
 /**
  * `kept`: the key already exists, and was left unchanged. `postponed`: nothing was written, because the replica still
- * lacks writes that the restored value includes (see `#writeAfter`).
+ * lacks writes that the restored value includes (see `#writeOnceReplicaHas`).
  */
 type Outcome = 'written' | 'kept' | 'postponed';
 
@@ -87,10 +87,10 @@ export class Restore implements RestoreService {
     await ensureKnownToAll(settings, this.#context, options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
-      const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
-      const changed = withRestoreTarget(former, settings, inBackup, nowMs, RESTORE_MS_MAX);
-      // `kept` lists the hidden namespaces under this name. The last is the one just prepared. Check that its
-      // placement stays valid. Its `generation` distinguishes its id from those of earlier namespaces of this name.
+      const previousDefinition = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
+      const changed = withRestoreTarget(previousDefinition, settings, inBackup, nowMs, RESTORE_MS_MAX);
+      // A definition's `kept` lists the hidden namespaces of this name, and ends with the one just prepared. Check that
+      // its placement stays valid. Its `generation` distinguishes its id from those of earlier namespaces of this name.
       const { placement } = changed.kept?.at(-1) ?? changed;
       ensureLasting(placement, this.#context);
       return changed;
@@ -119,11 +119,12 @@ export class Restore implements RestoreService {
       const [first, ...others] = keepsOnlyWinner ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
-    const isOneWrite = into === namespace.name;
+    // Only a live namespace is addressed by its name.
+    const writesValuesTogether = into === namespace.name;
     const outcomes =
       namespace.mode === 'strong'
-        ? await this.#writeRegisters(namespace, records, unexpired, restoreOptions, options)
-        : await this.#writeAll(namespace, unexpired, restoreOptions, isOneWrite, options);
+        ? await this.#restoreStrongKeys(namespace, records, unexpired, restoreOptions, options)
+        : await this.#restoreEventualKeys(namespace, unexpired, restoreOptions, writesValuesTogether, options);
     const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
     // `past` is a strong key's history, such as its idempotency keys. A record with only that is not counted as a key.
     const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
@@ -138,11 +139,11 @@ export class Restore implements RestoreService {
    * If clients can see the keys, all values of a key must be a single write: a later restore cannot distinguish a partially
    * restored key from a key whose owner has resolved the conflict. In a prepared namespace, the values are written one by one.
    */
-  async #writeAll(
+  async #restoreEventualKeys(
     namespace: Namespace,
     records: readonly UnexpiredRecord[],
     { replace, repeated }: RestoreWriteOptions,
-    isOneWrite: boolean,
+    writesValuesTogether: boolean,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
     const { clock } = this.#context;
@@ -150,21 +151,28 @@ export class Restore implements RestoreService {
     for (const { key, first, others } of records) {
       const compression = this.#context.valueCompressor.compress(first);
       const stored = compression instanceof Promise ? await compression : compression;
-      const write = this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, replace ? 'put' : 'create');
+      const write = this.#buildWrite(
+        recordKey(namespace.id, key),
+        first,
+        stored,
+        undefined,
+        replace ? 'put' : 'create',
+      );
       const siblings = [];
-      for (const one of isOneWrite ? others : [])
+      for (const one of writesValuesTogether ? others : [])
         siblings.push({ ...(await this.#context.valueCompressor.compress(one)), expiresAtMs: one.expiresAtMs ?? null });
       firstValueWrites.push(siblings.length > 0 ? { ...write, siblings } : write);
     }
     const outcomes = await this.#writeFirstValues(namespace, records, firstValueWrites, options);
-    // An interrupted earlier attempt may have written only some of a key's values. A retry adds the rest.
+    // An interrupted earlier attempt may have written only some of a key's values. A retry (`repeated`) adds the rest.
     const mayBePartlyWritten = repeated && this.#isLive(namespace);
     const addOthers = async (record: UnexpiredRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
-      if (isWritten ? isOneWrite : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
+      // Continue if this call wrote only the key's first value, or if it kept a key that may be partly written.
+      if (isWritten ? writesValuesTogether : !(mayBePartlyWritten && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#unwrittenValues(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
-        const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
+        const write = this.#buildWrite(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
         await this.#write([write], begin(clock, options));
         outcomes[at] = 'written';
       }
@@ -185,7 +193,7 @@ export class Restore implements RestoreService {
 
   /**
    * Writes the first value of each record. In a live namespace, a value that includes partial updates (`includes`)
-   * waits for them, in `#writeAfter`. It need not wait in a prepared namespace, where no old write can arrive.
+   * waits for them, in `#writeOnceReplicaHas`. It need not wait in a prepared namespace, where no old write can arrive.
    */
   async #writeFirstValues(
     namespace: Namespace,
@@ -201,18 +209,18 @@ export class Restore implements RestoreService {
     return Promise.all(
       firstValueWrites.map(async (write, at) => {
         const includes = awaitedVectors[at];
-        if (includes) return this.#writeAfter(includes, namespace, write, options);
+        if (includes) return this.#writeOnceReplicaHas(includes, namespace, write, options);
         return written[next++] ? 'written' : 'kept';
       }),
     );
   }
 
   /**
-   * Writes a value only once the replica has all the writes that the value includes, as for a session
-   * that has seen them. A put replaces only the increments that its replica has. An increment that
-   * arrived later would be added to a sum that already contains it.
+   * Writes a value only once the replica has all the writes in `includes`, by treating that vector as a session token.
+   * Example: a backup has the counter 5, which includes an increment of 2 that this replica lacks. A put replaces only
+   * the increments that its replica has. So if the increment arrived after the put, the counter would become 7.
    */
-  async #writeAfter(
+  async #writeOnceReplicaHas(
     includes: VersionVector,
     { name }: Namespace,
     write: KeyWrite,
@@ -229,7 +237,7 @@ export class Restore implements RestoreService {
         timeoutMs,
       });
     } catch (error) {
-      if (error instanceof MeridianError && NOT_ARRIVED.includes(error.code)) return 'postponed';
+      if (error instanceof MeridianError && REPLICA_BEHIND_CODES.includes(error.code)) return 'postponed';
       throw error;
     }
     const [isWritten] = await this.#write([{ ...write, session: includes }], request);
@@ -246,13 +254,13 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<readonly RestoredValue[]> {
     const { values } = await this.#collaborators.keyValues.get(namespace.name, key, options);
-    const isThere = ({ body, contentType }: RestoredValue): boolean =>
+    const isPresent = ({ body, contentType }: RestoredValue): boolean =>
       values.some((value) => value.contentType === contentType && sameBytes(value.body, body));
-    const wasInterrupted = values.length > 0 && [first, ...others].slice(0, values.length).every(isThere);
+    const wasInterrupted = values.length > 0 && [first, ...others].slice(0, values.length).every(isPresent);
     return wasInterrupted ? others.slice(values.length - 1) : [];
   }
 
-  #writeOf(
+  #buildWrite(
     key: RecordKey,
     { expiresAtMs }: RestoredValue,
     stored: TypedBytes,
@@ -268,7 +276,7 @@ export class Restore implements RestoreService {
    * Restores keys into a strong namespace, and returns the outcomes of the unexpired records. For the other
    * records, only the idempotency keys are restored.
    */
-  async #writeRegisters(
+  async #restoreStrongKeys(
     namespace: Namespace,
     records: readonly RestoredRecord[],
     unexpired: readonly UnexpiredRecord[],
@@ -277,9 +285,11 @@ export class Restore implements RestoreService {
   ): Promise<readonly Outcome[]> {
     const unexpiredKeys = new Set(unexpired.map(({ key }) => key));
     const [outcomes] = await Promise.all([
-      Promise.all(unexpired.map((record) => this.#writeStrong(namespace, record, replace, options))),
+      Promise.all(unexpired.map((record) => this.#restoreStrongValue(namespace, record, replace, options))),
       ...records.map(({ key, past }) =>
-        past?.requests.length && !unexpiredKeys.has(key) ? this.#writePast(namespace, key, past, options) : undefined,
+        past?.requests.length && !unexpiredKeys.has(key)
+          ? this.#restoreIdempotencyKeys(namespace, key, past, options)
+          : undefined,
       ),
     ]);
     return outcomes;
@@ -289,7 +299,12 @@ export class Restore implements RestoreService {
    * Restores the idempotency keys of a key without a value. Restoring keys never deletes anything, so a
    * key that currently has a value is left unchanged.
    */
-  async #writePast(namespace: Namespace, key: string, past: RegisterPast, options: RequestOptions): Promise<void> {
+  async #restoreIdempotencyKeys(
+    namespace: Namespace,
+    key: string,
+    past: RegisterPast,
+    options: RequestOptions,
+  ): Promise<void> {
     const write = { key: recordKey(namespace.id, key), mutation: DELETE, context: undefined, session: EMPTY_VECTOR };
     // The delete carries `past` into the register. `sawNoValue` makes it fail if the key has a value.
     const originalRequest = { asked: DELETE, sawNoValue: true, refusal: undefined, past };
@@ -300,7 +315,7 @@ export class Restore implements RestoreService {
     }
   }
 
-  async #writeStrong(
+  async #restoreStrongValue(
     namespace: Namespace,
     { key, first: value, past }: UnexpiredRecord,
     replaces: boolean,
@@ -308,7 +323,7 @@ export class Restore implements RestoreService {
   ): Promise<Outcome> {
     const kind = replaces ? 'put' : 'create';
     const stored = await this.#context.valueCompressor.compress(value);
-    const write = this.#writeOf(recordKey(namespace.id, key), value, stored, undefined, kind);
+    const write = this.#buildWrite(recordKey(namespace.id, key), value, stored, undefined, kind);
     const originalRequest = { asked: { kind, value }, sawNoValue: false, refusal: undefined, past } as const;
     try {
       await this.#collaborators.strong.write(namespace, write, originalRequest, begin(this.#context.clock, options));

@@ -8,7 +8,10 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'placement' | 'self'>;
 
-/** The replicas of a key, in the order in which this node queries them, each with the reason for its position. */
+/**
+ * Explains a key's placement, for `/ring`. Lists the key's replicas in the order in which this node queries them, each
+ * with the reason for its position.
+ */
 export function ringOf(context: Dependencies, namespace: Namespace, plainKey: string): RingResult {
   const { catalog, hashes, peers, placement, self } = context;
   const key: RecordKey = recordKey(namespace.id, plainKey);

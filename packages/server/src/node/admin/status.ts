@@ -90,6 +90,7 @@ export interface StatusSources {
   readonly layoutAgreement: LayoutManager['agreement'];
   /** The garbage collection of deleted and expired keys. */
   readonly removal: () => GcHealth;
+  /** The state of the leases that allow local reads of strong namespaces. */
   readonly localReads: () => Health['localReads'];
   readonly backups: () => readonly BackupHealth[];
   readonly jobs: () => Health['jobs'];
@@ -172,6 +173,7 @@ export class Status implements StatusService {
 
   /** Whether this node is in the cluster's layout. The other nodes may have removed it while it was down. */
   isMember(): boolean {
+    // `isStranger`: no peer is connected, and at least one has rejected this node as not in its layout.
     return this.#context.status.mayRead && !this.#context.peers.isStranger;
   }
 
@@ -190,6 +192,7 @@ export class Status implements StatusService {
       node: self.node,
       region: self.region,
       version: this.#version,
+      // `canPack` is the released name for "can compress values", and `isFilled` for "bootstrapped".
       canPack: this.#context.valueCompressor.canCompress,
       uptimeSeconds: Math.floor((clock.monotonicMs() - this.#startedAtMs) / 1000),
       store: {
@@ -210,7 +213,7 @@ export class Status implements StatusService {
       peers,
       upgrade: { isFinished, waitingFor },
       layout: this.#layoutHealth(),
-      removal: this.#removalHealth(),
+      removal: this.#gcHealth(),
       backups: this.#sources.backups(),
       jobs: this.#sources.jobs(),
       problems: problemsOf(this.#context),
@@ -245,7 +248,7 @@ export class Status implements StatusService {
     return near.sort((one, other) => share(other) - share(one));
   }
 
-  #removalHealth(): GcHealth {
+  #gcHealth(): GcHealth {
     const { waitingKeys, waitingBytes, waitingFor } = this.#sources.removal();
     return { waitingKeys, waitingBytes, waitingFor };
   }
@@ -262,7 +265,7 @@ export class Status implements StatusService {
   /** The store's statistics. `undefined` if the store does not respond in time, such as when its database is down. */
   async storeMetrics(): Promise<StoreMetrics | undefined> {
     const { store, clock } = this.#context;
-    const metrics = await within(clock, METRICS_TIMEOUT_MS, store.metrics(), tooSlow).catch(() => undefined);
+    const metrics = await within(clock, METRICS_TIMEOUT_MS, store.metrics(), storeTimeoutError).catch(() => undefined);
     this.#engine = metrics?.engine ?? this.#engine;
     return metrics;
   }
@@ -279,11 +282,11 @@ export class Status implements StatusService {
           longitude,
           nodes: statuses,
           reachable: statuses.some(({ reachable }) => reachable),
-          rttMs: ofKnown(
+          rttMs: pickAmongKnown(
             Math.min,
             statuses.map(({ rttMs }) => rttMs),
           ),
-          lagMs: ofKnown(
+          lagMs: pickAmongKnown(
             Math.max,
             statuses.map(({ lagMs }) => lagMs),
           ),
@@ -301,10 +304,10 @@ export class Status implements StatusService {
     const isSelf = node.name === self.node;
     const reachable = isSelf || (peer !== undefined && peers.isLive(peer));
     const troubled = isSelf ? troubledLinks(this.#context) : (reachable && peer?.troubledLinks) || [];
-    // A node that is serving but responds late is behind a saturated link. Its last known stats are more
-    // accurate than reporting "no store".
+    // If the call to a serving node fails, its link is probably saturated. Its last known stats are then more accurate
+    // than reporting "no store". `'late'` means that the call failed and no earlier stats are known.
     const stats = reachable
-      ? await this.#statsOf(node).catch((error: unknown) =>
+      ? await this.#fetchStats(node).catch((error: unknown) =>
           error instanceof CallFailed ? (this.#lastHeld.get(node.name) ?? 'late') : undefined,
         )
       : undefined;
@@ -333,7 +336,7 @@ export class Status implements StatusService {
     };
   }
 
-  async #statsOf(node: LayoutNode): Promise<NodeStats | undefined> {
+  async #fetchStats(node: LayoutNode): Promise<NodeStats | undefined> {
     const { self, calls, peers } = this.#context;
     if (node.name !== self.node) {
       // Do not query a node that has reported that its store is unresponsive.
@@ -407,7 +410,7 @@ function bytesOfData({ bytesUsed, bytesPreallocated = 0 }: StoreMetrics): number
   return Math.max(0, Math.floor(bytesUsed - bytesPreallocated));
 }
 
-function tooSlow(): Error {
+function storeTimeoutError(): Error {
   return new Error('The store does not respond.');
 }
 
@@ -417,7 +420,7 @@ function oneOfEachStore<Status extends { readonly store: string }>(statuses: rea
 }
 
 /** Applies `pick`, such as `Math.min`, to the values that are not `null`. Returns `null` if there are none. */
-function ofKnown(pick: (...values: number[]) => number, values: readonly (number | null)[]): number | null {
+function pickAmongKnown(pick: (...values: number[]) => number, values: readonly (number | null)[]): number | null {
   const numbers = values.filter((value) => value !== null);
   return numbers.length === 0 ? null : pick(...numbers);
 }

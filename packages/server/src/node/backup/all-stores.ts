@@ -11,35 +11,38 @@ import { areEnoughFor } from './enough-stores.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof areEnoughFor>[2];
 type OnCall = (call: BackupCall) => readonly BackupResult[];
 
-/** Fans a backup request out to all nodes, because each store is copied by one of its own nodes, and combines their responses. */
+/**
+ * Starts a backup of the whole cluster to a *target* (directory or bucket), or reports the status of all backups. Each
+ * store is copied by one of its own nodes, so this class calls all nodes and combines their responses.
+ */
 export class AllStores {
   readonly #context: Dependencies;
   readonly #schedules: readonly BackupSchedule[];
-  readonly #askSelf: OnCall;
+  readonly #callSelf: OnCall;
 
-  constructor(context: Dependencies, schedules: readonly BackupSchedule[], askSelf: OnCall) {
+  constructor(context: Dependencies, schedules: readonly BackupSchedule[], callSelf: OnCall) {
     this.#context = context;
     this.#schedules = schedules;
-    this.#askSelf = askSelf;
+    this.#callSelf = callSelf;
   }
 
   start({ target, publicKey }: BackupPlace, options: RequestOptions): Promise<BackupStatus> {
-    return this.#ask([BACKUP, target, publicKey ?? null], options);
+    return this.#callAllNodes([BACKUP, target, publicKey ?? null], options);
   }
 
   async status(options: RequestOptions): Promise<BackupStatus> {
-    const status = await this.#ask([BACKUP, null, null], options);
+    const status = await this.#callAllNodes([BACKUP, null, null], options);
     // Query again if a store lacks a cut (a snapshot that is consistent across stores): it may have
     // responded just before the last store reported its part of the cut.
     const targetsWithoutCut = new Set(
       status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])),
     );
     for (const { target, state } of status.stores) if (state === 'running') targetsWithoutCut.delete(target);
-    return targetsWithoutCut.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
+    return targetsWithoutCut.size > 0 ? this.#callAllNodes([BACKUP, null, null], options) : status;
   }
 
   /** Sends `call` to every live node. With a target, it starts a backup. With `null`, it only asks for the status. */
-  async #ask(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
+  async #callAllNodes(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
     const { peers, calls, self } = this.#context;
     const stores: StoreBackup[] = [];
     const add = (
@@ -51,7 +54,7 @@ export class AllStores {
         stores.push({ store, region, node, state, target, startedAtMs, completeAtMs, records, bytes, share, problem });
       }
     };
-    add(self, this.#askSelf(call));
+    add(self, this.#callSelf(call));
     await Promise.all(
       [...peers.all()].map(async (peer) => {
         const { node, region, storeName } = peer;

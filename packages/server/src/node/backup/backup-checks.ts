@@ -12,7 +12,7 @@ const NAMES_MAX = 5;
 /** A *cut* is a snapshot that is consistent across stores. A restore needs one to keep transactions atomic. */
 const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
 
-const namesText = (names: readonly string[]): string =>
+const formatNames = (names: readonly string[]): string =>
   names.slice(0, NAMES_MAX).join(', ') + (names.length > NAMES_MAX ? ', ...' : '');
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
@@ -85,16 +85,17 @@ export class BackupChecks {
     const targetProblems = this.#state.schedules.flatMap((schedule) => {
       const { name } = schedule;
       const problem = this.#state.copies.get(name)?.problem;
-      if (problem) return `it cannot copy its store to the backup ${name}: ${problem}${this.#affected(schedule)}`;
+      if (problem)
+        return `it cannot copy its store to the backup ${name}: ${problem}${this.#affectedNamespacesSuffix(schedule)}`;
       const reason = this.whyLate(schedule);
       if (!reason) return this.#state.maintenanceProblems(name);
-      return `its copy in the backup ${name} is late: ${reason}${this.#affected(schedule, reason === LATE_CUT)}`;
+      return `its copy in the backup ${name} is late: ${reason}${this.#affectedNamespacesSuffix(schedule, reason === LATE_CUT)}`;
     });
     const uncovered = this.uncovered();
     if (uncovered.length === 0) return targetProblems;
     return [
       ...targetProblems,
-      `no backup includes ${namesText(uncovered)}, because no target is in a region of its placement`,
+      `no backup includes ${formatNames(uncovered)}, because no target is in a region of its placement`,
     ];
   }
 
@@ -102,12 +103,12 @@ export class BackupChecks {
    * The end of a problem message, which lists the namespaces that the target receives from this node's region. If only
    * the cut is late, it lists only the strong namespaces, because no others need cuts.
    */
-  #affected({ region }: BackupSchedule, isOnlyCut = false): string {
+  #affectedNamespacesSuffix({ region }: BackupSchedule, isOnlyCut = false): string {
     const { catalog, self } = this.#context;
     const names = (isOnlyCut ? strongAmong(catalog.all()) : catalog.all())
       .filter(({ placement }) => isCovered(region, placement) && isCovered(self.region, placement))
       .map(({ name }) => name);
-    return names.length > 0 ? ` (this affects ${namesText(names)})` : '';
+    return names.length > 0 ? ` (this affects ${formatNames(names)})` : '';
   }
 
   /** The targets in the cluster file whose copy of this store is overdue. */
@@ -120,6 +121,7 @@ export class BackupChecks {
     const copy = this.#state.copies.get(schedule.name);
     const ageOf = (atMs?: number | null) => (atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
     const restorableAtMs = this.#state.restorableAtMs(copy);
+    // The restore point differs from the end of the latest copy only if that copy still lacks a usable cut.
     const isCutLate =
       restorableAtMs !== copy?.completeAtMs && this.#state.dueCuts.isOld(schedule, ageOf(restorableAtMs));
     return this.#state.due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);

@@ -9,7 +9,7 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 const FIRST_CLUSTER = 1;
 const LATER_CLUSTERS = 'clusters/';
 
-/** The number of the later cluster whose directory contains this object. */
+/** Parses an object's name: `clusters/2/stores/...` gives 2. `undefined` for objects of no later cluster. */
 export function clusterNumberOf(name: string): number | undefined {
   const number = /^clusters\/([1-9]\d*)\/(?:stores\/|meridian-backup\.json$)/.exec(name)?.[1];
   return number === undefined ? undefined : Number(number);

@@ -1,4 +1,4 @@
-// Reads and removes the objects of a backup target with concurrent requests.
+// Reads and removes the objects of a backup target (a directory or bucket) with concurrent requests.
 
 import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import type { Segment } from './listing.ts';
@@ -26,6 +26,7 @@ export async function* readInOrder(
       requestedCount++
     ) {
       const next = segments[requestedCount] as Segment;
+      // A segment that was extracted from an archive already has its bytes, in `stored`.
       const reading = next.stored ? Promise.resolve(next.stored) : readIfThere(target, next.object.name);
       // Avoid an unhandled rejection. The error is thrown when this read is awaited.
       reading.catch(() => undefined);

@@ -8,7 +8,7 @@ import type { Copy } from './copy-state.ts';
 import { unfinishedCopies } from './own-segments.ts';
 import type { Renewal } from './renewal.ts';
 
-const EVERYTHING = Number.MAX_SAFE_INTEGER as Sequence;
+const NO_LIMIT = Number.MAX_SAFE_INTEGER as Sequence;
 /**
  * Tombstones are kept until every scheduled backup has copied them, but a failing backup delays their removal for at most this
  * long. The time counts from the last file or complete copy that its target received, or else from the node's start.
@@ -19,6 +19,7 @@ const RESUME_MS_MAX = 600_000;
 
 interface CopyingState {
   readonly schedules: readonly BackupSchedule[];
+  /** The latest *copy* (backup run) to each *target* (directory or bucket), by the target's name. */
   readonly copies: ReadonlyMap<string, Copy>;
   /** The weekly full copies that are in progress, by target. Each runs alongside the target's incremental copies. */
   readonly renewals: ReadonlyMap<string, Renewal>;
@@ -32,14 +33,14 @@ export function copiedByAll(
   { schedules, copies, renewals, startedAtMs }: CopyingState,
 ): Sequence {
   const nowMs = clusterClock.wallMs();
-  let upTo = EVERYTHING;
+  let upTo = NO_LIMIT;
   for (const { state, progress } of copies.values())
     if (state === 'running' && progress.upTo < upTo) upTo = progress.upTo;
   for (const { name } of schedules) {
     // After a restart, the node does not know what the target holds until it has started a copy. So it
     // assumes that nothing was copied, which blocks the removal of all tombstones.
     const { completeAtMs, uploadedAtMs = 0, progress } = copies.get(name) ?? {};
-    const copiedUpTo = Math.min(progress?.upTo ?? NO_SEQUENCE, renewals.get(name)?.progress.upTo ?? EVERYTHING);
+    const copiedUpTo = Math.min(progress?.upTo ?? NO_SEQUENCE, renewals.get(name)?.progress.upTo ?? NO_LIMIT);
     const isWorking = nowMs - Math.max(completeAtMs ?? startedAtMs, uploadedAtMs) < HOLD_MS_MAX;
     if (isWorking && copiedUpTo < upTo) upTo = copiedUpTo as Sequence;
   }

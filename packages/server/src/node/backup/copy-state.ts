@@ -1,4 +1,5 @@
-// The in-memory state of this store's copy to a backup target, and the status that is reported for it.
+// The in-memory state of a *copy* (one backup run of this store) to a *target* (a directory or bucket), and the status
+// that is reported for it. A copy uploads *segments* (files), which extend the store's *chain* of backups.
 
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { BackupResult } from '@meridian/core/protocol/calls';
@@ -12,11 +13,11 @@ import { StoredCuts } from './stored-cuts.ts';
 import { WriterWatch } from './writer-watch.ts';
 
 /** For this long after a backup request, a store that has fulfilled it reports `done`, even during a later copy. */
-const FULFILLED_MS = 600_000;
+const REPORT_DONE_FOR_MS = 600_000;
 /** The problem of a finished copy that lacks a *cut*: a snapshot across stores, needed to restore transactions. */
 export const NO_CUT = 'too few stores have ended their copies together';
 
-/** The state of the latest *copy* (backup run) of this store to one *target* (directory or bucket). */
+/** The state of the latest copy of this store to one target. */
 export interface Copy {
   /** The target's address and encryption key. */
   readonly place: BackupPlace;
@@ -42,12 +43,12 @@ export interface Copy {
   readonly stored: StoredCuts;
   /** Detects another machine, such as a clone, that writes to the target as this store. */
   readonly writers: WriterWatch;
-  /** The names of the objects in the target's current copy that each flag a store as having lost rows. */
+  /** The names of the objects in the target's current chain that each flag a store as having lost rows. */
   incompleteSidecars: readonly string[];
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
-  /** When the target was last listed to verify that the copy is intact. */
+  /** When the target was last listed to verify that the chain is intact. */
   checkedAtMs: number;
   /** When a segment (backup file) was last uploaded to the target, or 0. */
   uploadedAtMs: number;
@@ -59,6 +60,7 @@ export interface Copy {
   backup: Backup | undefined;
   /** Why the copy failed. A retry keeps this until it uploads a segment or ends. */
   problem: string | null;
+  /** Resolves when the copy has ended, with its problem, if any, and the pause before the next scheduled copy. */
   ended: Promise<PassEnd>;
 }
 
@@ -97,9 +99,12 @@ export function nextCopy(
 /** The status that a node reports for a copy. `isAwaited` means that a request or a cut for the target is still in progress. */
 export function resultOf(copy: Copy, restorableAtMs: number | null, isAwaited: boolean, nowMs: number): BackupResult {
   const { place, progress, completeAtMs, requestedAtMs } = copy;
+  // The requested backup has no usable cut yet, so the restore point is still older than the request.
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
-  // With a slow target, the stores are hardly ever idle at the same time. So later copies must not hide that a request was fulfilled.
-  const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < FULFILLED_MS;
+  // A fulfilled request counts as `done` even while a later copy runs. Otherwise, with a slow target, all stores would
+  // hardly ever report `done` at the same time.
+  const isFulfilled = !lacksCut && !copy.problem && nowMs - requestedAtMs < REPORT_DONE_FOR_MS;
+  // A finished copy without a cut counts as running while the stores are still telling each other about their uploads.
   const hasEnded = copy.state === 'done' ? !(lacksCut && copy.stored.isNotifying) : isFulfilled;
   const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';
   const { records, bytes, share } = progress;

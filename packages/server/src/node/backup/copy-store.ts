@@ -1,6 +1,6 @@
-// Copies this node's store to a backup target. A copy is one full backup followed by incremental ones,
-// stored as a chain of segments (files). A *cut* is a snapshot that is consistent across stores. The weekly full copy
-// that replaces an old copy is a *renewal*.
+// Copies this node's store to a backup *target* (a directory or bucket), as *segments* (files of rows). The segments
+// form a *chain*: one full backup, followed by incremental ones. Each week, a *renewal* starts a new chain while the
+// old one continues. A *cut* is a snapshot that is consistent across stores.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { backupFormatWith, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
@@ -34,10 +34,10 @@ export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 
   readonly throttle: CommitThrottle;
   /** The name or URL of the target, under which the store records its last segments. */
   readonly targetName: string;
-  /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
+  /** The last segment of the previous run, if this process made it. Otherwise the target is listed to find it. */
   readonly last: OwnSegment | undefined;
   readonly progress: CopyProgress;
-  /** Builds the summary of the store's state that ends a complete copy. */
+  /** Builds the summary of the store's state with which a complete backup ends. */
   readonly summarize?: Summarize | undefined;
   /** Called when a segment has been uploaded. */
   readonly onUploaded: () => void;
@@ -47,18 +47,18 @@ export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 
 }
 
 /**
- * The copy to which segments are appended, and the position from which the store is read. `copy` is the copy's number.
- * `epoch` and `beganAt` are the layout's version and the store's sequence when the copy began.
+ * The chain to which segments are appended, and the position from which the store is read. `copy` is its number.
+ * `epoch` and `beganAt` are the layout's version and the store's sequence when the chain began.
  */
-interface Start extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
-  /** The segment after which the copy continues. `undefined` for a new copy. */
+interface ChainStart extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
+  /** The segment after which the chain continues. `undefined` for a new chain. */
   readonly before: OwnSegment | undefined;
   readonly from: ReadFrom;
 }
 
 /**
  * Brings a backup target up to date with this node's store, incrementally if possible, and resumes an interrupted
- * copy. Returns the last segment written, and the time up to which the target has all writes.
+ * backup. Returns the last segment written, and the time up to which the target has all writes.
  * @throws BackupTargetError, StoreFailedError, and whatever `ensureMayContinue` throws
  */
 export async function copyStore(
@@ -68,14 +68,15 @@ export async function copyStore(
 ): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
   const { last, ahead, throttle, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
   await prepareToRead(context);
-  const start = await startOf(context, backup.target, options);
-  // `writers` logs in the target which process writes each copy. That reveals a clone that writes as this store.
+  const start = await chooseStart(context, backup.target, options);
+  // `writers` logs in the target which process writes each chain. That reveals a clone that writes as this store.
   await options.writers?.enter(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
   const pace = new CopyPace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
+  // The chain has become unusable, so start again by listing the target.
   return copyStore(context, backup, { ...options, last: undefined });
 }
 
@@ -98,7 +99,7 @@ export async function* readForCut(
     isUrgent: true,
   });
   try {
-    const readNext = segmentReader(context, { after: place.upTo }, pace, options);
+    const readNext = createSegmentReader(context, { after: place.upTo }, pace, options);
     for (let read: ReadSegment | undefined; !read?.isEnd; ) {
       read = await readNext();
       yield read;
@@ -113,13 +114,19 @@ async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
   await store.shared?.refresh();
 }
 
-function segmentReader(context: Dependencies, from: ReadFrom, pace: CopyPace, options: CopyOptions, isFirst = false) {
+function createSegmentReader(
+  context: Dependencies,
+  from: ReadFrom,
+  pace: CopyPace,
+  options: CopyOptions,
+  isFirst = false,
+) {
   const [summary, pages] = [options.summarize?.(isFirst), pagesToCopy(context, from, pace)];
   return () => readSegment(context, pages, summary, options);
 }
 
-/** Decides where to start: after the last segment of a copy that can be continued, or else with a new full copy. */
-async function startOf(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<Start> {
+/** Decides where to start: after the last segment of a chain that can be continued, or else with a new chain. */
+async function chooseStart(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<ChainStart> {
   const { store, clusterClock, catalog } = context;
   const { last, writers } = options;
   // Check that the last segment still exists, because somebody may have emptied the target.
@@ -128,28 +135,29 @@ async function startOf(context: Dependencies, target: BackupTarget, options: Cop
   const { latest, usable } = isContinuation ? { latest: last, usable: last } : await findCopy(context, target, options);
   const resumeFrom = usable && (await resumePositionAfter(store, usable));
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
-  // A full copy is numbered by its start time. The number is raised above that of the previous copy if a clock was wrong.
+  // A new chain is numbered by its start time. If a clock was wrong, the number is raised above the previous chain's.
   // It is also raised above the time at which the store last removed values without a tombstone, because such a
-  // removal makes all earlier copies unusable.
+  // removal makes all earlier chains unusable.
   let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
   while (writers?.avoids({ store: store.id, copy })) copy += 1;
   const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await writeSettings(target, newCopy, options);
   // If the target's latest segment is unknown to this disk, the store's history has *forked*, as after a rollback to a
   // snapshot. That is recorded in the target for restores. There are two exceptions: during an upgrade, release 0.6.0
-  // may have written the segment, and during a renewal, the old copy keeps growing.
+  // may have written the segment, and during a renewal, the old chain keeps growing.
   const mayBeFork = latest && context.upgrade.isOn(NULL_FIELDS_SINCE) && options.replaces === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
     await target.write(forkName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
-  // If a copy in key order could not be resumed, the next copy is read in sequence order. That is slower, but can always be resumed.
+  // If a scan in key order could not be resumed, the new chain is read in sequence order. That is slower, but can
+  // always be resumed.
   return { ...newCopy, before: undefined, from: latest?.isByKey ? { after: NO_SEQUENCE } : readAll(newCopy.beganAt) };
 }
 
-/** Appends segments to a copy. Returns the last segment, or `undefined` if the copy has become unusable. */
+/** Appends segments to a chain. Returns the last segment, or `undefined` if the chain has become unusable. */
 async function addSegments(
   context: Dependencies,
   backup: Backup,
-  { store: id, copy, epoch, beganAt, before, from }: Start,
+  { store: id, copy, epoch, beganAt, before, from }: ChainStart,
   pace: CopyPace,
   options: CopyOptions,
 ): Promise<OwnSegment | undefined> {
@@ -157,7 +165,7 @@ async function addSegments(
   const { target } = backup;
   const { progress, bytesPerSecond, ensureMayContinue, ahead } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
-  const segments = ahead.segments(start, segmentReader(context, from, pace, options, !before?.isEnd), pace);
+  const segments = ahead.segments(start, createSegmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is uploaded while the next is read.
   let writing: Promise<void> | undefined;
@@ -168,9 +176,9 @@ async function addSegments(
     // The segment starts `after` the sequence at which the previous one ended. `landmarks` are rows from which an
     // interrupted scan in key order can resume.
     const after = recentSegments.at(-1)?.upTo ?? NO_SEQUENCE;
-    // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range,
-    // so they get the serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment
-    // has a row that no later segment repeats, and each row has consumed a sequence.
+    // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such
+    // range, so they are numbered 1, 2, 3 and so on. These numbers stay within the sequence `beganAt`, because each
+    // numbered segment has a row that no later segment repeats, and each row has consumed a sequence.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
@@ -184,7 +192,7 @@ async function addSegments(
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
     ensureMayContinue();
     if (store.id !== id) throw new Error('the store has taken a new id, so its next backup starts a new full copy');
-    // Abandon the copy if the store has removed tombstones that the copy lacks. Most removals wait for a running copy.
+    // Abandon the chain if the store has removed tombstones that it lacks. Most removals wait for a running backup.
     // The exceptions are removals that started earlier, and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
     // Also abandon it if another machine, such as a clone, has written to it.
@@ -206,15 +214,16 @@ async function addSegments(
     oldestSegment ??= name;
     if (!isEnd) continue;
     await writing;
-    // If the target was emptied in the meantime, the next call would find the last segment and extend a copy that lacks its beginning.
+    // If the target was emptied in the meantime, the next call would find the last segment and extend a chain that
+    // lacks its beginning.
     const isWhole =
-      oldestSegment === name || (await target.has(segmentName(oldestSegment))) || (await hasAllUpTo(target, name));
+      oldestSegment === name || (await target.has(segmentName(oldestSegment))) || (await isChainUnbroken(target, name));
     return isWhole ? name : undefined;
   }
   return undefined;
 }
 
-async function hasAllUpTo(target: BackupTarget, end: OwnSegment): Promise<boolean> {
+async function isChainUnbroken(target: BackupTarget, end: OwnSegment): Promise<boolean> {
   const { segments } = await listBackup(target, folderOf(end));
   return segments.length > 0 && isChain(segments);
 }

@@ -9,8 +9,8 @@ const [INTERVALS_MAX, AGE_MS_MAX] = [3, 45_000];
 const GRACE_MS = 20_000;
 
 /**
- * Tracks which scheduled backup copies are due, and which of them are late. A copy stays due, across
- * all its attempts, until it has finished.
+ * Tracks for which backup targets (directories or buckets) a scheduled *copy* (backup run) is due, and whether it is
+ * late, for the health checks. A copy stays due, across all its attempts, until it has finished.
  */
 export class DueCopies {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

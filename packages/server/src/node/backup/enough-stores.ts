@@ -5,7 +5,7 @@ import type { ClusterView } from '../store/context.ts';
 type Namespaces = ReturnType<ClusterView['catalog']['all']>;
 
 /**
- * Whether the backup copies of these stores cover all keys of the namespaces. That requires one
+ * Whether backups of only these stores would be enough to restore all keys of the namespaces. That requires one
  * replica of each eventual key, and a majority of the replicas of each strong key.
  */
 export function areEnoughFor(

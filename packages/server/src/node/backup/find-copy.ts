@@ -9,33 +9,33 @@ import { asOwn, type OwnSegment } from './own-segments.ts';
 import type { WriterWatch } from './writer-watch.ts';
 
 /*
- * Decides whether a store appends to a copy that exists in the backup target, or starts a new full copy. A *copy* is a
- * chain of *segments* (files): a full backup, followed by incremental ones. Its number (`copy`) is normally the time at
- * which it was started. A copy is *complete* once a segment has reached the end of the store (`isEnd`).
+ * Decides whether a store's backup continues a chain that exists in the target (a directory or bucket), or starts a new
+ * one. A *chain* is a series of *segments* (files): a full backup, followed by incremental ones. Its number (`copy`) is
+ * normally its start time. A chain is *complete* once a segment has reached the end of the store (`isEnd`).
  */
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'store'>;
 
-/** After this time a new full copy is started, so that a restore never has to read more than a week of incremental segments. */
+/** After this time a new chain is started, so that a restore never reads more than a week of incremental segments. */
 const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
-/** A scheduled backup starts the next full copy this much earlier, and continues the old copy in the meantime. */
-const RENEWAL_MS = 12 * 3_600_000;
+/** A scheduled backup starts the next chain this much earlier, and continues the old chain in the meantime. */
+const RENEWAL_LEAD_MS = 12 * 3_600_000;
 /** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
 const QUIET_MS_MAX = 3_600_000;
 
 export interface CopySearch extends CopySettings {
-  /** If set, only a copy with a higher number than this is continued. */
+  /** If set, only a chain with a higher number than this is continued. */
   readonly replaces?: number;
-  /** Knows which copies to avoid, because another machine, such as a clone, has written to them. */
+  /** Knows which chains to avoid, because another machine, such as a clone, has written to them. */
   readonly writers?: WriterWatch;
   /** Called as soon as the target has been listed, with the time of this store's latest backup there, or `null`. */
   readonly onCovered: (untilMs: number | null) => void;
 }
 
 export interface FoundCopy {
-  /** The last segment of the store's latest copy. */
+  /** The last segment of the store's latest chain. */
   readonly latest: SegmentName | undefined;
-  /** The segment after which the store may continue the copy. */
+  /** The segment after which the store may continue the chain. */
   readonly usable: OwnSegment | undefined;
 }
 
@@ -45,26 +45,26 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const listing = await listBackup(target, segmentsOf(store.id));
   const nowMs = clusterClock.wallMs();
   const segments = listing.segments.filter((segment) => !search.writers?.avoids(segment));
-  const copies = copiesOf(segments);
-  // A complete copy is preferred to an unfinished copy that is to replace it, because it provides a restore point immediately.
-  const completeCopy = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
+  const chains = copiesOf(segments);
+  // A complete chain is preferred to its unfinished replacement, because it provides a restore point immediately.
+  const completeChain = chains.findLast((chain) => chain.some(({ isEnd }) => isEnd));
   const endSegments = segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
-  const isCovered = endSegments.length > 0 && completeCopy && isIntact(completeCopy, listing);
-  search.onCovered(isCovered ? endSegments.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
-  const newestCopy = copies.at(-1);
-  if (!newestCopy) return { latest: undefined, usable: undefined };
+  const hasRestorePoint = endSegments.length > 0 && completeChain && isIntact(completeChain, listing);
+  search.onCovered(hasRestorePoint ? endSegments.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
+  const newestChain = chains.at(-1);
+  if (!newestChain) return { latest: undefined, usable: undefined };
   // Another node of the store may have added segments while the target was listed.
   await store.shared?.refresh();
-  const latest = lastOf(newestCopy);
-  for (const copy of new Set([completeCopy ?? newestCopy, newestCopy])) {
-    const usable = await usableEnd(context, target, listing, copy, search);
+  const latest = lastSegmentOf(newestChain);
+  for (const chain of new Set([completeChain ?? newestChain, newestChain])) {
+    const usable = await findContinuableEnd(context, target, listing, chain, search);
     if (usable && usable.copy > (search.replaces ?? 0)) return { latest, usable };
   }
   return { latest, usable: undefined };
 }
 
 /**
- * Whether the copy that contains this segment is intact. Lists only that copy.
+ * Whether the chain that contains this segment is intact. Lists only that chain.
  * @throws BackupTargetError
  */
 export async function isStillIntact(target: BackupTarget, segment: SegmentName): Promise<boolean> {
@@ -72,61 +72,61 @@ export async function isStillIntact(target: BackupTarget, segment: SegmentName):
   return listing.segments.length > 0 && isIntact(listing.segments, listing);
 }
 
-function isIntact(copy: readonly SegmentName[], { notes: sidecars }: BackupListing): boolean {
-  return isChain(copy) && !sidecars.has(corruptionName(lastOf(copy)));
+function isIntact(chain: readonly SegmentName[], { notes: sidecars }: BackupListing): boolean {
+  return isChain(chain) && !sidecars.has(corruptionName(lastSegmentOf(chain)));
 }
 
 export function isDueForRenewal({ copy }: SegmentName, nowMs: number): boolean {
-  return nowMs - copy > COPY_AGAIN_MS - RENEWAL_MS;
+  return nowMs - copy > COPY_AGAIN_MS - RENEWAL_LEAD_MS;
 }
 
-function lastOf(copy: readonly SegmentName[]): SegmentName {
-  return copy.reduce((last, segment) => (segment.upTo >= last.upTo ? segment : last));
+function lastSegmentOf(chain: readonly SegmentName[]): SegmentName {
+  return chain.reduce((last, segment) => (segment.upTo >= last.upTo ? segment : last));
 }
 
 /**
- * The last segment of a copy, if the copy can be continued: this disk wrote it, no segment is missing or too
+ * The last segment of a chain, if the chain can be continued: this disk wrote it, no segment is missing or too
  * old, no corruption has been reported, and its settings are unchanged.
  */
-async function usableEnd(
+async function findContinuableEnd(
   context: Dependencies,
   target: BackupTarget,
   listing: BackupListing,
-  copy: readonly SegmentName[],
+  chain: readonly SegmentName[],
   { publicKey, region }: CopySettings,
 ): Promise<OwnSegment | undefined> {
-  const last = asOwn(context.store, lastOf(copy));
+  const last = asOwn(context.store, lastSegmentOf(chain));
   const nowMs = context.clusterClock.wallMs();
-  // Judge the age by the segments' times. The copy's number is too high if a clock was ahead when this copy, or any
+  // Judge the age by the segments' times. The chain's number is too high if a clock was ahead when this chain, or any
   // earlier one, was started.
-  const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
-  if (!last || isOld || !isIntact(copy, listing)) return undefined;
+  const isOld = chain.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
+  if (!last || isOld || !isIntact(chain, listing)) return undefined;
   const settings = await settingsOf(target, last, listing);
   const hasSameSettings = settings.publicKey === publicKey && settings.region === region;
   return hasSameSettings && canBeContinued(last, context) ? last : undefined;
 }
 
-/** Whether the copy that ends with `last` needs no further segment now. */
+/** Whether the chain that ends with `last` needs no further segment now. */
 export function isUpToDate(last: OwnSegment, context: Dependencies): boolean {
   const isRecent = context.clusterClock.wallMs() - last.atMs < QUIET_MS_MAX;
   return isRecent && last.upTo === context.store.sequence && canBeContinued(last, context);
 }
 
-/** Whether segments can be appended to the copy that ends with `last`. If not, a new full copy is needed. */
+/** Whether segments can be appended to the chain that ends with `last`. If not, a new chain is needed. */
 export function canBeContinued(last: OwnSegment, context: Dependencies): boolean {
   const { store, clusterClock, catalog } = context;
   if (last.store !== store.id || last.upTo > store.sequence) return false;
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
-  // `epoch` is the layout's version. A layout change moves keys between stores, so a new copy starts after it.
+  // `epoch` is the layout's version. A layout change moves keys between stores, so a new chain starts after it.
   const { isChanging, epoch } = catalog.layout;
   return (epoch === last.epoch || isChanging) && !hasRemovedSince(last, context);
 }
 
 /**
- * Whether the store has removed tombstones that a copy needs and lacks. A restore from that copy would resurrect the deleted
- * keys. A copy needs no tombstones from before it started, because it never had the deleted values.
- * `upTo` is the sequence that the copy has reached, and `beganAt` the store's sequence when it started. An *untraced*
- * removal drops values without a tombstone, so it invalidates every copy that started earlier.
+ * Whether the store has removed tombstones that a chain needs and lacks. A restore from that chain would resurrect the
+ * deleted keys. A chain needs no tombstones from before it started, because it never had the deleted values.
+ * `upTo` is the sequence that the chain has reached, and `beganAt` the store's sequence when it started. An *untraced*
+ * removal drops values without a tombstone, so it invalidates every chain that started earlier.
  */
 export function hasRemovedSince(
   { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,
@@ -135,6 +135,7 @@ export function hasRemovedSince(
   return removedUpTo(context) > Math.max(upTo, beganAt) || untracedRemovalMs(context.store) >= copy;
 }
 
+/** The highest sequence of any tombstone that the store has removed. */
 function removedUpTo({ catalog, localStore }: Dependencies): Sequence {
   return catalog.held().reduce((upTo, { id }) => {
     const removed = localStore.removedFrom(id)?.upTo ?? NO_SEQUENCE;

@@ -21,7 +21,10 @@ const HOLD_CALL_MS = 1_000;
 const COPY_CALL_MS = 1_500;
 const RELEASE_CALL_MS = 1_000;
 
-/** The remark in the response of a store that is unprepared only because its part of an earlier cut has not been uploaded yet. */
+/**
+ * A response to `prepare` has a text field, `remark`. It is this value if the store is unprepared only because its part
+ * of an earlier cut has not been uploaded yet.
+ */
 export const BUSY = 'busy';
 
 /** Asks a node to perform one step of the cut. Resolves with `undefined` after a timeout or an error. */
@@ -29,9 +32,9 @@ export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Pro
 
 /**
  * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended on all
- * nodes. If a store were released right after its own copy, it could resolve a transaction while other stores are still being
- * copied, and those later copies could show the transaction without the commit markers from which a restore learns
- * its outcome. `areEnough` says whether the stores of some nodes hold a majority of the replicas of every strong key.
+ * nodes. Suppose that store A were released while B is still being read. A could then resolve a transaction, and B's
+ * backup could show that transaction without the commit markers from which a restore learns its outcome.
+ * `areEnough` says whether the stores of the given nodes hold a majority of the replicas of every strong key.
  */
 export async function leadCut(
   nodes: readonly NodeName[],

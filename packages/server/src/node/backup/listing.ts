@@ -1,5 +1,5 @@
 // Lists the objects of a backup, and classifies them by name as *segments* (files of rows), *packs* (tar files of
-// segments) and *sidecars* (all other objects). A *copy* is one store's chain of segments: a full backup, followed by
+// segments) and *sidecars* (all other objects). A *chain* is one store's series of segments: a full backup, followed by
 // incremental ones. Each segment covers the store's sequences from `after` to `upTo`.
 
 import { covers, folderOf, parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
@@ -11,8 +11,8 @@ export interface Segment extends SegmentName {
   readonly stored?: Uint8Array;
   /**
    * Set on a pack and its segments: the separate files that lie within the pack's range of sequences and times. Most
-   * were packed and have not been removed yet. But if two nodes of a shared store wrote concurrently, the other node's
-   * files are not in the pack, and its later segments need them.
+   * were packed and have not been removed yet. But suppose that nodes A and B of a shared store wrote concurrently, and
+   * A's files were packed. B's files then lie in that range but are not in the pack, and B's later segments need them.
    */
   readonly originals?: readonly Segment[];
 }
@@ -23,7 +23,7 @@ export interface BackupListing {
   readonly segments: readonly Segment[];
   /** Objects that a pack also contains, but that have not been removed yet. */
   readonly packed: readonly Segment[];
-  /** The names of all other objects, such as a copy's settings. */
+  /** The names of all other objects, such as a chain's settings. */
   readonly notes: ReadonlySet<string>;
 }
 
@@ -35,18 +35,18 @@ export interface BackupListing {
 export async function listBackup(target: BackupTarget, prefix = 'stores/'): Promise<BackupListing> {
   const objects = new Map<string, BackupObject>();
   for await (const object of target.list(prefix)) objects.set(object.name, object);
-  const listing = listingOf(objects.values());
+  const listing = classifyObjects(objects.values());
   if (copiesOf(listing.segments).every(isChain)) return listing;
   for await (const object of target.list(prefix)) objects.set(object.name, object);
-  return listingOf([...objects.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
+  return classifyObjects([...objects.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
 }
 
-/** Groups segments by the copy that they belong to. */
+/** Groups segments by the chain that they belong to. */
 export function copiesOf<One extends SegmentName>(segments: readonly One[]): readonly (readonly One[])[] {
   return [...Map.groupBy(segments, folderOf).values()];
 }
 
-/** Whether these segments of one copy have no gap: each starts where an earlier segment ends. */
+/** Whether these segments of one chain have no gap: each starts where an earlier segment ends. */
 export function isChain(segments: readonly SegmentName[]): boolean {
   return firstAfterGap(segments) === undefined;
 }
@@ -60,7 +60,7 @@ export function firstAfterGap<One extends SegmentName>(segments: readonly One[])
   return undefined;
 }
 
-function listingOf(objects: Iterable<BackupObject>): BackupListing {
+function classifyObjects(objects: Iterable<BackupObject>): BackupListing {
   const all: Segment[] = [];
   const sidecars = new Set<string>();
   for (const object of objects) {
@@ -70,11 +70,11 @@ function listingOf(objects: Iterable<BackupObject>): BackupListing {
   }
   const segments: Segment[] = [];
   const packed: Segment[] = [];
-  for (const copy of copiesOf(all)) {
-    const packs = copy.filter(({ pack }) => pack);
-    const redundant = new Set(copy.filter((segment) => packs.some((pack) => holds(pack, segment))));
+  for (const chain of copiesOf(all)) {
+    const packs = chain.filter(({ pack }) => pack);
+    const redundant = new Set(chain.filter((segment) => packs.some((pack) => holds(pack, segment))));
     const redundantSegments = [...redundant];
-    for (const segment of copy) {
+    for (const segment of chain) {
       const originals =
         segment.pack && !redundant.has(segment) ? redundantSegments.filter((one) => holds(segment, one)) : [];
       (redundant.has(segment) ? packed : segments).push(originals.length > 0 ? { ...segment, originals } : segment);
@@ -83,7 +83,7 @@ function listingOf(objects: Iterable<BackupObject>): BackupListing {
   return { segments, packed, notes: sidecars };
 }
 
-/** Whether the pack makes this segment, or smaller pack, of the same copy redundant. */
+/** Whether the pack makes this segment, or smaller pack, of the same chain redundant. */
 export function holds(pack: SegmentName, segment: SegmentName): boolean {
   return (pack.pack?.segments ?? 0) > (segment.pack?.segments ?? 1) && covers(pack, segment);
 }

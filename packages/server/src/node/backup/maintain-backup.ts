@@ -35,6 +35,7 @@ export async function maintainBackup(
 ): Promise<void> {
   const { keepMs, periods, ensureMayContinue } = options;
   const nowMs = context.clusterClock.wallMs();
+  // A store's id is `<name>.<random>`, so this prefix also matches its former disks.
   const listing = await listBackup(target, `stores/${context.self.store}.`);
   // Prune only once a majority of the cluster's clocks is known: if this node's clock is far ahead, all objects look
   // old.

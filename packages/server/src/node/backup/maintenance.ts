@@ -29,11 +29,9 @@ export class BackupMaintenance {
   readonly #schedule: BackupSchedule;
   readonly #ensureMayContinue: () => void;
   readonly #periods: PackPeriods;
-  /**
-   * The stores that were absent from the target in the last pass (`#unseen`), and those that were also
-   * absent in the pass before (`#missing`).
-   */
+  /** The stores that had no files in the target in the last pass. */
   #unseen: readonly StoreName[] = [];
+  /** The stores that had no files in the last two passes. Only these are reported. */
   #missing: readonly StoreName[] = [];
 
   constructor(context: Dependencies, schedule: BackupSchedule, options: MaintenanceOptions) {

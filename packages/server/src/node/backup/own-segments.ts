@@ -3,10 +3,11 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
 
 /*
- * A store's backup is a *copy*: a chain of *segments* (files), to which each incremental backup appends.
- * A store records its last segments in its own metadata, and continues only a copy that ends with one of them. Its id
+ * Records which backup files this disk has written. A store's backup in a *target* (a directory or bucket) is a *chain*
+ * of *segments* (files), to which each incremental backup appends.
+ * A store records its last segments in its own metadata, and continues only a chain that ends with one of them. Its id
  * and sequence would not be enough: a disk that is rolled back to a snapshot can keep its id, and assigns the same
- * sequences to different writes. Release 0.6.0 records no segments, so no copy that it wrote is continued.
+ * sequences to different writes. Release 0.6.0 records no segments, so no chain that it wrote is continued.
  */
 
 const SEGMENTS_ENTRY = 'backup-segments';
@@ -15,12 +16,12 @@ const SEGMENTS_ENTRY = 'backup-segments';
  * nodes of a shared store may copy concurrently.
  */
 const SEGMENTS_PER_TARGET_MAX = 6;
-/** The segments of the least recently used targets are evicted. That costs only a new full copy. */
+/** The segments of the least recently used targets are evicted. That costs only a new full backup. */
 const SEGMENTS_TOTAL_MAX = 16 * SEGMENTS_PER_TARGET_MAX;
 
-/** What is needed to continue a copy after one of its segments. */
+/** What is needed to continue a chain after one of its segments. */
 export interface CopyPlace {
-  /** The store's sequence when the copy started. */
+  /** The store's sequence when the chain started. */
   readonly beganAt: Sequence;
   /**
    * For a segment of a full backup, which scans the store in key order: the sequences of some of its rows, last key
@@ -33,7 +34,7 @@ export interface CopyPlace {
 export type OwnSegment = SegmentName & CopyPlace;
 
 /**
- * `copy` is the copy's number. The segment ends at the sequence `upTo`, was read at `atMs`, and `isEnd` if it reached
+ * `copy` is the chain's number. The segment ends at the sequence `upTo`, was read at `atMs`, and `isEnd` if it reached
  * the store's last row.
  */
 interface RecordedSegment extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
@@ -43,13 +44,14 @@ interface RecordedSegment extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' |
 type MetadataReader = Pick<UpdateView, 'metadataEntry'>;
 type Identity = Pick<SegmentName, 'copy' | 'upTo' | 'atMs'>;
 
-const recordedSegmentsIn = (store: MetadataReader): readonly RecordedSegment[] =>
+const readRecordedSegments = (store: MetadataReader): readonly RecordedSegment[] =>
   JSON.parse(store.metadataEntry(SEGMENTS_ENTRY) ?? '[]');
-const isSame = (a: Identity, b: Identity): boolean => a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
+const isSameSegment = (a: Identity, b: Identity): boolean =>
+  a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
 
-/** Returns `undefined` unless the segment is among the last that were read from this same disk. */
+/** Adds the recorded resume state to a segment. Returns `undefined` unless the segment is one of this disk's last. */
 export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment | undefined {
-  const found = recordedSegmentsIn(store).findLast((one) => isSame(one, segment));
+  const found = readRecordedSegments(store).findLast((one) => isSameSegment(one, segment));
   return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
 }
 
@@ -59,18 +61,21 @@ export function asOwn(store: MetadataReader, segment: SegmentName): OwnSegment |
  */
 export function isAheadOfDisk(store: MetadataReader, target: string, segment: SegmentName): boolean {
   return (
-    !asOwn(store, segment) && !recordedSegmentsIn(store).some((one) => one.target === target && one.atMs > segment.atMs)
+    !asOwn(store, segment) &&
+    !readRecordedSegments(store).some((one) => one.target === target && one.atMs > segment.atMs)
   );
 }
 
-/** The last segment for each target whose copy has not reached its end. */
+/** The last segment for each target whose chain has not reached its end. */
 export function unfinishedCopies(store: MetadataReader): readonly RecordedSegment[] {
-  return [...new Map(recordedSegmentsIn(store).map((one) => [one.target, one])).values()].filter(({ isEnd }) => !isEnd);
+  return [...new Map(readRecordedSegments(store).map((one) => [one.target, one])).values()].filter(
+    ({ isEnd }) => !isEnd,
+  );
 }
 
 /**
  * Records segments in the store's metadata. Call it before the upload, so that a crash after the upload
- * loses nothing. `segments` are all those with which the copy could then end. A store that accepts no
+ * loses nothing. `segments` are all those with which the chain could then end. A store that accepts no
  * writes needs its backup most, so a failure of the store is ignored.
  */
 export async function recordSegments(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
@@ -87,8 +92,8 @@ export async function recordSegments(store: Store, target: string, segments: rea
   );
   try {
     await store.queue.updateFirst((view) => {
-      const all = recordedSegmentsIn(view);
-      const earlier = all.filter((one) => one.target === target && !added.some((other) => isSame(one, other)));
+      const all = readRecordedSegments(view);
+      const earlier = all.filter((one) => one.target === target && !added.some((other) => isSameSegment(one, other)));
       const kept = [
         ...all.filter((one) => one.target !== target),
         ...[...earlier, ...added].slice(-SEGMENTS_PER_TARGET_MAX),

@@ -1,4 +1,4 @@
-// Balances the speed of a backup copy against client load, and throttles commits if the copy falls behind.
+// Balances the speed of a *copy* (a backup run) against client load, and throttles commits if the copy falls behind.
 // A copy reads the store in *pages* of rows, and uploads them in *segments* (files). Its *debt* is the number of pages
 // by which it is behind: each commit adds to the debt, and each page that the copy reads reduces it.
 
@@ -17,7 +17,7 @@ const BUSY_DIVISOR = 16;
  * While clients are served, a backup pauses after each page for as long as the page took, but at most this long. A slower page was mostly
  * waiting for the disk, which delays no client.
  */
-const REST_MS_MAX = 20;
+const PAGE_PAUSE_MS_MAX = 20;
 /**
  * Each page's worth of writes adds this many pages to the debt, so a copy must read this many times as fast as clients
  * write. It then catches up with ten seconds of steady writes within five seconds.
@@ -29,12 +29,12 @@ const DEBT_PER_PAGE_WRITTEN = 3;
  */
 const DEBT = { min: -1, throttling: 4, max: 32 };
 /** A commit waits for a copy for at most this long, so that the store never counts as stalled. */
-const PAUSE_MS_MAX = 1_000;
+const COMMIT_PAUSE_MS_MAX = 1_000;
 /**
  * The backup target counts as the bottleneck if a finished segment waits for the previous upload both longer than
- * `TARGET_WAIT_MS`, and longer than `TARGET_WAIT_TIMES` the time that the segment took to build.
+ * `TARGET_WAIT_MS`, and longer than `TARGET_WAIT_FACTOR` times the time that the segment took to build.
  */
-const [TARGET_WAIT_MS, TARGET_WAIT_TIMES] = [400, 2];
+const [TARGET_WAIT_MS, TARGET_WAIT_FACTOR] = [400, 2];
 /**
  * A page's size in bytes grows with the debt up to this factor, because starting a page is expensive if values are
  * large. In a shared store its row count grows too, because the other nodes are not throttled.
@@ -73,10 +73,10 @@ export class CommitThrottle {
   }
 
   releaseIfFree(): void {
-    if (this.#cancelPause && !this.#isNeeded) this.#release();
+    if (this.#cancelPause && !this.#isAnyCopyBehind) this.#resumeCommits();
   }
 
-  get #isNeeded(): boolean {
+  get #isAnyCopyBehind(): boolean {
     return [...this.#paces].some(({ isBehind }) => isBehind);
   }
 
@@ -87,17 +87,17 @@ export class CommitThrottle {
   }
 
   #pauseIfNeeded(): void {
-    if (this.#cancelPause || !this.#isNeeded) return;
+    if (this.#cancelPause || !this.#isAnyCopyBehind) return;
     const { store, clock } = this.#context;
     store.queue.setPaused(true);
-    this.#cancelPause = clock.timer(PAUSE_MS_MAX, () => {
+    this.#cancelPause = clock.timer(COMMIT_PAUSE_MS_MAX, () => {
       // This lets one commit start.
-      this.#release();
+      this.#resumeCommits();
       clock.soon(() => this.#pauseIfNeeded());
     });
   }
 
-  #release(): void {
+  #resumeCommits(): void {
     this.#cancelPause?.();
     this.#cancelPause = undefined;
     this.#context.store.queue.setPaused(false);
@@ -126,7 +126,7 @@ export class CopyPace {
   #pageBeganAtMs = 0;
   #segmentBeganAtMs: number;
   /** From this time on, the copy no longer pauses in favor of clients. */
-  #hurriesFromMs = Number.POSITIVE_INFINITY;
+  #fullSpeedFromMs = Number.POSITIVE_INFINITY;
 
   constructor(context: Dependencies, throttle: CommitThrottle, options: PaceOptions) {
     this.#context = context;
@@ -150,12 +150,12 @@ export class CopyPace {
 
   onWritten(rows: readonly StoredRow[]): void {
     const debtMax = this.#isLimitedByTarget ? Math.max(this.#debt, DEBT.throttling) : DEBT.max;
-    this.#debt = Math.min(debtMax, this.#debt + DEBT_PER_PAGE_WRITTEN * this.#pagesIn(rows));
+    this.#debt = Math.min(debtMax, this.#debt + DEBT_PER_PAGE_WRITTEN * this.#sizeInPages(rows));
   }
 
   /** Starts the `hurryAfterMs` period. Call it when the full scan, if any, is done, and only changes are left. */
   beginChanges(): void {
-    this.#hurriesFromMs = this.#context.clock.monotonicMs() + this.#options.hurryAfterMs;
+    this.#fullSpeedFromMs = this.#context.clock.monotonicMs() + this.#options.hurryAfterMs;
   }
 
   /** Returns the limits of the next page. */
@@ -174,10 +174,10 @@ export class CopyPace {
 
   restAfter(rows: readonly StoredRow[]): Promise<void> {
     const { clock } = this.#context;
-    this.#debt = Math.max(DEBT.min, this.#debt - this.#pagesIn(rows));
+    this.#debt = Math.max(DEBT.min, this.#debt - this.#sizeInPages(rows));
     this.#throttle.releaseIfFree();
     if (!this.#yieldsToClients) return yieldToOthers(clock);
-    return restAfter(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - REST_MS_MAX));
+    return restAfter(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - PAGE_PAUSE_MS_MAX));
   }
 
   /** Waits for the upload of the previous segment, once the next segment is ready. `upload` is `undefined` if it has already finished. */
@@ -190,17 +190,17 @@ export class CopyPace {
       await upload;
     }
     const nowMs = clock.monotonicMs();
-    const madeInMs = readyAtMs - this.#segmentBeganAtMs;
-    this.#isLimitedByTarget = nowMs - readyAtMs > Math.max(TARGET_WAIT_TIMES * madeInMs, TARGET_WAIT_MS);
+    const buildTimeMs = readyAtMs - this.#segmentBeganAtMs;
+    this.#isLimitedByTarget = nowMs - readyAtMs > Math.max(TARGET_WAIT_FACTOR * buildTimeMs, TARGET_WAIT_MS);
     this.#segmentBeganAtMs = nowMs;
   }
 
   get #yieldsToClients(): boolean {
     const nowMs = this.#pageBeganAtMs;
-    return this.#debt <= 0 && nowMs < this.#hurriesFromMs && nowMs - this.#lastOperationAtMs < IDLE_AFTER_MS;
+    return this.#debt <= 0 && nowMs < this.#fullSpeedFromMs && nowMs - this.#lastOperationAtMs < IDLE_AFTER_MS;
   }
 
-  #pagesIn(rows: readonly StoredRow[]): number {
+  #sizeInPages(rows: readonly StoredRow[]): number {
     const { rowsMax, bytesMax } = this.#options.page;
     return rows.length / rowsMax + rows.reduce((sum, { record }) => sum + record.length, 0) / bytesMax;
   }

@@ -13,6 +13,7 @@ const [NAME_BYTES, SIZE_FROM, SIZE_TO] = [100, 124, 136];
 /** Two empty blocks end a tar file. */
 const END_BYTES = 2 * BLOCK_BYTES;
 
+/** A segment, or a pack if `pack` is set, with its bytes as they are stored in the backup. */
 export type StoredSegment = Segment & { readonly stored: Uint8Array };
 
 /** The space that a segment, or all segments of a smaller pack, take in a pack. */
@@ -35,7 +36,7 @@ export function packOf(blocks: readonly Uint8Array[]): Uint8Array {
 /** The segments in a pack. If the pack is corrupt, there are fewer than its name states. */
 export function segmentsOfPack(pack: StoredSegment): readonly StoredSegment[] {
   const directory = folderOf(pack);
-  return filesIn(pack.stored).flatMap(({ name: file, data }) => {
+  return parseTarFiles(pack.stored).flatMap(({ name: file, data }) => {
     const name = parseSegmentName(directory + file);
     return name ? [Object.assign(name, { object: { name: directory + file, bytes: data.length }, stored: data })] : [];
   });
@@ -52,7 +53,7 @@ export function isIntact(pack: StoredSegment): boolean {
  * Parses the names and sizes in the tar headers, up to the first corrupt header. The library's reader takes longer for a
  * header than zstd takes for a small segment, and returns nothing at all for a truncated pack.
  */
-function filesIn(pack: Uint8Array): readonly { readonly name: string; readonly data: Uint8Array }[] {
+function parseTarFiles(pack: Uint8Array): readonly { readonly name: string; readonly data: Uint8Array }[] {
   const bytes = Buffer.from(pack.buffer, pack.byteOffset, pack.length);
   const files = [];
   for (let at = 0; at + BLOCK_BYTES <= bytes.length; ) {

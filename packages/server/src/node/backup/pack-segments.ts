@@ -1,5 +1,5 @@
 // Combines old backup segments into packs (tar files), so that a restore has fewer objects to read. A *segment* is one
-// file of a backup, and a *copy* is one store's chain of segments: a full backup, followed by incremental ones.
+// file of a backup, and a *chain* is one store's series of segments: a full backup, followed by incremental ones.
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import { firstMsOf, type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
@@ -8,7 +8,10 @@ import { readInOrder } from './concurrent-requests.ts';
 import { copiesOf, type Segment } from './listing.ts';
 import { blocksOf, bytesInPack, isIntact, packOf, segmentsOfPack } from './pack-file.ts';
 
-/** The periods whose segments are packed together, once the period is over. The simulator sets short periods. */
+/**
+ * The periods whose segments are packed together, once the period is over. Normally, each hour's segments become one
+ * pack (`shortMs`), and each day's packs become one larger pack (`longMs`). The simulator sets shorter periods.
+ */
 export interface PackPeriods {
   readonly shortMs: number;
   /** A multiple of `shortMs`. */
@@ -20,7 +23,7 @@ const PACK_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * Chooses what to pack: runs of consecutive segments from one past period. For a past long period, these may be packs themselves.
- * The last segment of a copy stays unpacked, because the node checks that it exists before continuing the copy.
+ * The last segment of a chain stays unpacked, because the node checks that it exists before continuing the chain.
  */
 export function runsToPack(
   segments: readonly Segment[],
@@ -32,9 +35,9 @@ export function runsToPack(
     return endOf(longMs) <= nowMs ? endOf(longMs) : endOf(shortMs);
   };
   const runs: Segment[][] = [];
-  for (const copy of copiesOf(segments)) {
+  for (const chain of copiesOf(segments)) {
     let [run, bytes]: [Segment[], number] = [[], 0];
-    for (const segment of copy.slice(0, -1)) {
+    for (const segment of chain.slice(0, -1)) {
       // Only segments that reached the store's last row (`isEnd`), and so are restore points, are packed.
       if (!segment.isEnd || periodEndOf(segment) > nowMs) continue;
       const last = run.at(-1);
@@ -80,13 +83,15 @@ export async function writePack(target: BackupTarget, run: readonly Segment[]): 
 export async function redundantOriginals(target: BackupTarget, pack: Segment): Promise<readonly Segment[]> {
   const members = segmentsOfPack({ ...pack, stored: await target.read(pack.object.name) });
   if (members.length !== pack.pack?.segments) return [];
-  const bytesOf = new Map(members.map(({ object, stored }) => [object.name, stored]));
+  const packedBytesByName = new Map(members.map(({ object, stored }) => [object.name, stored]));
   const redundant: Segment[] = [];
   for await (const [segment, stored] of readInOrder(target, pack.originals ?? [])) {
     if (!stored) continue;
-    const all = segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }];
-    if (all.some((one) => !sameBytes(bytesOf.get(one.object.name) ?? one.stored, one.stored))) return [];
-    if (all.every(({ object }) => bytesOf.has(object.name))) redundant.push(segment);
+    const contained = segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }];
+    // If any segment differs from the pack's version of it, nothing is safe to remove.
+    if (contained.some((one) => !sameBytes(packedBytesByName.get(one.object.name) ?? one.stored, one.stored)))
+      return [];
+    if (contained.every(({ object }) => packedBytesByName.has(object.name))) redundant.push(segment);
   }
   return redundant;
 }

@@ -1,4 +1,5 @@
 // Reads this node's store page by page for a backup: in key order for a full copy, then in sequence order for changes.
+// The pages are collected into *segments*, the files of the backup.
 
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { RowPage, Store, StoredRow } from '../../ports/store.ts';

@@ -9,9 +9,12 @@ import type { ReadSegment } from './read-segment.ts';
 /**
  * The buffer's limit. A store is left out of a cut if more bytes than this have changed since the copy last read it.
  */
-const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
+const BUFFER_BYTES_MAX = 64 * 1024 * 1024;
 
-/** How far the store has been read for a copy. Not all of that may have been uploaded yet. */
+/**
+ * How far the store has been read: up to the sequence `upTo`, for the chain of segments with the number `copy`. Not all
+ * of that may have been uploaded yet. `cut` is the id of the cut that ends there, if any.
+ */
 export type ReadPlace = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'cut'>;
 
 /**
@@ -74,12 +77,13 @@ export class ReadAhead {
     pace: CopyPace,
   ): AsyncGenerator<ReadSegment, void> {
     const { store, copy, upTo } = this.#position ?? {};
+    // The position is valid only if this copy continues exactly where the last read ended.
     if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#position = undefined;
     for (;;) {
       const justRead = this.#bufferedCut ? undefined : await readNext();
       // If a cut has started in the meantime, `justRead` may contain rows from after the cut. It must not precede the
       // cut's segments, so it is dropped in their favor.
-      const cutSegments = this.#bufferedCut && (await this.#take(this.#bufferedCut, pace));
+      const cutSegments = this.#bufferedCut && (await this.#awaitCutSegments(this.#bufferedCut, pace));
       this.#bufferedCut = undefined;
       const last = cutSegments?.at(-1) ?? justRead;
       if (!last) continue;
@@ -92,7 +96,10 @@ export class ReadAhead {
   }
 
   /** Waits for a cut's segments. Returns `undefined` if the copy is no longer at the position where they begin. */
-  async #take({ after, segments }: BufferedCut, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
+  async #awaitCutSegments(
+    { after, segments }: BufferedCut,
+    pace: CopyPace,
+  ): Promise<readonly ReadSegment[] | undefined> {
     await pace.waitFor(segments);
     return after === this.#position ? segments : undefined;
   }
@@ -106,7 +113,7 @@ async function readToEnd(
   let bytes = 0;
   for await (const read of readRest) {
     bytes += read.segment.bytes;
-    if (bytes > AHEAD_BYTES_MAX) return undefined;
+    if (bytes > BUFFER_BYTES_MAX) return undefined;
     segments.push(read);
   }
   const [end, cut] = [segments.pop(), await onRead()];

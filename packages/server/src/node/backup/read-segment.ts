@@ -1,3 +1,5 @@
+// Collects pages of the store's rows into one *segment*: a file that is then uploaded to a backup target.
+
 import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { PageLimits } from '../../ports/store.ts';

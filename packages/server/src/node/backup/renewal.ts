@@ -5,13 +5,16 @@ import { canBeContinued } from './find-copy.ts';
 import type { OwnSegment } from './own-segments.ts';
 import { ReadAhead } from './read-ahead.ts';
 
-/** The weekly full copy of a scheduled backup. It is made while the old copy continues, so that new restore points are still created. */
+/**
+ * The weekly full backup of a store to a scheduled target. It starts a new *chain*: a full backup, followed by
+ * incremental ones. The old chain continues meanwhile, so that new restore points are still created.
+ */
 export class Renewal {
   readonly progress: CopyProgress = { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 };
   isDone = false;
   /**
-   * The last segment (file) of the old copy, which the scheduled backups keep extending. If they can no longer extend
-   * it, they start a full copy themselves, and the renewal is aborted.
+   * The last segment (file) of the old chain, which the scheduled backups keep extending. If they can no longer extend
+   * it, they start a new chain themselves, and the renewal is aborted.
    */
   old: OwnSegment;
 
@@ -20,16 +23,16 @@ export class Renewal {
   }
 
   /**
-   * Starts or resumes the new copy. `options` are those of the scheduled copies.
+   * Starts or resumes the new chain. `options` are those of the scheduled backups.
    * @throws the same errors as `copyStore`
    */
   async run(context: Parameters<typeof copyStore>[0], backup: Backup, options: CopyOptions): Promise<void> {
-    const { copy: oldCopyNumber } = this.old;
+    const { copy: oldChainNumber } = this.old;
     await copyStore(context, backup, {
       ...options,
-      // The store records the new copy's segments under this name, apart from those of the old copy.
+      // The store records the new chain's segments under this name, apart from those of the old chain.
       targetName: `${options.targetName} (next)`,
-      replaces: oldCopyNumber,
+      replaces: oldChainNumber,
       progress: this.progress,
       // The renewal has its own, unused, buffer for cross-store snapshots, and always yields to clients.
       ahead: new ReadAhead(),
@@ -39,9 +42,9 @@ export class Renewal {
       onUploaded: () => {},
       ensureMayContinue: () => {
         options.ensureMayContinue();
-        // Judge the old copy as if it had all writes, so that mere lag does not abort the renewal.
+        // Judge the old chain as if it had all writes, so that mere lag does not abort the renewal.
         const caughtUp = { ...this.old, upTo: context.store.sequence };
-        if (this.old.copy !== oldCopyNumber || !canBeContinued(caughtUp, context))
+        if (this.old.copy !== oldChainNumber || !canBeContinued(caughtUp, context))
           throw new Error('the weekly full copy was abandoned, because the scheduled backup starts a full copy itself');
       },
     });
