@@ -1,10 +1,12 @@
+// Validates the cluster file's `alerts` section. `errorAt` builds the error for a field of that file.
+
 import type { ClusterDocument } from './cluster-schema.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 
 /** Where the nodes send alerts. These URLs may hold secrets. */
 export type AlertReceivers = NonNullable<ClusterDocument['alerts']>;
 
-/** Throws the error that `errorAt` returns if a value is not a URL. The error omits the value, which may hold a secret. */
+/** Throws if a value is not an HTTP or HTTPS URL. The error omits the value, which may hold a secret. */
 export function alertReceiversOf(receivers: AlertReceivers, errorAt: ConfigErrorFactory): AlertReceivers {
   for (const [name, url] of Object.entries(receivers))
     if (!/^https?:/i.test(url) || !URL.canParse(url))

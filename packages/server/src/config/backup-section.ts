@@ -1,11 +1,13 @@
+// Validates the cluster file's `backup` section. A target is a directory or bucket that receives a continuous backup.
+
 import { resolve } from 'node:path';
 import type { ClusterDocument } from './cluster-schema.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 
-type WrittenBackupTarget = NonNullable<NonNullable<ClusterDocument['backup']>['targets']>[number];
+type RawBackupTarget = NonNullable<NonNullable<ClusterDocument['backup']>['targets']>[number];
 
 /** A target of the continuous backup, from the cluster file. */
-export interface ClusterBackupTarget extends Omit<WrittenBackupTarget, 'keep' | 'every'> {
+export interface ClusterBackupTarget extends Omit<RawBackupTarget, 'keep' | 'every'> {
   /** The retention period: how far back a restore must be possible. */
   readonly keepMs: number;
   /** The interval between incremental backups. */
@@ -19,7 +21,7 @@ const MS_PER_UNIT: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 
 
 /** Fills in defaults. Throws the error that `errorAt` returns for duplicate target names, or for an unknown region. */
 export function backupTargetsOf(
-  targets: readonly WrittenBackupTarget[],
+  targets: readonly RawBackupTarget[],
   regions: readonly string[],
   directory: string,
   errorAt: ConfigErrorFactory,

@@ -77,7 +77,7 @@ export interface ClusterFile {
    * `undefined`: never.
    */
   readonly emptyNodesWaitFromMs?: number | undefined;
-  /** Round-trip times from the file, in milliseconds, keyed by `linkName`. */
+  /** Round-trip times to emulate between regions, in milliseconds, keyed by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
   /** The regions whose nodes may relay connections for other nodes. `undefined`: all. */
   readonly relayRegions: readonly string[] | undefined;
@@ -102,7 +102,7 @@ export function readClusterFile(path: string): ClusterFile {
   return parseClusterFile(path, readNamedFile(path, 'there is no such cluster file').toString());
 }
 
-/** Like `readClusterFile`, for a text that was already read. Relative paths in it are resolved against the directory of `path`. */
+/** Like `readClusterFile`, for a text that was already read. Its paths are relative to the directory of `path`. */
 export function parseClusterFile(path: string, text: string): ClusterFile {
   const document = parseYaml(path, text);
   const problem = schemaProblem(ClusterDocument, document);
@@ -141,10 +141,10 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
   };
 }
 
-type WrittenRegion = ClusterDocument['regions'][number];
-type WrittenNode = WrittenRegion['nodes'][number];
+type RawRegion = ClusterDocument['regions'][number];
+type RawNode = RawRegion['nodes'][number];
 
-function resolveRegion(region: WrittenRegion, directory: string): ClusterRegion {
+function resolveRegion(region: RawRegion, directory: string): ClusterRegion {
   return {
     ...region,
     nodes: region.nodes.map((node) => resolveNode(node, region.nodes, directory)),
@@ -152,7 +152,7 @@ function resolveRegion(region: WrittenRegion, directory: string): ClusterRegion 
   };
 }
 
-function resolveNode(node: WrittenNode, nodes: readonly WrittenNode[], directory: string): ClusterNode {
+function resolveNode(node: RawNode, nodes: readonly RawNode[], directory: string): ClusterNode {
   const database = databaseOf(node.store);
   // Nodes with the same database share one store, so a store setting on any of them applies to all.
   const nodesOfStore = database === undefined ? [node] : nodes.filter(({ store }) => databaseOf(store) === database);

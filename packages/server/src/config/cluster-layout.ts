@@ -1,9 +1,14 @@
+// Derives the layout from a parsed cluster file, and checks that nodes that share a store agree on its Redis cache.
+
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Layout, LayoutRegion, LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { ClusterFile, ClusterNode, ClusterRegion } from './cluster-file.ts';
 import { parseRedisUrl } from './redis-url.ts';
 
-/** Converts the cluster file's current and former stores into a layout. Its version is the highest in the file. */
+/**
+ * Converts the cluster file's current and former stores into a layout. `joined` and `left` are the layout versions in
+ * which a store was added and removed. The highest of them is the version of this layout.
+ */
 export function layoutOf({ cluster, regions }: ClusterFile): Layout {
   const versions = regions.flatMap(({ nodes, formerStores }) => [
     ...nodes.map(({ joined }) => joined),

@@ -39,9 +39,10 @@ export function checkClusterRules(file: ClusterDocument, errorAt: ConfigErrorFac
 }
 
 /** A node with its location in the file, such as `regions[0].nodes[1]`. */
-type NodeAt = ClusterDocument['regions'][number]['nodes'][number] & { readonly at: string };
+type NodeWithPath = ClusterDocument['regions'][number]['nodes'][number] & { readonly at: string };
 
-function checkEngine(node: NodeAt, errorAt: ConfigErrorFactory): void {
+/** Checks the node's `store`, a directory or a PostgreSQL URL, and the URL of its Redis `cache`. */
+function checkEngine(node: NodeWithPath, errorAt: ConfigErrorFactory): void {
   const location = storeLocation(node.store);
   // The error omits the value, because a password could be anywhere in it.
   if (!location)
@@ -49,11 +50,11 @@ function checkEngine(node: NodeAt, errorAt: ConfigErrorFactory): void {
       `${node.at}.store`,
       'is neither a directory nor a postgres:// URL: write only the URL itself, or begin a directory with ./',
     );
-  const problem = location.kind === 'postgres' ? problemOf(() => parsePostgresUrl(node.store)) : undefined;
+  const problem = location.kind === 'postgres' ? errorMessageFrom(() => parsePostgresUrl(node.store)) : undefined;
   if (problem !== undefined) throw errorAt(`${node.at}.store`, problem);
   if (node.cache === undefined) return;
   const { cache } = node;
-  const cacheProblem = problemOf(() => parseRedisUrl(cache));
+  const cacheProblem = errorMessageFrom(() => parseRedisUrl(cache));
   if (cacheProblem !== undefined) throw errorAt(`${node.at}.cache`, cacheProblem);
   if (location.kind === 'folder')
     throw errorAt(
@@ -62,7 +63,7 @@ function checkEngine(node: NodeAt, errorAt: ConfigErrorFactory): void {
     );
 }
 
-function problemOf(parse: () => unknown): string | undefined {
+function errorMessageFrom(parse: () => unknown): string | undefined {
   try {
     parse();
   } catch (error) {
@@ -72,7 +73,7 @@ function problemOf(parse: () => unknown): string | undefined {
 }
 
 /** A directory belongs to one node. A database is one store, shared by all nodes of one region that specify it. */
-function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
+function checkStores(nodes: readonly NodeWithPath[], errorAt: ConfigErrorFactory): void {
   const embeddedNodes = nodes.filter(({ store }) => databaseOf(store) === undefined);
   const databaseNodes = nodes.filter((node) => !embeddedNodes.includes(node));
   const databases = Map.groupBy(databaseNodes, ({ store }) => databaseOf(store));
@@ -81,11 +82,11 @@ function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): voi
     'embedded store',
     errorAt,
   );
-  for (const nodesOfStore of databases.values()) checkSharing(nodesOfStore, errorAt);
+  for (const nodesOfStore of databases.values()) checkSharedStore(nodesOfStore, errorAt);
   const entries = [
     ...embeddedNodes.map(({ storeName, name, at }) => ({ value: storeName ?? name, at: `${at}.storeName` })),
     ...[...databases.values()].map((nodesOfStore) => {
-      const first = nodesOfStore.find(({ storeName }) => storeName) ?? (nodesOfStore[0] as NodeAt);
+      const first = nodesOfStore.find(({ storeName }) => storeName) ?? (nodesOfStore[0] as NodeWithPath);
       return { value: first.storeName ?? first.name, at: `${first.at}.storeName` };
     }),
   ];
@@ -93,9 +94,9 @@ function checkStores(nodes: readonly NodeAt[], errorAt: ConfigErrorFactory): voi
 }
 
 /** Nodes that share a database must be in one region, and must not disagree about their store's settings. */
-function checkSharing(nodesOfStore: readonly NodeAt[], errorAt: ConfigErrorFactory): void {
-  const first = nodesOfStore[0] as NodeAt;
-  const regionOf = ({ at }: NodeAt): string => at.slice(0, at.indexOf('.'));
+function checkSharedStore(nodesOfStore: readonly NodeWithPath[], errorAt: ConfigErrorFactory): void {
+  const first = nodesOfStore[0] as NodeWithPath;
+  const regionOf = ({ at }: NodeWithPath): string => at.slice(0, at.indexOf('.'));
   for (const node of nodesOfStore) {
     if (regionOf(node) !== regionOf(first))
       throw errorAt(`${node.at}.store`, `${first.at} uses this database in another region`);

@@ -1,4 +1,4 @@
-// The schema of the cluster file.
+// The schema of the cluster file, the YAML file that describes a cluster's regions, nodes and cluster-wide settings.
 
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { ACCESS_MODES, JWT_ALGORITHMS } from '@meridian/core/cluster/access/access-rules';
@@ -19,7 +19,9 @@ export const LINK_RTT_MS_MAX = 10_000;
 const NO_OTHER_FIELDS = { additionalProperties: false };
 const Name = Type.String({ pattern: NAME_PATTERN });
 const Text = Type.String({ minLength: 1 });
+/** A store's weight in the placement of its region's keys. */
 const Capacity = Type.Number({ exclusiveMinimum: 0, maximum: CAPACITY_MAX });
+/** The type of `joined` and `left`: the layout version in which a store was added to its region, or removed. */
 const LayoutVersion = Type.Integer({ minimum: 1 });
 
 const Node = Type.Object(
@@ -85,6 +87,7 @@ const Certificate = Type.Object(
   NO_OTHER_FIELDS,
 );
 
+/** An issuer of JWTs that clients may authenticate with. */
 const Issuer = Type.Object(
   {
     issuer: Text,
@@ -149,6 +152,7 @@ const BackupTarget = Type.Object(
   NO_OTHER_FIELDS,
 );
 
+/** `targets` receive continuous backups. `places` are the locations under which clients may start other backups. */
 const Backup = Type.Object(
   { targets: Type.Optional(Type.Array(BackupTarget, { minItems: 1 })), places: Type.Optional(Type.Array(Text)) },
   NO_OTHER_FIELDS,
@@ -171,6 +175,7 @@ export const ClusterDocument = Type.Object(
   {
     cluster: Name,
     secretFile: Text,
+    // Whether, or from what time, a node with an empty store waits for the other stores before it serves.
     emptyNodesWait: Type.Optional(Type.Unknown()),
     regions: Type.Array(Region, { minItems: 1 }),
     wan: Type.Optional(

@@ -1,3 +1,5 @@
+// Helpers shared by the parsers of PostgreSQL and Redis URLs.
+
 import type { SettingKind } from './setting-kinds.ts';
 
 /** The query parameters of a database URL. Errors have one-line, user-facing messages. */

@@ -2,10 +2,10 @@
 
 const TIME_PATTERN = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
 /**
- * The setting that `init` writes takes effect only after this long. Until then, the first node of the new cluster can
- * serve before the others have started, without an operator's command.
+ * `meridian init` sets `emptyNodesWait` to a time this far in the future. All stores of a new cluster are empty, and
+ * until that time its first node can serve before the others have started, without an operator's command.
  */
-const SETUP_MS = 6 * 3_600_000;
+const SETUP_PERIOD_MS = 6 * 3_600_000;
 
 /** The wall-clock time from which the setting `emptyNodesWait` applies: 0 if always, `undefined` if never. */
 export function emptyNodesWaitFromMs(
@@ -23,5 +23,5 @@ export function emptyNodesWaitFromMs(
 
 /** The value that `init` writes. */
 export function emptyNodesWaitOfNewCluster(): string {
-  return new Date(Date.now() + SETUP_MS).toISOString().replace(/\.\d+/, '');
+  return new Date(Date.now() + SETUP_PERIOD_MS).toISOString().replace(/\.\d+/, '');
 }

@@ -1,6 +1,9 @@
 import { createHash } from 'node:crypto';
 
-/** Short hashes with which `doctor` checks whether two cluster files are equivalent. Comments and field order are ignored. */
+/**
+ * Short hashes with which `meridian doctor` checks whether the cluster files of two nodes are equivalent. Comments,
+ * field order and the path of the secret file are ignored.
+ */
 export interface FileDigests {
   /** The digest of the regions and nodes, which `layout apply` changes online. */
   readonly layout: string;

@@ -2,16 +2,16 @@ import { resolve } from 'node:path';
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import type { ClusterDocument } from './cluster-schema.ts';
 
-type WrittenIssuer = NonNullable<NonNullable<ClusterDocument['access']>['issuers']>[number];
+type RawIssuer = NonNullable<NonNullable<ClusterDocument['access']>['issuers']>[number];
 
 const CLOCK_TOLERANCE_SECONDS = 30;
 
 /**
- * Validates a JWT issuer entry beyond what the schema can express, and fills in defaults. `errorAt`
- * receives the field, and returns the error to throw.
+ * Validates an entry of the cluster file's `access.issuers`, which lists the trusted issuers of JWTs, and fills in
+ * defaults. The schema was already checked. `errorAt` receives the field, and returns the error to throw.
  */
 export function issuerRuleOf(
-  issuerEntry: WrittenIssuer,
+  issuerEntry: RawIssuer,
   directory: string,
   errorAt: (field: string, problem: string) => Error,
 ): IssuerRule {

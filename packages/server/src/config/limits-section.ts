@@ -2,14 +2,14 @@ import type { Rate, RateLimits } from '@meridian/core/cluster/access/rate-limits
 import type { ClusterDocument } from './cluster-schema.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 
-type WrittenLimits = NonNullable<ClusterDocument['limits']>;
+type RawLimits = NonNullable<ClusterDocument['limits']>;
 
 /**
  * Converts the cluster file's `limits` section, and fills in defaults. Throws the error that `errorAt`
  * returns for token or role limits in a cluster without access control.
  */
 export function rateLimitsOf(
-  { perToken, perAddress, roles = {} }: WrittenLimits,
+  { perToken, perAddress, roles = {} }: RawLimits,
   hasAccess: boolean,
   errorAt: ConfigErrorFactory,
 ): RateLimits {
@@ -25,6 +25,6 @@ export function rateLimitsOf(
 }
 
 /** The default `burst` is one second's worth of requests. */
-function rateOf({ perSecond, burst = Math.ceil(perSecond) }: NonNullable<WrittenLimits['perToken']>): Rate {
+function rateOf({ perSecond, burst = Math.ceil(perSecond) }: NonNullable<RawLimits['perToken']>): Rate {
   return { perSecond, burst };
 }

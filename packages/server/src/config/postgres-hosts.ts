@@ -26,7 +26,10 @@ export function urlPerHost(text: string): readonly URL[] {
   return urls.every((url) => url !== null) ? urls : [];
 }
 
-/** As in libpq, the parameters `host` and `port` are lists that override the URL's, and a single port applies to all hosts. */
+/**
+ * As in libpq, the query parameters `host` and `port` are lists that override the URL's hosts and ports, and a single
+ * port applies to all hosts.
+ */
 export function hostsOf(urls: readonly URL[], parameters: UrlParameters): readonly [PostgresHost, ...PostgresHost[]] {
   const names = parameters.get('host')?.split(',') ?? urls.map(({ hostname }) => decodedPart(hostname, 'the host'));
   const ports = parameters.get('port')?.split(',') ?? urls.map(({ port }) => port);

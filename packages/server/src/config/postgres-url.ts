@@ -33,7 +33,7 @@ const TRUE_OR_FALSE = choice('true', 'false');
 /** Rejects control characters. A zero byte would end the string early in the connection's startup message. */
 const TEXT = matching(/^\P{Cc}+$/u, 'text without control characters');
 /** The values of `target_session_attrs`. libpq's other values request a standby, which a store cannot use. */
-const TARGET = choice('any', 'read-write', 'primary');
+const SESSION_ATTRS = choice('any', 'read-write', 'primary');
 const SCHEMA = matching(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'lower-case letters, digits and _, at most 63, not pg_');
 const PARAMETERS = [
   'sslmode',
@@ -77,26 +77,26 @@ export function parsePostgresUrl(
   }
   const parameters = new UrlParameters(url.searchParams, PARAMETERS);
   const [first, ...others] = hostsOf(urls, parameters);
-  const database = databaseIn(url);
+  const database = parseDatabaseName(url);
   const user = decodedPart(url.username, 'the user');
   if (user === '') throw new Error('the URL has no user: postgres://USER@HOST/DATABASE');
-  const tls = tlsOf(parameters, [first, ...others]);
+  const tls = parseTlsSettings(parameters, [first, ...others]);
   return {
     ...first,
     otherHosts: others.length > 0 ? others : undefined,
     database,
     user,
-    ...passwordOf(url, parameters, environment),
+    ...choosePassword(url, parameters, environment),
     tls,
-    channelBinding: channelBindingOf(parameters, tls.mode),
-    ...connectionOf(parameters),
+    channelBinding: parseChannelBinding(parameters, tls.mode),
+    ...parseConnectionOptions(parameters),
     schema: parameters.read('schema', SCHEMA, 'meridian'),
     poolSize: parameters.read('pool', integer(1, 1_000), 8),
     statementTimeoutMs: parameters.read('statement_timeout', integer(100, 600_000), 5_000),
   };
 }
 
-function connectionOf(
+function parseConnectionOptions(
   parameters: UrlParameters,
 ): Pick<PostgresUrl, 'options' | 'applicationName' | 'connectTimeoutMs' | 'isPooled' | 'needsWritable'> {
   const seconds = parameters.optional('connect_timeout', integer(1, 600));
@@ -104,19 +104,19 @@ function connectionOf(
     options: parameters.optional('options', TEXT),
     applicationName: parameters.optional('application_name', TEXT),
     connectTimeoutMs: seconds === undefined ? undefined : seconds * 1_000,
-    needsWritable: parameters.optional('target_session_attrs', TARGET) === 'read-write' ? true : undefined,
+    needsWritable: parameters.optional('target_session_attrs', SESSION_ATTRS) === 'read-write' ? true : undefined,
     isPooled: parameters.optional('pgbouncer', TRUE_OR_FALSE) === 'true' ? true : undefined,
   };
 }
 
-function channelBindingOf(parameters: UrlParameters, mode: PostgresTlsMode): PostgresUrl['channelBinding'] {
+function parseChannelBinding(parameters: UrlParameters, mode: PostgresTlsMode): PostgresUrl['channelBinding'] {
   const binding = parameters.read('channel_binding', CHANNEL_BINDING, 'disable');
   if (binding === 'require' && mode === 'disable')
     throw new Error('channel_binding=require needs TLS, so it works neither with sslmode=disable nor on a Unix socket');
   return binding === 'disable' || mode === 'disable' ? undefined : binding;
 }
 
-function databaseIn(url: URL): string {
+function parseDatabaseName(url: URL): string {
   const database = decodedPart(url.pathname.slice(1), 'the database');
   if (database === '' || database.includes('/')) {
     throw new Error('the URL has no database: postgres://USER@HOST/DATABASE');
@@ -124,7 +124,7 @@ function databaseIn(url: URL): string {
   return database;
 }
 
-function passwordOf(
+function choosePassword(
   url: URL,
   parameters: UrlParameters,
   { PGPASSWORD }: { readonly PGPASSWORD?: string | undefined },
@@ -138,7 +138,7 @@ function passwordOf(
   return PGPASSWORD === undefined || PGPASSWORD === '' ? {} : { password: PGPASSWORD };
 }
 
-function tlsOf(parameters: UrlParameters, hosts: readonly PostgresHost[]): PostgresUrl['tls'] {
+function parseTlsSettings(parameters: UrlParameters, hosts: readonly PostgresHost[]): PostgresUrl['tls'] {
   const isSocket = (host: string): boolean => host.startsWith('/');
   const usesSystemCas = parameters.get('sslrootcert') === 'system';
   const hasSsl = parameters.optional('ssl', choice('true')) !== undefined;

@@ -1,3 +1,5 @@
+// Keeps files with secrets or tokens private: creates them with mode 0600, and warns if others can read them.
+
 import { constants, statSync, writeFileSync } from 'node:fs';
 import { SettingError } from './setting-error.ts';
 

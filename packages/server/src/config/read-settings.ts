@@ -21,7 +21,7 @@ const CONFIG_VARIABLE = 'MERIDIAN_CONFIG';
  * flags of a process.
  */
 export const TOKEN_VARIABLE = 'MERIDIAN_TOKEN';
-/** The variables that are not settings. */
+/** The `MERIDIAN_` environment variables that are not settings. */
 export const OTHER_VARIABLES: readonly string[] = [CONFIG_VARIABLE, TOKEN_VARIABLE];
 const CONFIG_FILE = 'meridian.yaml';
 const PREFIX = 'MERIDIAN_';

@@ -1,3 +1,5 @@
+// Parses the URL of a Redis server: the cache in front of a PostgreSQL store, or the source of an import.
+
 import { type DatabaseCertificateFiles, decodedPart, readPart, UrlParameters } from './database-url.ts';
 import { bytes, integer, matching, type SettingKind } from './setting-kinds.ts';
 

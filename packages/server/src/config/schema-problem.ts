@@ -1,3 +1,5 @@
+// Turns the schema validation errors of a cluster file into one message for the file's author.
+
 import { hint } from '@meridian/core/base/nearest';
 import { NAMESPACE_PATTERN } from '@meridian/core/cluster/access/grants';
 import type { TObject, TSchema } from 'typebox';
@@ -20,6 +22,7 @@ type Failure = ReturnType<typeof Value.Errors>[number];
 
 /** Describes a document's first schema violation for its author. Returns `undefined` if there is none. */
 export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem | undefined {
+  // A `boolean` error only repeats the `additionalProperties` error of an unknown field.
   const failures = Value.Errors(schema, document).filter((failure) => failure.keyword !== 'boolean');
   // An unknown field is reported first, because a misspelled field also causes an error about a missing one.
   const failure = failures.find(({ keyword }) => keyword === 'additionalProperties') ?? failures[0];
@@ -37,10 +40,10 @@ export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem
     return { path: readablePath(`${pointer}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
   // A file that holds only a text is probably a secret or a token, named by mistake.
   const found = typeof document === 'string' ? 'a text' : describeValue(valueAt(document, pointer));
-  return { path: readablePath(pointer), problem: wrongValue(failure, found) };
+  return { path: readablePath(pointer), problem: describeWrongValue(failure, found) };
 }
 
-function wrongValue(failure: Failure, found: string): string {
+function describeWrongValue(failure: Failure, found: string): string {
   switch (failure.keyword) {
     case 'pattern':
       // The field may contain the token itself, which must not be shown.
@@ -72,7 +75,7 @@ function patternText(pattern: string | RegExp): string {
   return PATTERN_TEXTS[String(pattern)] ?? `of the form ${pattern}`;
 }
 
-const KINDS: Readonly<Record<string, string>> = {
+const TYPE_DESCRIPTIONS: Readonly<Record<string, string>> = {
   object: 'a mapping',
   array: 'a list',
   string: 'a text',
@@ -80,9 +83,10 @@ const KINDS: Readonly<Record<string, string>> = {
   integer: 'a whole number',
 };
 function describeType(type: string): string {
-  return KINDS[type] ?? `a ${type}`;
+  return TYPE_DESCRIPTIONS[type] ?? `a ${type}`;
 }
 
+/** Splits and unescapes a JSON Pointer (RFC 6901), such as `/regions/0/name`. */
 function segments(pointer: string): string[] {
   return pointer
     .split('/')

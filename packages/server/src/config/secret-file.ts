@@ -10,7 +10,7 @@ export const SECRET_BYTES_MIN = 16;
 const SECRET_BYTES_NEW = 32;
 
 export interface Secret {
-  /** The content of the file, without white space around it. */
+  /** The secret that this node signs with, without white space around it. */
   readonly bytes: Uint8Array;
   /** Secrets that are also accepted during a rotation. */
   readonly others: readonly Uint8Array[];
@@ -30,13 +30,13 @@ export function readSecret(path: string): Secret {
   const text = readNamedFile(path, "there is no such secret file; 'meridian secret FILE' makes one").toString().trim();
   const [first = '', ...others] = SIGN_WITH.test(text) ? text.replace(SIGN_WITH, '').split(ACCEPT) : [text];
   return {
-    bytes: bytesOf(path, first),
-    others: others.map((other) => bytesOf(path, other)),
+    bytes: encodeSecret(path, first),
+    others: others.map((other) => encodeSecret(path, other)),
     warnings: sharedFileWarnings(path),
   };
 }
 
-function bytesOf(path: string, secret: string): Uint8Array {
+function encodeSecret(path: string, secret: string): Uint8Array {
   const bytes = new TextEncoder().encode(secret.trim());
   if (bytes.length < SECRET_BYTES_MIN)
     throw new SettingError(

@@ -1,3 +1,6 @@
+// Parsers for each type of setting value, such as a number of bytes or a list of hosts. They are used for flags,
+// environment variables, meridian.yaml, and the parameters of database URLs.
+
 import { isIP } from 'node:net';
 
 /** A parser for the text of a setting. `expected` completes the sentence "expected ...". */

@@ -15,6 +15,7 @@ import {
   text,
 } from './setting-kinds.ts';
 
+/** Who reads a setting: a server node, the client commands, or `meridian demo`. */
 type Scope = 'node' | 'client' | 'demo';
 
 export interface Setting<Value> {

@@ -1,3 +1,6 @@
+// Validates the store history in a cluster file. Each store has the layout version in which it `joined` its region, and
+// each entry of `formerStores` also the version in which it `left`.
+
 import type { ConfigErrorFactory } from './setting-error.ts';
 
 interface RegionStores {

@@ -1,3 +1,5 @@
+// Interprets a node's `store` field in the cluster file: a directory for an embedded store, or a PostgreSQL URL.
+
 import { type PostgresUrl, parsePostgresUrl } from './postgres-url.ts';
 
 /** A store's location: a directory, or a database that several nodes can share. */
@@ -6,17 +8,17 @@ export type StoreLocation =
   /** `database` is the same for all URLs that address the same data, regardless of the user and the order of hosts. */
   | { readonly kind: 'postgres'; readonly database: string };
 
-const PATH = /^\.{0,2}\//;
+const EXPLICIT_PATH = /^\.{0,2}\//;
 /**
- * Other ways to specify a database: a URL within other text, pairs like `host=db`, a command, or a variable.
+ * Unsupported ways to name a database: a URL within other text, pairs like `host=db`, a `psql` command, or a variable.
  * Treating such a text as a directory would silently put the data on the node's own disk.
  */
-const CONNECTION = /:\/\/|^[\w ]+=|^psql |^\$/;
+const LOOKS_LIKE_DATABASE = /:\/\/|^[\w ]+=|^psql |^\$/;
 
 /** Returns `undefined` if the text matches no storage engine. */
 export function storeLocation(store: string): StoreLocation | undefined {
   if (!/^postgres(ql)?:/i.test(store))
-    return PATH.test(store) || !CONNECTION.test(store) ? { kind: 'folder' } : undefined;
+    return EXPLICIT_PATH.test(store) || !LOOKS_LIKE_DATABASE.test(store) ? { kind: 'folder' } : undefined;
   try {
     return { kind: 'postgres', database: identityOf(parsePostgresUrl(store)) };
   } catch {

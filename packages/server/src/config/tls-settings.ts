@@ -1,3 +1,5 @@
+// Checks that a node's TLS settings fit together, and resolves their file paths.
+
 import { resolve } from 'node:path';
 import { SettingError } from './setting-error.ts';
 import type { NodeSettings } from './settings.ts';

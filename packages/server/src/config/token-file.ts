@@ -1,3 +1,5 @@
+// Creates, reads and hashes the bearer tokens with which clients authenticate.
+
 import { createHash, randomBytes } from 'node:crypto';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
 import { sharedFileWarnings } from './private-file.ts';
@@ -5,7 +7,7 @@ import { readNamedFile } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 
 const TOKEN_BYTES = 32;
-/** Container platforms mount secrets here, and choose the modes of the files. */
+/** Container platforms mount secrets here, and choose the modes of the files, so a warning would not help. */
 const MOUNTED_SECRETS = '/run/secrets/';
 
 export interface TokenFile {
@@ -16,7 +18,7 @@ export interface TokenFile {
 
 /** @throws SettingError if the file is missing or unreadable, or holds anything but one token */
 export function readTokenFile(path: string): TokenFile {
-  const token = textOf(path);
+  const token = readTokenText(path);
   if (!isBearerToken(token)) throw new SettingError(path, 'expected a file with one token, and nothing else');
   return { token, warnings: path.startsWith(MOUNTED_SECRETS) ? [] : sharedFileWarnings(path) };
 }
@@ -25,7 +27,7 @@ export function readTokenFile(path: string): TokenFile {
  * Removes white space, byte order marks, and the zero bytes of UTF-16, in which PowerShell writes files. Tokens are
  * ASCII, so nothing else changes.
  */
-function textOf(path: string): string {
+function readTokenText(path: string): string {
   const text = readNamedFile(path, 'there is no such token file').toString('latin1').replaceAll('\0', '');
   return text.replace(/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '').trim();
 }

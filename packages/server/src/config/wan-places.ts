@@ -42,8 +42,8 @@ const EARTH_RADIUS_KM = 6_371;
 /** Light in glass fibre travels at about two thirds of its speed in vacuum. */
 const FIBRE_KM_PER_MS = 200;
 /**
- * Cables are longer than the direct path, and routers add delay. This is the median of measured /
- * direct for the 45 pairs of `wan-rtt.json` (1.27 to 3.38).
+ * Cables are longer than the direct path, and routers add delay. For the 45 pairs in `wan-rtt.json`, the measured round
+ * trip takes 1.27 to 3.38 times as long as a straight fibre would. This is the median.
  */
 const DETOUR_FACTOR = 1.56;
 

@@ -1,4 +1,5 @@
-// Error responses that are written directly to the socket: for malformed or timed-out requests, CONNECT, and plaintext on a TLS port.
+// Error responses that are written directly to the socket: for malformed or timed-out requests, CONNECT, and plaintext
+// on a TLS port. A "problem" is the JSON body of an error response (`application/problem+json`).
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -77,16 +78,21 @@ function hasRespondedEarly(socket: Socket): boolean {
 }
 
 function endWithError(error: NodeJS.ErrnoException, socket: Socket, requestId: string, requestTimeoutMs: number): void {
-  if (closesAfterResponse(socket)) return;
+  if (tryCloseAfterResponse(socket)) return;
   if (!socket.writable || hasPendingResponse(socket) || hasRespondedEarly(socket)) {
     socket.destroy();
     return;
   }
-  socket.end(isFromRedisClient(error) ? NOT_REDIS : problemMessage(problemOf(error.code ?? ''), requestId));
+  socket.end(
+    isFromRedisClient(error)
+      ? REPLY_TO_REDIS_CLIENT
+      : formatErrorResponse(errorForNodeCode(error.code ?? ''), requestId),
+  );
   closeWithin(socket, requestTimeoutMs);
 }
 
-const NOT_REDIS = '-ERR This port of Meridian speaks HTTP. Redis clients must use the port set by --redis-listen.\r\n';
+const REPLY_TO_REDIS_CLIENT =
+  '-ERR This port of Meridian speaks HTTP. Redis clients must use the port set by --redis-listen.\r\n';
 
 function isFromRedisClient({ rawPacket }: Error & { readonly rawPacket?: Buffer }): boolean {
   return /^\*\d+\r\n\$/.test(rawPacket?.toString('latin1', 0, 16) ?? '');
@@ -104,7 +110,7 @@ export function rejectConnect(socket: Socket, requestId: string, requestTimeoutM
   }
   const error = new MeridianError('METHOD_NOT_ALLOWED', 'This server is not a proxy and does not support CONNECT.');
   // An empty list means that the target supports no method (RFC 9110, 10.2.1).
-  socket.end(problemMessage(error, requestId, 'Allow: \r\n'));
+  socket.end(formatErrorResponse(error, requestId, 'Allow: \r\n'));
   closeWithin(socket, requestTimeoutMs);
 }
 
@@ -114,11 +120,11 @@ export function rejectPlaintext(socket: Socket, requestId: string, lingerMs: num
     'INVALID_REQUEST',
     'This port only accepts HTTPS. Use a URL that begins with https://.',
   );
-  socket.end(problemMessage(error, requestId));
+  socket.end(formatErrorResponse(error, requestId));
   closeWithin(socket, lingerMs);
 }
 
-function problemOf(code: string): MeridianError {
+function errorForNodeCode(code: string): MeridianError {
   switch (code) {
     case 'HPE_HEADER_OVERFLOW':
       return new MeridianError(
@@ -155,14 +161,14 @@ function hasPendingResponse(socket: Socket): boolean {
  * If an earlier request is still waiting for its response, closes the connection after that response. A client that sent
  * one byte too many thus still gets the result of its write. Returns whether there is such a request.
  */
-function closesAfterResponse(socket: Socket): boolean {
+function tryCloseAfterResponse(socket: Socket): boolean {
   const current = currentResponse(socket);
   if (!current || current.headersSent || !current.req.complete) return false;
   current.shouldKeepAlive = false;
   return true;
 }
 
-function problemMessage(error: MeridianError, requestId: string, extraHeaders = ''): string {
+function formatErrorResponse(error: MeridianError, requestId: string, extraHeaders = ''): string {
   const { status } = ERRORS[error.code];
   const body = renderProblem(error, requestId);
   const length = `Content-Length: ${Buffer.byteLength(body)}\r\nDate: ${dateText(Date.now())}\r\n`;

@@ -10,7 +10,7 @@ import type { Coding } from '../ports/compressor.ts';
  */
 const BYTES_MIN: Readonly<Record<Coding, number>> = { zstd: 2 * 1024, gzip: 16 * 1024 };
 export const COMPRESSED_BYTES_MIN = BYTES_MIN.zstd;
-const TYPE = /^Content-Type: (.*)/im;
+const CONTENT_TYPE_LINE = /^Content-Type: (.*)/im;
 const WEIGHT = /;\s*q\s*=\s*([^;\s]*)/;
 
 /** A parsed `Accept-Encoding` header (RFC 9110, 12.5.3). */
@@ -48,17 +48,20 @@ function parseAcceptEncoding(header: string): AcceptedCodings {
   };
 }
 
-/** Chooses one of `codings` to compress a response with these headers and this size. Returns `undefined` for no compression. */
+/**
+ * Chooses one of `codings`, those that this node supports, for a response with these header lines and this size.
+ * `accept` is the request's `Accept-Encoding`. Returns `undefined` for no compression.
+ */
 export function codingFor(
   codings: readonly Coding[],
   accept: string | undefined,
   headers: string,
   bytes: number,
 ): Coding | undefined {
-  // A short response is compressed only if the client insists, which takes a weight such as `identity;q=0`.
+  // A short response is compressed only if the client insists, with a weight such as `identity;q=0`, hence the `=`.
   if (accept === undefined || (bytes < BYTES_MIN.zstd && !accept.includes('='))) return undefined;
   const acceptedByClient = wantedCodings(accept);
-  if (!acceptedByClient.needsCoding && isCompressedType(TYPE.exec(headers)?.[1] ?? '')) return undefined;
+  if (!acceptedByClient.needsCoding && isCompressedType(CONTENT_TYPE_LINE.exec(headers)?.[1] ?? '')) return undefined;
   return acceptedByClient.codings.find(
     (one) => codings.includes(one) && (acceptedByClient.needsCoding || bytes >= BYTES_MIN[one]),
   );

@@ -16,9 +16,9 @@ export interface HttpLimits {
   readonly idleTimeoutMs: number;
   /** How long a client may read nothing of a response before its connection is closed. */
   readonly stallTimeoutMs: number;
-  /** How long a stopping node keeps idle connections open after it stops accepting new ones. A request may already be in flight. */
+  /** How long a stopping node keeps idle connections open after it stops listening, for requests already in flight. */
   readonly lingerMs: number;
-  /** How long a response may take to start after the client has closed its side of the connection. The client may have given up. */
+  /** How long a response may take to start after the client has closed its side, and so has probably given up. */
   readonly leftTimeoutMs: number;
   /**
    * The shortest freeze of this process, such as a VM suspension, that counts as a pause. During a pause, a client may

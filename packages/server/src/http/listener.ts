@@ -32,10 +32,10 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     response.shouldKeepAlive = false;
     reject(http, request, response, error);
   };
-  const begin: RequestListener = (request, response) => {
+  const beginRequest: RequestListener = (request, response) => {
     const rejection = http.isStopping
       ? new MeridianError('SHUTTING_DOWN', 'This node is stopping. Send the request to another node.')
-      : rejectionOf(request);
+      : findHeaderError(request);
     if (handleCors(http.corsOrigins, request, response)) return;
     unknownHeaders.report(request, response);
     if (rejection) rejectAndClose(request, response, rejection);
@@ -47,8 +47,8 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     if (request.socket.writableEnded) return;
     if (isRequestEndUncertain(request)) response.shouldKeepAlive = false;
     // A response without a socket has to wait for earlier responses on its connection. This is rare.
-    if (response.socket === null) enqueuePipelined(begin, request, response);
-    else begin(request, response);
+    if (response.socket === null) enqueuePipelined(beginRequest, request, response);
+    else beginRequest(request, response);
   });
   const server = new PlainFirstServer(
     {
@@ -70,6 +70,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   server.handlePlainRequests({
     handle: withTracing(handle) as unknown as PlainHandling['handle'],
     admit: http.longRequests.admit,
+    // A request with an unknown header stays off the fast path, so that `beginRequest` can report the header.
     isPlain: (request) => isPlain(request) && !unknownHeaders.areIn(request.headers),
     headersTimeoutMs: limits.headersTimeoutMs,
     idleTimeoutMs: limits.idleTimeoutMs,
@@ -105,7 +106,7 @@ function isRequestEndUncertain({ headers, httpVersion }: IncomingMessage): boole
 }
 
 /** Returns the error with which a request must be rejected regardless of its path, if any. */
-function rejectionOf({ headers, rawHeaders, httpVersion }: IncomingMessage): MeridianError | undefined {
+function findHeaderError({ headers, rawHeaders, httpVersion }: IncomingMessage): MeridianError | undefined {
   const { host, 'transfer-encoding': coding } = headers;
   if (host === undefined) {
     if (httpVersion === '1.1')

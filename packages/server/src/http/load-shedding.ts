@@ -26,7 +26,8 @@ interface QueueingListeners {
 }
 
 /**
- * Queues requests while the node is busy, and rejects some if more arrive than it can serve. Runs before any work is done for a request.
+ * Queues requests while the node is busy, and rejects some if more arrive than it can serve. Runs before any work is
+ * done for a request.
  */
 export function queued(http: HttpContext, next: RequestListener): QueueingListeners {
   const handle: RequestListener = (request, response) => {
@@ -40,12 +41,12 @@ export function queued(http: HttpContext, next: RequestListener): QueueingListen
   let waitingBytes = 0;
   const queue = new RequestQueue<QueuedRequest>(http.limits.queueMsMax || Infinity, performance, setImmediate, {
     handle: ([request, response]) => {
-      waitingBytes -= bytesOf(request);
+      waitingBytes -= contentLengthOf(request);
       // Skip the request if the client has disconnected.
       if (!request.socket.destroyed) handle(request, response);
     },
     reject: ([request, response]) => {
-      waitingBytes -= bytesOf(request);
+      waitingBytes -= contentLengthOf(request);
       rejectForLoad(http, request, response);
     },
     // After a round of queued requests has been handled, their buffered responses are written.
@@ -59,7 +60,7 @@ export function queued(http: HttpContext, next: RequestListener): QueueingListen
         handle(request, response);
         return;
       }
-      const bytes = bytesOf(request);
+      const bytes = contentLengthOf(request);
       const { isFull } = queue;
       if (isFull && bytes > DEFERRED_REJECTION_BYTES_MAX) {
         rejectForLoad(http, request, response);
@@ -67,6 +68,7 @@ export function queued(http: HttpContext, next: RequestListener): QueueingListen
         handle(request, response);
       } else {
         waitingBytes += bytes;
+        // `queue.reject` only schedules the rejection, so the body counts as waiting until then.
         if (isFull) queue.reject([request, response]);
         else queue.add([request, response]);
       }
@@ -74,7 +76,7 @@ export function queued(http: HttpContext, next: RequestListener): QueueingListen
   };
 }
 
-function bytesOf({ headers }: IncomingMessage): number {
+function contentLengthOf({ headers }: IncomingMessage): number {
   return Number(headers['content-length'] ?? 0);
 }
 

@@ -18,7 +18,7 @@ export function guardedFromOtherSites(
   allowedHosts: readonly string[],
   handle: RequestListener,
 ): RequestListener {
-  const isForThisNode = hostCheck(allowedHosts);
+  const isForThisNode = createHostCheck(allowedHosts);
   return (request, response) => {
     if (!isForThisNode(request)) reject(http, request, response, new MeridianError('FORBIDDEN', OTHER_HOST));
     else if (isUnsafeCrossOrigin(request) && !isAllowedPage(http.corsOrigins, request))
@@ -31,16 +31,16 @@ export function guardedFromOtherSites(
  * Guards against DNS rebinding: a site points its own name at the node's address, so the browser
  * treats both as one origin. Only `Host` distinguishes them.
  */
-function hostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) => boolean {
+function createHostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) => boolean {
   if (allowedHosts.includes('*')) return () => true;
-  const names = new Set(allowedHosts.map(nameOf));
+  const names = new Set(allowedHosts.map(normalizeHost));
   const wildcardSuffixes = [...names].filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
   /** Cached because most requests have the same `Host` as the previous request. */
   let lastAllowedHost: string | undefined;
   return ({ headers: { host }, socket }) => {
     // Browsers always send the header. Health checks in HTTP/1.0 may not.
     if (host === lastAllowedHost || host === undefined) return true;
-    const name = nameOf(host);
+    const name = normalizeHost(host);
     if (names.has(name) || wildcardSuffixes.some((suffix) => name.endsWith(suffix))) {
       lastAllowedHost = host;
       return true;
@@ -53,13 +53,14 @@ function hostCheck(allowedHosts: readonly string[]): (request: IncomingMessage) 
 }
 
 /** The host in lower case, without a port and without the trailing dot of a fully qualified name. */
-function nameOf(host: string): string {
+function normalizeHost(host: string): string {
   return host.toLowerCase().replace(/\.?(?::\d*)?$/, '');
 }
 
 /** Whether a cross-origin page is trying to change something, or to embed a response, such as a value as a script. */
 function isUnsafeCrossOrigin({ method, headers }: IncomingMessage): boolean {
   const { origin, 'sec-fetch-site': site } = headers;
+  // Not cross-origin: the browser reports the same origin or a direct user action, or neither header was sent.
   if (site === undefined ? origin === undefined : site === 'same-origin' || site === 'none') return false;
   const isRead = method === 'GET' || method === 'HEAD' || method === 'OPTIONS';
   if (site !== undefined) {

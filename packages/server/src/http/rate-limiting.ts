@@ -10,7 +10,10 @@ import { reject } from './response/send.ts';
 /** Health checks are exempt: a load balancer must not take a node out of service because its own probes were rate-limited. */
 const HEALTH = /^\/health(?:\/(?:live|ready|cluster))?\/?(?:\?|$)/;
 
-/** Rejects requests from an address that exceeds its rate limit. Runs before authentication, to prevent brute-force guessing of tokens. */
+/**
+ * Rejects requests from an address that exceeds its rate limit. Runs before authentication, to prevent brute-force
+ * guessing of tokens.
+ */
 export function limitedByAddress(http: HttpContext, handle: RequestListener): RequestListener {
   return withRateLimit(http, handle, (limits, request) => {
     const address = http.addresses.of(request);

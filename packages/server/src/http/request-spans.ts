@@ -11,7 +11,10 @@ import { traceParentOf } from './request/trace-parent.ts';
 /** OpenTelemetry's HTTP conventions define only these methods. */
 const KNOWN_METHOD = /^(?:GET|HEAD|PUT|POST|PATCH|DELETE|OPTIONS|QUERY|TRACE)$/;
 
-/** Creates trace spans for requests that their callers have sampled. Exists only on a node that has a collector configured. */
+/**
+ * Creates OpenTelemetry spans for requests whose `traceparent` header marks them as sampled. Exists only on a node that
+ * has a trace collector configured.
+ */
 export class RequestSpans {
   readonly #sink: SpanSink;
   readonly #openSpans = new WeakMap<IncomingMessage, OpenSpan>();
@@ -36,6 +39,7 @@ export class RequestSpans {
   #begin(parent: TraceParent, request: IncomingMessage, response: ServerResponse): void {
     const span = new OpenSpan(parent, 'encrypted' in request.socket ? 'https' : 'http');
     this.#openSpans.set(request, span);
+    // A `PlainResponse`, from Meridian's fast path for simple requests, emits no `close` event.
     const closeEmitter: EventEmitter = response instanceof PlainResponse ? request.socket : response;
     const end = (): void => {
       closeEmitter.off('close', end);
@@ -82,6 +86,7 @@ class OpenSpan {
     // A status below 500 is not a server failure. Neither is `UnknownWrite`, which means that a client asked
     // for the outcome of an earlier write, and the node has no record of that write.
     const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof UnknownWrite));
+    // `figures` holds the details of an error.
     const missingRegions = error?.figures.missingRegions;
     return {
       parent: this.#parent,

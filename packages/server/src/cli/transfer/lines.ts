@@ -1,3 +1,5 @@
+// Line handling for the input of `meridian import`. The text arrives as a stream of pieces, which may end mid-line.
+
 /** One line of a text. */
 export interface Line {
   /** Counted from 1. */

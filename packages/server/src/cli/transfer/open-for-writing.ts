@@ -3,7 +3,8 @@ import { isatty } from 'node:tty';
 import { SettingError } from '../../config/setting-error.ts';
 
 /**
- * Opens a file for writing rows. A new file is readable only by its owner, because no token protects the rows there.
+ * Opens the output file of `meridian export`, or the file for the failed rows of `meridian import`. A new file is
+ * readable only by its owner, because the cluster's access control does not protect the data there.
  * @throws SettingError if the file cannot be written. The message refers to it as `givenPath`.
  */
 export async function openForWriting(path: string, givenPath: string, flags: 'w' | 'wx' = 'w'): Promise<WriteStream> {
@@ -14,6 +15,6 @@ export async function openForWriting(path: string, givenPath: string, flags: 'w'
       reject(new SettingError(givenPath, `cannot be written (${error.code})`)),
     );
   });
-  // The path may refer to a terminal, such as /dev/stdout, and `print` depends on `isTTY`.
+  // The path may refer to a terminal, such as /dev/stdout, and the code that prints to the stream checks `isTTY`.
   return Object.assign(stream, { isTTY: isatty(descriptor) });
 }

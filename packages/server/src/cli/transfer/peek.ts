@@ -1,3 +1,5 @@
+// Lets `meridian import` look at the first bytes of its input without consuming them.
+
 export interface PeekedInput {
   /** The first `size` bytes, or fewer if the stream is shorter. */
   readonly head: Buffer;
@@ -31,11 +33,11 @@ export async function peek(
   return {
     head: Buffer.concat(pieces).subarray(0, size),
     isWhole: isAtEnd && bufferedBytes <= size,
-    bytes: joined(pieces, iterator),
+    bytes: concatenate(pieces, iterator),
   };
 }
 
-async function* joined(
+async function* concatenate(
   pieces: readonly Uint8Array[],
   rest: AsyncIterator<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, void> {

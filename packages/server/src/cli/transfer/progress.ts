@@ -1,3 +1,5 @@
+// The progress display of a transfer, that is, of `meridian import` or `meridian export`.
+
 import { countText, durationText } from '@meridian/client/reports/figures';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
 import { printNotice } from '../output/print.ts';
@@ -26,21 +28,22 @@ export function startProgress(
   total: number | undefined,
   flags: { readonly json?: boolean } = {},
 ): TransferProgress {
-  return stderr.isTTY ? bar(stderr, signals, label, total) : lines(stderr, label, total, flags);
+  return stderr.isTTY ? startBar(stderr, signals, label, total) : startLines(stderr, label, total, flags);
 }
 
-function bar(output: Output, signals: SignalSource, label: string, total: number | undefined): TransferProgress {
+function startBar(output: Output, signals: SignalSource, label: string, total: number | undefined): TransferProgress {
   const startedMs = performance.now();
   const format =
     total === undefined
       ? `${label} {rows} rows · {rate}/s · {elapsed}`
       : `${label} {bar} {percentage}% · {rows} rows · {rate}/s · {left} left`;
+  // `single` is the bar itself. `release` removes the signal handlers that `progressBar` installed for it.
   const { single, release } = progressBar(output, signals, format);
-  const payload = (done: number, rows: number) => {
+  const computeBarFields = (done: number, rows: number) => {
     const elapsedMs = performance.now() - startedMs;
     // At the end of the file the remaining time is unknown, because rows that were read still have to be written.
-    const isKnown = total !== undefined && done > 0 && done < total;
-    const leftMs = isKnown ? (elapsedMs * (total - done)) / done : null;
+    const canEstimate = total !== undefined && done > 0 && done < total;
+    const leftMs = canEstimate ? (elapsedMs * (total - done)) / done : null;
     return {
       rows: countText(rows),
       rate: countText((rows * 1_000) / Math.max(1, elapsedMs)),
@@ -50,13 +53,13 @@ function bar(output: Output, signals: SignalSource, label: string, total: number
   };
   // Batches finish in any order. The bar must not move backwards when an earlier batch finishes late.
   let maxDone = 0;
-  let barFields = payload(0, 0);
+  let barFields = computeBarFields(0, 0);
   const start = () => single.start(total ?? 1, total === undefined ? 0 : maxDone, barFields);
   start();
   return {
     update: (done, rows) => {
       maxDone = Math.max(maxDone, done);
-      barFields = payload(maxDone, rows);
+      barFields = computeBarFields(maxDone, rows);
       single.update(total === undefined ? 0 : maxDone, barFields);
     },
     // `stop` clears the bar, so that `write` prints in its place.
@@ -75,21 +78,21 @@ function bar(output: Output, signals: SignalSource, label: string, total: number
   };
 }
 
-function lines(
+function startLines(
   output: Output,
   label: string,
   total: number | undefined,
   flags: { readonly json?: boolean },
 ): TransferProgress {
   const startedMs = performance.now();
-  let lastMs = startedMs;
+  let lastPrintedMs = startedMs;
   let maxDone = 0;
   return {
     update: (done, rows) => {
       maxDone = Math.max(maxDone, done);
       const nowMs = performance.now();
-      if (nowMs - lastMs < LINE_EVERY_MS) return;
-      lastMs = nowMs;
+      if (nowMs - lastPrintedMs < LINE_EVERY_MS) return;
+      lastPrintedMs = nowMs;
       const percentText = total && maxDone < total ? ` (${Math.floor((maxDone * 100) / total)}%)` : '';
       const rate = countText((rows * 1_000) / (nowMs - startedMs));
       void printNotice(output, `${label} ${countText(rows)} rows${percentText}, ${rate}/s`, flags);

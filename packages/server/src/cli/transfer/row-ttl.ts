@@ -1,3 +1,5 @@
+// Parses the expiry of a CSV or JSON row for `meridian import`.
+
 import { secondsOf, TTL_FORMS } from '../input/ttl.ts';
 
 /** The fields of an operation that specify when its value expires. If both are set, `ttl` takes precedence. */
@@ -22,7 +24,8 @@ export function rowTtl(ttlCell: unknown, expiryCell?: unknown): RowTtl | { reado
 
 /**
  * Normalizes a timestamp. Databases and spreadsheets write a space instead of the `T`, and offsets such as
- * `+01` or `+0100`. A time without a zone is left unchanged, and is rejected later.
+ * `+01` or `+0100`. A time without a zone is left unchanged, and is rejected later. The text `null` becomes a JSON
+ * null, and an empty text becomes `undefined` (unset).
  */
 function normalizeTime(text: string): string | null | undefined {
   if (text === 'null') return null;

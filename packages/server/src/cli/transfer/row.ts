@@ -1,3 +1,7 @@
+// Converts a row of `meridian import` into a `put` operation for a batch request. For example, the row
+// `{"key":"a","value":1}` becomes `{"op":"put","key":"a","value":1}`. The operation is built from the row's text where
+// possible, because parsing and serializing a value could alter it, such as by rounding a large number.
+
 import { parseExact } from '@meridian/client/exact-json';
 import { parseJson } from '@meridian/client/parse-json';
 import { textOf } from '@meridian/client/values';
@@ -6,7 +10,7 @@ import { type ColumnFlags, columnsOf } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
 import { type RowTtl, rowTtl } from './row-ttl.ts';
 
-/** A validated row of an import. `operation` is the batch operation as JSON text, with the value exactly as it was written. */
+/** A validated row. `operation` is the batch operation as JSON text, with the value exactly as it was written. */
 export interface ImportRow {
   readonly key: string;
   readonly operation: string;
@@ -62,22 +66,23 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   if (typeof row !== 'object' || row === null || Array.isArray(row))
     return { problem: 'The row is not a JSON object such as {"key":"a","value":1}.' };
   if (isFailedRow(row, flags)) {
-    // The input is an earlier import's file of failed rows. A row that was valid then already includes the prefix.
+    // The input is an earlier import's file of failed rows, where `row.row` is the text of the row that failed. Unless
+    // that row was invalid, it was saved with the prefix already added to its key.
     if (row.code !== INVALID_ROW) return parseRow(row.row, '');
     return row.row.startsWith('{') ? parseRow(row.row, prefix, flags) : { problem: row.detail };
   }
   const { key } = row as { key?: unknown };
   if (flags.key !== undefined || flags.value !== undefined || typeof key !== 'string')
-    return rowOfFields(text, prefix, flags);
+    return parseRowWithCustomFields(text, prefix, flags);
   if (!Object.hasOwn(row, 'value')) return { problem: NO_VALUE };
-  const others = Object.keys(row).filter((field) => !FIELDS.has(field));
-  const unknown = others.find((field) => !RESPONSE_FIELDS.has(field));
-  if (unknown !== undefined) return { problem: `The row has an unknown field ${JSON.stringify(unknown)}.` };
+  const extraFields = Object.keys(row).filter((field) => !FIELDS.has(field));
+  const unknownField = extraFields.find((field) => !RESPONSE_FIELDS.has(field));
+  if (unknownField !== undefined) return { problem: `The row has an unknown field ${JSON.stringify(unknownField)}.` };
   const { ttl, expiresAt } = row as RowTtl;
   const ttlFields = rowTtl(ttl, expiresAt);
   if ('problem' in ttlFields) return ttlFields;
-  const isAcceptedAsIs = others.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
-  return { key: prefix + key, operation: operationFor(row as Record<string, unknown>, isAcceptedAsIs, text, prefix) };
+  const isAcceptedAsIs = extraFields.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
+  return { key: prefix + key, operation: toOperation(row as Record<string, unknown>, isAcceptedAsIs, text, prefix) };
 }
 
 function jsonProblem(text: string, { message }: Error): string {
@@ -86,7 +91,7 @@ function jsonProblem(text: string, { message }: Error): string {
 }
 
 /** Builds a row from an object with custom field names. */
-function rowOfFields(text: string, prefix: string, flags: ColumnFlags): ParsedRow {
+function parseRowWithCustomFields(text: string, prefix: string, flags: ColumnFlags): ParsedRow {
   const fields = parseExact(text) as Readonly<Record<string, unknown>>;
   const columns = columnsOf(Object.keys(fields), flags);
   if ('problem' in columns) return columns;
@@ -120,16 +125,16 @@ function textContent(text: string, contentType: string): object {
 
 /**
  * Converts a JSON row to a batch operation, reusing the row's text where possible. `isAcceptedAsIs` means that the node
- * accepts the row's fields unchanged.
+ * accepts the row's fields unchanged. `textOf` returns the value if it is plain text rather than JSON or binary.
  */
-function operationFor(
+function toOperation(
   row: Readonly<Record<string, unknown>>,
   isAcceptedAsIs: boolean,
   text: string,
   prefix: string,
 ): string {
   if (!isAcceptedAsIs || textOf(row) !== undefined) return rebuiltOperation(row, text, prefix);
-  return prefix === '' ? operationOf(text) : operationWithPrefix(row, text, prefix);
+  return prefix === '' ? operationWithoutPrefix(text) : operationWithPrefix(row, text, prefix);
 }
 
 /**
@@ -149,7 +154,7 @@ function rebuiltOperation(row: Readonly<Record<string, unknown>>, text: string, 
 const OPERATION_START = '{"op":"put",';
 
 /** The text of the row with `"op"` added, so that the value keeps its exact text. */
-function operationOf(text: string): string {
+function operationWithoutPrefix(text: string): string {
   return OPERATION_START + text.trimStart().slice(1);
 }
 

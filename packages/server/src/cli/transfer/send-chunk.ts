@@ -1,3 +1,5 @@
+// Writes one chunk of `meridian import`. A chunk is the group of input rows that is sent as one batch request.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { isRateLimited, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
@@ -13,8 +15,11 @@ export interface FailedRow {
   readonly isTemporary: boolean;
 }
 
+/** The outcome of sending some rows once. */
 interface Attempt {
+  /** How many rows replaced an existing value. */
   readonly replaced: number;
+  /** The rows that failed permanently. */
   readonly failed: readonly FailedRow[];
   /** The rows to retry, each with the reason of its last failure. */
   readonly again: readonly FailedRow[];
@@ -80,7 +85,10 @@ export async function sendChunk(
   }
 }
 
-/** The node decides whether a row has expired, because this machine's clock may be wrong. Nodes up to 0.5.0 return no `reason`. */
+/**
+ * The node decides whether a row has expired, because this machine's clock may be wrong. Nodes up to 0.5.0 return no
+ * `reason`.
+ */
 function hasExpired({ code, detail, reason }: FailedRow): boolean {
   if (reason !== undefined) return reason === 'expired';
   return code === 'INVALID_BODY' && detail.startsWith('The time in "expiresAt" has passed');

@@ -25,7 +25,7 @@ export async function sourceOf(
   file: string | undefined,
   { folder: directory, stdin }: Dependencies,
 ): Promise<ImportSource> {
-  if (file === undefined || file === '-') return { name: 'stdin', ...read(() => stdin), bytes: undefined };
+  if (file === undefined || file === '-') return { name: 'stdin', ...lazyReader(() => stdin), bytes: undefined };
   const path = resolve(directory, file);
   const stats = await stat(path).catch((error: NodeJS.ErrnoException) => {
     throw new SettingError(file, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
@@ -34,7 +34,7 @@ export async function sourceOf(
   const open = () => createReadStream(path, { highWaterMark: 256 * 1024 });
   return {
     name: file,
-    ...read(open),
+    ...lazyReader(open),
     ...(stats.isFile() ? { again: open } : {}),
     bytes: stats.isFile() ? stats.size : undefined,
     file: stats,
@@ -45,7 +45,7 @@ export async function sourceOf(
  * Opens the stream lazily, at the first read. Otherwise, if the import were rejected before that, an
  * error in opening the file would go unhandled.
  */
-function read(open: () => Readable): Pick<ImportSource, 'content' | 'bytesRead' | 'close'> {
+function lazyReader(open: () => Readable): Pick<ImportSource, 'content' | 'bytesRead' | 'close'> {
   let stream: Readable | undefined;
   let count = 0;
   async function* content(): AsyncGenerator<Uint8Array, void, void> {

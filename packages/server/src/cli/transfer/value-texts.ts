@@ -1,3 +1,5 @@
+// A response parser for `meridian get` and `meridian export`, which must print each value exactly as it was stored.
+
 import { endOfString } from '@meridian/client/exact-json';
 
 const QUOTE = 0x22;
@@ -5,7 +7,7 @@ const COMMA = 0x2c;
 const COLON = 0x3a;
 const [BRACKET_OPEN, BRACKET_CLOSE, BRACE_OPEN, BRACE_CLOSE] = [0x5b, 0x5d, 0x7b, 0x7d];
 
-/** The nesting depth of an item's fields: page, list, item. */
+/** The nesting depth of an item's fields in a listing: in `{"items":[{"value":1}]}`, three brackets enclose `value`. */
 const ITEM_DEPTH = 3;
 
 /**
@@ -13,31 +15,31 @@ const ITEM_DEPTH = 3;
  * items, or the value of a single entry. Parsing would alter a value: JavaScript moves numeric property names
  * to the front, and drops duplicate names. Other responses are parsed as usual.
  */
-export function parseValueTexts(page: string): unknown {
-  const parsed: unknown = JSON.parse(page);
+export function parseValueTexts(json: string): unknown {
+  const parsed: unknown = JSON.parse(json);
   const { items, value } = (parsed ?? {}) as { items?: unknown; value?: unknown };
-  if (value !== undefined) return { ...(parsed as object), value: valueTexts(page, 1)[0] };
+  if (value !== undefined) return { ...(parsed as object), value: extractRawValues(json, 1)[0] };
   if (!Array.isArray(items)) return parsed;
-  const texts = valueTexts(page, ITEM_DEPTH);
+  const texts = extractRawValues(json, ITEM_DEPTH);
   return { ...(parsed as object), items: items.map((item: object, at) => ({ ...item, value: texts[at] })) };
 }
 
-/** The text of the `value` of each object at this depth. The page must be valid JSON. */
-function valueTexts(page: string, itemDepth: number): (string | undefined)[] {
+/** The text of the `value` of each object at this depth. `json` must be valid JSON. */
+function extractRawValues(json: string, itemDepth: number): (string | undefined)[] {
   const texts: (string | undefined)[] = [];
   let depth = 0;
   let name = '';
   let value: string | undefined;
   let valueStart: number | undefined;
   const finishValue = (at: number) => {
-    if (valueStart !== undefined) value = page.slice(valueStart, at);
+    if (valueStart !== undefined) value = json.slice(valueStart, at);
     valueStart = undefined;
   };
-  for (let at = 0; at < page.length; at++) {
-    const code = page.charCodeAt(at);
+  for (let at = 0; at < json.length; at++) {
+    const code = json.charCodeAt(at);
     if (code === QUOTE) {
-      const closingQuoteAt = endOfString(page, at + 1) - 1;
-      if (depth === itemDepth && valueStart === undefined) name = page.slice(at + 1, closingQuoteAt);
+      const closingQuoteAt = endOfString(json, at + 1) - 1;
+      if (depth === itemDepth && valueStart === undefined) name = json.slice(at + 1, closingQuoteAt);
       at = closingQuoteAt;
     } else if (code === COLON) {
       if (depth === itemDepth && name === 'value') valueStart ??= at + 1;

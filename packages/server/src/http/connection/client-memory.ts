@@ -10,7 +10,7 @@ type ClientOf = (request: IncomingMessage) => string;
 const COUNTED_BYTES_MIN = 64 * 1024;
 
 /** The part of a memory budget that one request or response uses. */
-interface Share {
+interface Allocation {
   readonly client: string;
   bytes: number;
 }
@@ -65,7 +65,7 @@ export class SharedBudget {
 export class ArrivingBodies {
   readonly #budget: SharedBudget;
   readonly #clientOf: ClientOf;
-  readonly #shares = new Map<IncomingMessage, Share>();
+  readonly #allocations = new Map<IncomingMessage, Allocation>();
 
   constructor(bytesMax: number, clientOf: ClientOf) {
     this.#budget = new SharedBudget(bytesMax);
@@ -74,7 +74,7 @@ export class ArrivingBodies {
 
   /** The maximum total size of this request's body. While it is the only body, it may use the whole budget. */
   roomFor(request: IncomingMessage): number {
-    const { client, bytes } = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
+    const { client, bytes } = this.#allocations.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
     return this.#budget.bytes === bytes ? this.#budget.bytesMax : bytes + this.#budget.freeFor(client);
   }
 
@@ -84,18 +84,18 @@ export class ArrivingBodies {
    */
   admit(request: IncomingMessage, bytes: number): void {
     if (bytes > this.roomFor(request)) throw this.rejection();
-    const share = this.#shares.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
-    this.#shares.set(request, share);
-    this.#budget.take(share.client, bytes - share.bytes);
-    share.bytes = bytes;
+    const allocation = this.#allocations.get(request) ?? { client: this.#clientOf(request), bytes: 0 };
+    this.#allocations.set(request, allocation);
+    this.#budget.take(allocation.client, bytes - allocation.bytes);
+    allocation.bytes = bytes;
   }
 
   /** Must be called for every request, when it gets its response or when it is certain that it never will. */
   release(request: IncomingMessage): void {
-    const share = this.#shares.size === 0 ? undefined : this.#shares.get(request);
-    if (!share) return;
-    this.#shares.delete(request);
-    this.#budget.release(share.client, share.bytes);
+    const allocation = this.#allocations.size === 0 ? undefined : this.#allocations.get(request);
+    if (!allocation) return;
+    this.#allocations.delete(request);
+    this.#budget.release(allocation.client, allocation.bytes);
   }
 
   rejection(): MeridianError {
@@ -120,7 +120,7 @@ export class UnsentResponses {
    * Responses are tracked per socket, because a response that is queued behind others gets no event of
    * its own when the connection closes.
    */
-  readonly #bySocket = new WeakMap<Socket, Map<ServerResponse, Share>>();
+  readonly #bySocket = new WeakMap<Socket, Map<ServerResponse, Allocation>>();
 
   constructor(bytesMax: number, clientOf: ClientOf) {
     this.#budget = new SharedBudget(bytesMax);
@@ -157,28 +157,28 @@ export class UnsentResponses {
     const { socket } = response.req;
     if (bytes < COUNTED_BYTES_MIN || socket.destroyed) return;
     const unsent = this.#unsentOn(socket);
-    let share = unsent.get(response);
-    if (!share) {
-      share = { client: this.#clientOf(response.req), bytes: 0 };
-      unsent.set(response, share);
+    let allocation = unsent.get(response);
+    if (!allocation) {
+      allocation = { client: this.#clientOf(response.req), bytes: 0 };
+      unsent.set(response, allocation);
       response.once('finish', () => this.#release(unsent, response));
     }
-    this.#budget.take(share.client, bytes - share.bytes);
-    share.bytes = bytes;
+    this.#budget.take(allocation.client, bytes - allocation.bytes);
+    allocation.bytes = bytes;
   }
 
   /** Releases a streamed response's bytes, once the client has received everything that was counted. */
   release(response: ServerResponse): void {
-    const share = this.#bySocket.get(response.req.socket)?.get(response);
-    if (!share) return;
-    this.#budget.release(share.client, share.bytes);
-    share.bytes = 0;
+    const allocation = this.#bySocket.get(response.req.socket)?.get(response);
+    if (!allocation) return;
+    this.#budget.release(allocation.client, allocation.bytes);
+    allocation.bytes = 0;
   }
 
-  #unsentOn(socket: Socket): Map<ServerResponse, Share> {
-    const existingShares = this.#bySocket.get(socket);
-    if (existingShares) return existingShares;
-    const unsent = new Map<ServerResponse, Share>();
+  #unsentOn(socket: Socket): Map<ServerResponse, Allocation> {
+    const existingAllocations = this.#bySocket.get(socket);
+    if (existingAllocations) return existingAllocations;
+    const unsent = new Map<ServerResponse, Allocation>();
     this.#bySocket.set(socket, unsent);
     socket.once('close', () => {
       for (const response of unsent.keys()) this.#release(unsent, response);
@@ -186,9 +186,9 @@ export class UnsentResponses {
     return unsent;
   }
 
-  #release(unsent: Map<ServerResponse, Share>, response: ServerResponse): void {
-    const share = unsent.get(response);
+  #release(unsent: Map<ServerResponse, Allocation>, response: ServerResponse): void {
+    const allocation = unsent.get(response);
     unsent.delete(response);
-    if (share) this.#budget.release(share.client, share.bytes);
+    if (allocation) this.#budget.release(allocation.client, allocation.bytes);
   }
 }

@@ -1,3 +1,5 @@
+// HTTP pipelining: orders the requests that a client sends on one connection without waiting for their responses.
+
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { PIPELINED_MAX, READ_AHEAD_MAX } from '../limits.ts';
@@ -13,11 +15,11 @@ const queues = new WeakMap<Socket, PipelineQueue>();
  * whose connection closes while it is queued never starts. Neither does a write if the client has closed its side by
  * then: the client may have given up and sent the same write to another node.
  */
-export function enqueuePipelined(begin: RequestListener, request: IncomingMessage, response: ServerResponse): void {
+export function enqueuePipelined(handle: RequestListener, request: IncomingMessage, response: ServerResponse): void {
   const { socket } = request;
   let queue = queues.get(socket);
   if (!queue) {
-    queue = new PipelineQueue(socket, begin);
+    queue = new PipelineQueue(socket, handle);
     queues.set(socket, queue);
   }
   queue.enqueue(request, response);
@@ -30,6 +32,7 @@ export function lastPipelined(socket: Socket): PipelinedRequest | undefined {
 
 /** Whether further requests have arrived on the connection of this response. */
 export function isFollowed(response: ServerResponse): boolean {
+  // The fast path, which bypasses the HTTP server of Node.js, tracks this itself.
   if (response instanceof PlainResponse) return response.isFollowed;
   const last = lastPipelined(response.req.socket);
   return last !== undefined && last.response !== response;
@@ -48,13 +51,13 @@ interface PipelinedRequest {
  */
 class PipelineQueue {
   readonly #socket: Socket;
-  readonly #begin: RequestListener;
+  readonly #handle: RequestListener;
   readonly #waiting: PipelinedRequest[] = [];
   #isPaused = false;
 
-  constructor(socket: Socket, begin: RequestListener) {
+  constructor(socket: Socket, handle: RequestListener) {
     this.#socket = socket;
-    this.#begin = begin;
+    this.#handle = handle;
     // Node.js resumes the socket when a body is read or a response has been sent.
     socket.on('resume', () => {
       if (this.#isPaused) socket.pause();
@@ -76,7 +79,7 @@ class PipelineQueue {
     this.#waiting.push(pipelined);
     if (this.#waiting.length === PIPELINED_MAX) this.#pause();
     onBecomingCurrent(response, () => this.#advance());
-    if (pipelined.hasBegun) this.#begin(request, response);
+    if (pipelined.hasBegun) this.#handle(request, response);
   }
 
   /** Called when the first queued request becomes the current request. */
@@ -84,6 +87,7 @@ class PipelineQueue {
     const current = this.#waiting.shift() as PipelinedRequest;
     if (this.#isPaused && this.#waiting.length < PIPELINED_MAX / 2) this.#resume();
     if (!isRead(current.request)) {
+      // A write is dropped if the client has closed its side.
       if (this.#socket.readableEnded) this.#socket.destroySoon();
       else this.#start(current);
       return;
@@ -101,7 +105,7 @@ class PipelineQueue {
   #start(pipelined: PipelinedRequest): void {
     pipelined.hasBegun = true;
     process.nextTick(() => {
-      if (!this.#socket.destroyed) this.#begin(pipelined.request, pipelined.response);
+      if (!this.#socket.destroyed) this.#handle(pipelined.request, pipelined.response);
     });
   }
 

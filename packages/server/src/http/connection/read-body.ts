@@ -1,3 +1,5 @@
+// Reads a request body into memory, within its size limit and the node's memory budget for all bodies.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { ArrivingBodies } from './client-memory.ts';
@@ -30,6 +32,7 @@ export function readBody(request: IncomingMessage, bytesMax: number, bodyBudget:
     done(tooLarge(bytesMax, Number(contentLength)));
     return;
   }
+  // A `PlainRequest` comes from Meridian's fast-path parser, which has already read the whole body.
   if (request instanceof PlainRequest) {
     done(null, request.body);
     return;

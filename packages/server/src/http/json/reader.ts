@@ -1,4 +1,7 @@
-// A JSON parser for request bodies that builds only what a shape specifies, and yields periodically on large input.
+// A JSON parser for request bodies. It builds only the parts that the caller's `JsonShape` asks for. Its functions are
+// generators that `yield` periodically on large input, so that other requests can run. `scanner.skip()` moves past one
+// value, and returns false if it paused before the end, in which case it is called again.
+// Bytes in this file: 0x22 is `"`, 0x2c `,`, 0x3a `:`, 0x5b `[`, 0x5d `]`, 0x7b `{` and 0x7d `}`.
 
 import { isUtf8 } from 'node:buffer';
 import { JSON_DEPTH_MAX, JsonError, JsonScanner, PAUSE_BYTES } from '@meridian/core/base/json/scanner';
@@ -22,7 +25,7 @@ export interface ContainerShape {
   readonly items?: JsonShape;
   /** The maximum number of members or items. */
   readonly max?: number;
-  /** The maximum total number of members and items, at all depths. */
+  /** The maximum total number of "parts", that is, members and items, at all depths. */
   readonly partsMax?: number;
   /** Skips all items after the first. */
   readonly isFirstOnly?: boolean;
@@ -36,7 +39,7 @@ export const ALL: JsonShape = recursiveShape;
 
 const VALUE_FIELD_PREFIX = Buffer.from('{"value":');
 /** What may follow the value on the fast path, as `JSON.stringify` and Python's `json.dumps` write it. */
-const TTL = /^, ?"ttl": ?([1-9]\d{0,9})\}$/;
+const TTL_SUFFIX = /^, ?"ttl": ?([1-9]\d{0,9})\}$/;
 const TTL_BYTES_MAX = 20;
 
 /** An error about a part of the body. */
@@ -70,7 +73,7 @@ const ROOT_CONTEXT: ReadContext = { depth: 0, limited: { parts: 0, partsMax: Num
  * @throws JsonError
  */
 export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, unknown> {
-  const scanner = scannerOf(bytes);
+  const scanner = createScanner(bytes);
   const value = yield* readValue(scanner, shape, ROOT_CONTEXT);
   scanner.end();
   return value;
@@ -84,14 +87,14 @@ export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, 
 export function readLoneValue(bytes: Buffer): { readonly value: Buffer; readonly ttl?: number } | undefined {
   if (bytes.length < VALUE_FIELD_PREFIX.length || bytes.length > PAUSE_BYTES) return undefined;
   for (let at = 0; at < VALUE_FIELD_PREFIX.length; at++) if (bytes[at] !== VALUE_FIELD_PREFIX[at]) return undefined;
-  const scanner = scannerOf(bytes, VALUE_FIELD_PREFIX.length);
+  const scanner = createScanner(bytes, VALUE_FIELD_PREFIX.length);
   scanner.peek();
   const from = scanner.at;
   scanner.skip();
   const value = bytes.subarray(from, scanner.at);
   if (!scanner.takeIf(0x7d)) {
     if (bytes.length - scanner.at > TTL_BYTES_MAX) return undefined;
-    const ttl = TTL.exec(bytes.toString('latin1', scanner.at))?.[1];
+    const ttl = TTL_SUFFIX.exec(bytes.toString('latin1', scanner.at))?.[1];
     return ttl === undefined ? undefined : { value, ttl: Number(ttl) };
   }
   scanner.end();
@@ -100,7 +103,7 @@ export function readLoneValue(bytes: Buffer): { readonly value: Buffer; readonly
 
 /** Checks that the bytes are one JSON value in UTF-8, and pauses like `readJson`. @throws JsonError */
 export function* checkJson(bytes: Uint8Array): Generator<void, void> {
-  const scanner = scannerOf(bytes);
+  const scanner = createScanner(bytes);
   while (!scanner.skip()) yield;
   scanner.end();
 }
@@ -119,7 +122,7 @@ export function withoutByteOrderMark(bytes: Buffer): Buffer {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? bytes.subarray(3) : bytes;
 }
 
-function scannerOf(bytes: Uint8Array, at = 0): Scanner {
+function createScanner(bytes: Uint8Array, at = 0): Scanner {
   if (!isUtf8(bytes)) throw new JsonError('is not UTF-8, and JSON must be');
   return new JsonScanner(asBuffer(bytes), at);
 }
@@ -167,7 +170,7 @@ function* readObject(
   // Without a prototype, `__proto__` is a name like any other.
   const object = (others === undefined ? {} : Object.create(null)) as Record<string, unknown>;
   if (scanner.takeIf(0x7d)) return object;
-  for (let members = 1; ; members++) {
+  for (let memberCount = 1; ; memberCount++) {
     // `isDue` is true once enough bytes have been scanned since the last pause.
     if (scanner.isDue()) yield;
     countPart(context);
@@ -178,7 +181,7 @@ function* readObject(
     const shape = memberShapes?.get(name) ?? others;
     if (shape === undefined)
       throw new PartError(`has the unknown field "${shortened(name)}"`, shortened(name), memberShapes?.keys());
-    if (members > max) throw new PartError(`must not have more than ${max} fields`);
+    if (memberCount > max) throw new PartError(`must not have more than ${max} fields`);
     if (name in object) throw new JsonError(`has the name ${JSON.stringify(shortened(name))} twice in one object`);
     scanner.take(0x3a, 'a colon');
     if (isContainerToBuild(scanner, shape)) {

@@ -1,4 +1,5 @@
-// Escapes and unescapes JSON strings directly on UTF-8 bytes.
+// Escapes and unescapes JSON strings directly on UTF-8 bytes, for text values in HTTP bodies. The generators `yield`
+// after every `PAUSE_BYTES`, so that a large value does not block other requests.
 
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 
@@ -86,18 +87,21 @@ export function* unescapeText(json: Buffer): Generator<void, Buffer | undefined>
   return undefined;
 }
 
-/** Unescapes up to `until`. Returns `false` at an unpaired surrogate. */
+/**
+ * Unescapes `json` from the offset `unescaped.at` up to `until`, and appends to `unescaped.text`, of which `length`
+ * bytes are used. Returns `false` at an unpaired surrogate.
+ */
 function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; at: number }, until: number): boolean {
   const { text } = unescaped;
   let { length, at } = unescaped;
   while (at < until) {
     const byte = json[at] as number;
-    const kind = json[at + 1] as number;
+    const escapeLetter = json[at + 1] as number;
     if (byte !== BACKSLASH) {
       text[length++] = byte;
       at++;
-    } else if (kind !== LETTER_U) {
-      text[length++] = UNESCAPED_BYTES[kind] as number;
+    } else if (escapeLetter !== LETTER_U) {
+      text[length++] = UNESCAPED_BYTES[escapeLetter] as number;
       at += 2;
     } else {
       const character = characterAt(json, at);
@@ -114,16 +118,16 @@ function unescapePart(json: Buffer, unescaped: { text: Buffer; length: number; a
 
 /** The character of an escape such as `\u00e9`. A character beyond 16 bits takes two consecutive escapes. */
 function characterAt(json: Buffer, at: number): string {
-  const unit = unitAt(json, at);
+  const unit = codeUnitAt(json, at);
   const isFollowedByEscape =
     json[at + UNICODE_ESCAPE_BYTES] === BACKSLASH && json[at + UNICODE_ESCAPE_BYTES + 1] === LETTER_U;
   const startsSurrogatePair = unit >= 0xd800 && unit < 0xdc00 && isFollowedByEscape;
   return startsSurrogatePair
-    ? String.fromCharCode(unit, unitAt(json, at + UNICODE_ESCAPE_BYTES))
+    ? String.fromCharCode(unit, codeUnitAt(json, at + UNICODE_ESCAPE_BYTES))
     : String.fromCharCode(unit);
 }
 
-function unitAt(json: Buffer, at: number): number {
+function codeUnitAt(json: Buffer, at: number): number {
   let unit = 0;
   for (let digit = at + 2; digit < at + UNICODE_ESCAPE_BYTES; digit++)
     unit = unit * 16 + (HEX_VALUES[json[digit] as number] as number);

@@ -1,4 +1,5 @@
-// Detects an envelope (the JSON wrapper of a value and its options) that was sent without the JSON content type.
+// Catches a common mistake in writes. An envelope is the JSON wrapper of a value and its options, such as
+// `{"value":5,"ttl":60}`. Sent without the JSON content type, that text would be stored as the value, without TTL.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
@@ -10,9 +11,9 @@ import { ENVELOPE_FIELDS } from './envelope.ts';
 const URLENCODED = 'application/x-www-form-urlencoded';
 const MULTIPART = 'multipart/form-data';
 /**
- * The default content types that tools use for a string body: `fetch`, and the clients of .NET, Dart
- * and Python's aiohttp. `meridian put` sends `text/plain;charset=utf-8`, which is neither, so its values are
- * never taken for envelopes.
+ * The default content types that tools use for a string body: `fetch`, and the clients of .NET, Dart and Python's
+ * aiohttp. They are compared exactly. `meridian put` sends `text/plain;charset=utf-8`, in lower case and without a
+ * space, so its values are never taken for envelopes.
  */
 const DEFAULT_STRING_TYPES = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8'];
 
@@ -34,9 +35,9 @@ const RESPONSE_FIELDS = [
 ];
 
 /** The start of a JSON object, optionally after a byte order mark. */
-const OBJECT = /^(?:\xef\xbb\xbf)?\s*\{/;
+const OBJECT_START = /^(?:\xef\xbb\xbf)?\s*\{/;
 /** An envelope whose quotes a shell has removed. */
-const UNQUOTED = /^\s*'?\{\s*value\s*:/;
+const UNQUOTED_ENVELOPE = /^\s*'?\{\s*value\s*:/;
 
 interface FormField {
   readonly name: string;
@@ -49,13 +50,13 @@ const HEAD_END = '\r\n\r\n';
 const MULTIPART_FIELD_NAME = /^content-disposition:.*?[;\s]name="?([^";\r\n]*)/im;
 
 /**
- * Rejects an envelope without `Content-Type: application/json`, which would otherwise be stored as the value itself, without its
- * TTL. This applies to requests without a content type, which many clients send, and to default types set by the client's tool.
- * If the user has specified a type, the body is stored unchanged. Returns the body. Pauses with `yield`.
+ * Rejects an envelope that has no content type, as many clients send it, or only the default type of the client's tool.
+ * If the user has chosen a type, the body is stored unchanged. Returns the body. On a large body, pauses with `yield`
+ * so that other requests can run.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
 export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Generator<void, Buffer> {
-  if (!(yield* isBareEnvelope(body, type))) return body;
+  if (!(yield* isMislabeledEnvelope(body, type))) return body;
   const typeDescription = type === undefined ? 'the request has no "Content-Type"' : `its type is "${type}"`;
   throw new MeridianError(
     'UNSUPPORTED_MEDIA_TYPE',
@@ -63,11 +64,11 @@ export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Gen
   );
 }
 
-function* isBareEnvelope(body: Buffer, type: string | undefined): Generator<void, boolean> {
+function* isMislabeledEnvelope(body: Buffer, type: string | undefined): Generator<void, boolean> {
   if (type === undefined || DEFAULT_STRING_TYPES.includes(type)) return yield* isEnvelope(body);
   const mediaType = essenceOf(type);
   if (mediaType === URLENCODED)
-    return (yield* isEnvelope(body)) || UNQUOTED.test(body.toString('latin1', 0, 40)) || isEnvelopeForm(body);
+    return (yield* isEnvelope(body)) || UNQUOTED_ENVELOPE.test(body.toString('latin1', 0, 40)) || isEnvelopeForm(body);
   return mediaType === MULTIPART && (yield* isMultipartEnvelope(body));
 }
 
@@ -91,7 +92,7 @@ function* isMultipartEnvelope(body: Buffer): Generator<void, boolean> {
 }
 
 function* isEnvelope(body: Buffer): Generator<void, boolean> {
-  if (!OBJECT.test(body.toString('latin1', 0, 40))) return false;
+  if (!OBJECT_START.test(body.toString('latin1', 0, 40))) return false;
   try {
     const envelope = (yield* readJson(withoutByteOrderMark(body), ENVELOPE)) as object;
     return areEnvelopeFields(new Set(Object.keys(envelope)));

@@ -5,7 +5,7 @@ import type { ArrivingBodies } from '../connection/client-memory.ts';
 import { connectionLost } from '../connection/read-body.ts';
 
 /** A body that decompresses to at most this size does not wait for larger bodies. */
-const SHORT_BYTES = 256 * 1024;
+const SMALL_BODY_BYTES_MAX = 256 * 1024;
 
 /**
  * Decompresses request bodies, and counts the decompressed size toward the memory budget for bodies. That size is
@@ -13,32 +13,33 @@ const SHORT_BYTES = 256 * 1024;
  */
 export class BodyDecompressor {
   readonly #compressor: Compressor;
-  readonly #bodies: ArrivingBodies;
+  readonly #bodyBudget: ArrivingBodies;
   #queueTail: Promise<unknown> = Promise.resolve();
 
-  constructor(compressor: Compressor, bodies: ArrivingBodies) {
+  constructor(compressor: Compressor, bodyBudget: ArrivingBodies) {
     this.#compressor = compressor;
-    this.#bodies = bodies;
+    this.#bodyBudget = bodyBudget;
   }
 
   /** @throws VALUE_TOO_LARGE, INVALID_BODY, RATE_LIMITED */
   async contentOf(request: IncomingMessage, bytes: Buffer, coding: Coding, bytesMax: number): Promise<Buffer> {
-    const [bodies, compressor] = [this.#bodies, this.#compressor];
+    const [bodyBudget, compressor] = [this.#bodyBudget, this.#compressor];
     const admitContent = (content: Expanded): Buffer => {
-      if (typeof content === 'string') throw rejectionOf(content, coding, bytesMax);
-      bodies.admit(request, content.length);
+      // Instead of bytes, `expand` returns a string that names the problem, such as 'too-large'.
+      if (typeof content === 'string') throw decompressionError(content, coding, bytesMax);
+      bodyBudget.admit(request, content.length);
       return Buffer.from(content.buffer, content.byteOffset, content.length);
     };
-    bodies.admit(request, bytes.length);
-    if (bytes.length <= SHORT_BYTES) {
-      const shortContent = await compressor.expand(bytes, coding, Math.min(bytesMax, SHORT_BYTES));
+    bodyBudget.admit(request, bytes.length);
+    if (bytes.length <= SMALL_BODY_BYTES_MAX) {
+      const shortContent = await compressor.expand(bytes, coding, Math.min(bytesMax, SMALL_BODY_BYTES_MAX));
       if (shortContent !== 'too-large') return admitContent(shortContent);
     }
     const decompression = this.#queueTail.then(async () => {
       if (request.socket.destroyed) throw connectionLost();
-      const roomBytes = Math.max(1, Math.min(bytesMax, bodies.roomFor(request)));
+      const roomBytes = Math.max(1, Math.min(bytesMax, bodyBudget.roomFor(request)));
       const content = await compressor.expand(bytes, coding, roomBytes);
-      if (content === 'too-large' && roomBytes < bytesMax) throw bodies.rejection();
+      if (content === 'too-large' && roomBytes < bytesMax) throw bodyBudget.rejection();
       return admitContent(content);
     });
     // Discard the result, which would otherwise stay in memory until the next large body.
@@ -49,7 +50,7 @@ export class BodyDecompressor {
 
 function ignore(): void {}
 
-function rejectionOf(problem: Extract<Expanded, string>, coding: Coding, bytesMax: number): MeridianError {
+function decompressionError(problem: Extract<Expanded, string>, coding: Coding, bytesMax: number): MeridianError {
   if (problem === 'too-large')
     return new MeridianError('VALUE_TOO_LARGE', `The body has more than ${bytesMax} bytes after decompression.`, {
       bytesMax,

@@ -27,6 +27,9 @@ import { UnknownNameError } from './unknown-names.ts';
  * - `edit`: a partial update, or a JSON merge patch.
  * - `context`: the optional body of a DELETE, with a context token. It is used only if it is a JSON object, regardless
  *   of its content type.
+ * - `batch`, `transaction`: a list of operations.
+ * - `records`, `restore`: the records for `POST /replicate/` and `POST /admin/restore`.
+ * - `access`: roles and tokens.
  * - `json`: any JSON that has no kind of its own.
  */
 export type BodyKind =
@@ -43,7 +46,8 @@ const OTHER_JSON_BYTES_MAX = 256 * 1024;
 const ACCESS_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * Permissions are checked before a body is read, and again by the route. For a body up to this size that has already
- * arrived, the first check is skipped, because it would cost more than parsing the body.
+ * arrived, the first check is skipped, because it would cost more than parsing the body. `decode` also does not charge
+ * a body this short to the memory budget.
  */
 const SHORT_BYTES = 16 * 1024;
 
@@ -56,7 +60,7 @@ type BodyDone = (error: Error | null, body?: unknown) => void;
 export function installBodyParsers(app: App, http: HttpContext): void {
   const { valueBytesMax, batchBytesMax } = http.limits;
   const envelope = { shape: ENVELOPE, bytesMax: envelopeBytesMax(valueBytesMax) };
-  const json: Readonly<Record<BodyKind, { readonly shape: JsonShape; readonly bytesMax: number }>> = {
+  const jsonRules: Readonly<Record<BodyKind, { readonly shape: JsonShape; readonly bytesMax: number }>> = {
     value: envelope,
     envelope,
     edit: { shape: EDIT, bytesMax: envelope.bytesMax },
@@ -68,9 +72,9 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     context: { shape: CONTEXT, bytesMax: envelope.bytesMax },
     json: { shape: ALL, bytesMax: OTHER_JSON_BYTES_MAX },
   };
-  const rawValue = { shape: undefined, bytesMax: valueBytesMax };
+  const rawValueRule = { shape: undefined, bytesMax: valueBytesMax };
   // The shape `sent` validates the JSON, and keeps its raw bytes.
-  const merge = { shape: 'sent', bytesMax: valueBytesMax } as const;
+  const mergePatchRule = { shape: 'sent', bytesMax: valueBytesMax } as const;
   const decompressor = new BodyDecompressor(http.compressor, http.arriving);
   app.decorateRequest('bodyFingerprint', 0);
   app.removeAllContentTypeParsers();
@@ -83,10 +87,14 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     const { raw, headers } = request;
     const encoding = headers['content-encoding'];
     const coding = encoding === undefined ? undefined : codingOf(http.compressor.codings, encoding);
-    // Most bodies are short, and have arrived together with their headers.
+    // Most bodies are short, and the fast path has read them together with their headers, as a `PlainRequest`.
     const completeBody = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
     if (!completeBody || completeBody.length > SHORT_BYTES) checkPermissionToSend(http, request);
-    const { shape, bytesMax } = checkType(request, kind) ? json[kind] : kind === 'edit' ? merge : rawValue;
+    const { shape, bytesMax } = checkIsJson(request, kind)
+      ? jsonRules[kind]
+      : kind === 'edit'
+        ? mergePatchRule
+        : rawValueRule;
     if (completeBody && completeBody.length <= bytesMax) {
       decode(http, request, completeBody, shape, done);
       return;
@@ -115,10 +123,10 @@ export function allowNoBody(request: FastifyRequest, _reply: FastifyReply, done:
 }
 
 /**
- * Validates the body's content type, and returns whether it is plain JSON.
+ * Validates the body's content type, and returns whether to parse the body with the JSON shape of its kind.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
-function checkType(request: FastifyRequest, kind: BodyKind): boolean {
+function checkIsJson(request: FastifyRequest, kind: BodyKind): boolean {
   const { 'content-type': type } = request.headers;
   if (type === JSON_MEDIA || kind === 'context') return true;
   const mediaType = type === undefined ? undefined : essenceOf(type);
@@ -127,6 +135,7 @@ function checkType(request: FastifyRequest, kind: BodyKind): boolean {
   if ((isJson || isMerge) && !isInUtf8(type as string))
     throw new MeridianError('UNSUPPORTED_MEDIA_TYPE', 'JSON must be encoded as UTF-8.');
   if (kind === 'value') {
+    // Called only to validate: it throws if the content type cannot be stored with a value.
     if (!isJson) storedType(type);
   } else if (!isJson && !isMerge) {
     const detail =
@@ -138,7 +147,10 @@ function checkType(request: FastifyRequest, kind: BodyKind): boolean {
   return isJson;
 }
 
-/** Large bodies are parsed in time slices, interleaved with other requests. */
+/**
+ * Parses a body according to `shape`. Without a shape, the body is a raw value and stays bytes. Large bodies are parsed
+ * in time slices, interleaved with other requests.
+ */
 function decode(
   { arriving }: HttpContext,
   request: FastifyRequest,
@@ -146,16 +158,17 @@ function decode(
   shape: JsonShape | undefined,
   onDecoded: BodyDone,
 ): void {
+  // A client sends the id of a write as a parameter of the `Accept` header.
   const done = request.headers.accept?.includes(WRITE_ID) ? afterFingerprint(request, bytes, onDecoded) : onDecoded;
   const fail = (error: unknown): void => {
     if (!(error instanceof JsonError)) done(error as Error);
     // Earlier releases ignored the body of a DELETE, so a body that cannot hold a context is not an error.
-    else done(shape === CONTEXT ? null : errorOfJson(error, shape));
+    else done(shape === CONTEXT ? null : toRequestError(error, shape));
   };
   let body: unknown;
   try {
     if (bytes.length > SHORT_BYTES) arriving.admit(request.raw, bytes.length);
-    if (shape) body = (shape === ENVELOPE ? readLoneValue(bytes) : undefined) ?? jsonIn(bytes, shape);
+    if (shape) body = (shape === ENVELOPE ? readLoneValue(bytes) : undefined) ?? parseJsonBody(bytes, shape);
     else body = inTimeSlices(rejectBareEnvelope(bytes, request.headers['content-type']));
   } catch (error) {
     fail(error);
@@ -187,13 +200,13 @@ function afterFingerprint(request: FastifyRequest, bytes: Buffer, done: BodyDone
   };
 }
 
-function jsonIn(bytes: Buffer, shape: JsonShape): unknown {
+function parseJsonBody(bytes: Buffer, shape: JsonShape): unknown {
   const json = withoutByteOrderMark(bytes);
   if (json.length === 0) throw new JsonError('is empty, and this call needs JSON');
   return inTimeSlices(readJson(json, shape));
 }
 
-function errorOfJson(error: JsonError, shape: JsonShape | undefined): MeridianError {
+function toRequestError(error: JsonError, shape: JsonShape | undefined): MeridianError {
   if (!(error instanceof PartError)) return invalidBody(`The body ${error.message}.`);
   const { path, field, known } = error;
   const part = path.length === 0 ? 'The body' : `"${path.join('.').slice(0, 60)}"`;

@@ -17,7 +17,10 @@ export const SIBLINGS_MAX = 1000;
 const scalarFields = (...names: readonly string[]): readonly (readonly [string, JsonShape])[] =>
   names.map((name) => [name, 'plain']);
 
-/** A write uses only the first sibling's context, so no objects are built for the other siblings, however many there are. */
+/**
+ * The `siblings` of a read's response that a client sends back in a write. Only the first sibling's context token
+ * (`valueContext`) is used, so no objects are built for the others, however many there are.
+ */
 const SIBLINGS: ContainerShape = {
   items: { members: new Map(scalarFields('valueContext')), others: 'sent' },
   isFirstOnly: true,
@@ -41,7 +44,7 @@ export const CONTEXT: ContainerShape = {
   others: 'sent',
 };
 
-/** The increment and the merge are kept as raw bytes, so that numbers keep their precision. */
+/** The fields of a partial update. `increment` and `merge` stay raw bytes, so that numbers keep their precision. */
 const EDIT_MEMBERS = new Map<string, JsonShape>([
   ...scalarFields('min', 'max', 'ttl', 'create', 'removeWith'),
   ['increment', 'sent'],
@@ -51,6 +54,7 @@ const EDIT_MEMBERS = new Map<string, JsonShape>([
 export const EDIT: ContainerShape = { members: EDIT_MEMBERS };
 
 const OPERATION: ContainerShape = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...scalarFields('op')]) };
+/** The body of `POST /kv/batch`. `automatic` is set by a client that combines separate calls into one batch. */
 export const BATCH: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...scalarFields('automatic'),
@@ -68,12 +72,15 @@ export const TRANSACTION: ContainerShape = {
   ]),
 };
 
+/** A version vector: a sequence number per store id. */
 const VECTOR: ContainerShape = { others: 'plain', max: STORES_MAX };
+/** A sibling or ledger entry of an exported record. `notes` is metadata that its write recorded for later merges. */
 const VALUE_MEMBERS = new Map<string, JsonShape>([
   ...scalarFields('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
   ...scalarFields('hiddenAtMs', 'keepUntilMs'),
   ['session', VECTOR],
 ]);
+/** An exported record. `stored` is the whole record in its internal format, for a key with partial updates. */
 const RECORD = new Map<string, JsonShape>([
   ...scalarFields('namespace', 'key', 'stored'),
   ['vector', VECTOR],
@@ -84,12 +91,13 @@ const RESTORED_VALUES: ContainerShape = {
   items: { members: new Map(scalarFields('body', 'contentType', 'expiresAtMs')) },
   max: SIBLINGS_MAX,
 };
+/** `past` is a strong key's version and idempotency keys. `includes` lists the writes that the values contain. */
 const RESTORED_KEY_MEMBERS = new Map<string, JsonShape>([
   ...scalarFields('key', 'past'),
   ['includes', VECTOR],
   ['values', RESTORED_VALUES],
 ]);
-/** The body of `POST /admin/restore`. */
+/** The body of `POST /admin/restore`. `into` is the target namespace, and `repeated` marks a retry. */
 export const RESTORE: ContainerShape = {
   members: new Map<string, JsonShape>([
     ...scalarFields('into', 'replace', 'repeated'),

@@ -48,23 +48,24 @@ const WITH_PORT = /^(?:\[([^\]]+)\](?::\d+)?|([\d.]+):\d+)$/;
  * only if it comes from a trusted proxy.
  */
 export class ClientAddresses {
-  readonly #proxies: BlockList | undefined;
+  /** Node's `BlockList` serves only as a set of addresses and subnets here. It blocks nothing. */
+  readonly #trustedProxies: BlockList | undefined;
 
   /** `trusted`: addresses and subnets, such as `10.0.0.0/8`. */
   constructor(trusted: readonly string[]) {
-    this.#proxies = trusted.length === 0 ? undefined : blockListOf(trusted);
+    this.#trustedProxies = trusted.length === 0 ? undefined : buildAddressList(trusted);
   }
 
   /** The last address in the forwarding chain that is not a trusted proxy. `undefined` if the connection is closed. */
   of({ socket, headers }: IncomingMessage): string | undefined {
     const { remoteAddress } = socket;
-    if (!this.#proxies || remoteAddress === undefined) return remoteAddress;
+    if (!this.#trustedProxies || remoteAddress === undefined) return remoteAddress;
     const forwarded = headers['x-forwarded-for'];
     if (forwarded === undefined) return remoteAddress;
     // Each proxy appends the address from which it received the request.
     const hops = String(forwarded).split(',');
     let address = remoteAddress;
-    while (hops.length > 0 && isIn(this.#proxies, address)) {
+    while (hops.length > 0 && isIn(this.#trustedProxies, address)) {
       const hop = (hops.pop() as string).trim();
       const [, ipv6, ipv4] = WITH_PORT.exec(hop) ?? [];
       const next = ipv6 ?? ipv4 ?? hop;
@@ -81,7 +82,7 @@ function isIn(list: BlockList, address: string): boolean {
   return list.check(withoutZone, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 }
 
-function blockListOf(trusted: readonly string[]): BlockList {
+function buildAddressList(trusted: readonly string[]): BlockList {
   const list = new BlockList();
   for (const text of trusted) {
     const [address = '', bits] = text.split('/');

@@ -43,7 +43,10 @@ export class Bookmark {
     }
   }
 
-  /** Writes keys to a file next to the bookmark, one JSON string per line. Returns the file's name, or `undefined` on failure. */
+  /**
+   * Writes keys to a file next to the checkpoint file, one JSON string per line, for a list that is too long to print.
+   * Returns the file's name, or `undefined` on failure.
+   */
   writeKeyList(keys: readonly string[]): string | undefined {
     const keyListPath = (path: string): string => path.replace(/\.json$/, '.keys');
     try {

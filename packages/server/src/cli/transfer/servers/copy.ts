@@ -48,7 +48,7 @@ export async function copy(
   const pipeline = new TaskPipeline();
   try {
     for await (const { parts, next } of source.read(from)) {
-      for await (const items of parts) await pipeline.add(inChunks(items, prefix, sending, send));
+      for await (const items of parts) await pipeline.add(sendInChunks(items, prefix, sending, send));
       pipeline.afterAll(() => onPage(next));
     }
   } finally {
@@ -98,7 +98,7 @@ export async function compare(
           compared += rows.length;
           onProgress(compared);
         };
-        await pipeline.add(inChunks(items, prefix, sending, check));
+        await pipeline.add(sendInChunks(items, prefix, sending, check));
       }
   } finally {
     await pipeline.end();
@@ -107,12 +107,12 @@ export async function compare(
 }
 
 /**
- * Lists Meridian's keys under the prefix. Returns in `keys` those that the source also has if `isInSource` is true,
+ * Lists Meridian's keys under the prefix. Returns in `keys` those that the source also has if `mustBeInSource` is true,
  * and otherwise those that it lacks. `of` is the total of both kinds, as in "3 of 100 keys".
  */
 export async function keysInMeridian(
   { source, client, prefix, sending }: CopyContext,
-  isInSource: boolean,
+  mustBeInSource: boolean,
 ): Promise<{ readonly keys: readonly string[]; readonly of: number }> {
   const keys: string[] = [];
   let total = 0;
@@ -124,7 +124,7 @@ export async function keysInMeridian(
       sending.pause,
     );
     const existsInSource = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
-    for (const [at, { key }] of page.items.entries()) if (existsInSource[at] === isInSource) keys.push(key);
+    for (const [at, { key }] of page.items.entries()) if (existsInSource[at] === mustBeInSource) keys.push(key);
     // `undefined` marks a key outside the range that is copied from this source.
     total += existsInSource.filter((has) => has !== undefined).length;
     ({ cursor } = page);
@@ -133,7 +133,7 @@ export async function keysInMeridian(
 }
 
 /** Converts the items to rows, and passes them to `send` in chunks. A row's `line` is its index in `items`. */
-async function inChunks(
+async function sendInChunks(
   items: readonly SourceItem[],
   prefix: string,
   sending: SendState,
@@ -158,24 +158,25 @@ async function inChunks(
 /** A pipeline that keeps a few tasks in flight while the next task is prepared. */
 class TaskPipeline {
   /** Each promise resolves once its task and all earlier tasks are done. */
-  readonly #done: Promise<unknown>[] = [];
+  readonly #completions: Promise<unknown>[] = [];
 
   async add(work: Promise<void>): Promise<void> {
-    this.#track(Promise.all([this.#done.at(-1), work]));
-    if (this.#done.length > PARTS_AHEAD) await this.#done.shift();
+    this.#track(Promise.all([this.#completions.at(-1), work]));
+    if (this.#completions.length > PARTS_AHEAD) await this.#completions.shift();
   }
 
+  /** Runs `call` once all tasks that were added so far have succeeded. */
   afterAll(call: () => void): void {
-    this.#track(Promise.resolve(this.#done.pop()).then(call));
+    this.#track(Promise.resolve(this.#completions.pop()).then(call));
   }
 
   #track(done: Promise<unknown>): void {
     // Suppress the unhandled rejection. A failure is thrown when this promise is awaited.
     done.catch(() => undefined);
-    this.#done.push(done);
+    this.#completions.push(done);
   }
 
   async end(): Promise<void> {
-    await this.#done.at(-1);
+    await this.#completions.at(-1);
   }
 }

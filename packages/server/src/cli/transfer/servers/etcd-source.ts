@@ -22,11 +22,11 @@ const REQUEST_TIMEOUT_MS = 30_000;
 /** etcd limits a page by key count, not by bytes. Pages therefore start small, and grow while their values are small. */
 const PAGE = { keysMin: 8, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
 const LEASES_AT_ONCE = 32;
-/** As a key, this is the smallest key. As a range end, it means unbounded. */
-const ZERO = Buffer.of(0);
+/** As a key, the smallest key. Appended to a key, it gives the next possible key. As a range end, it means no end. */
+const ZERO_BYTE = Buffer.of(0);
 
 /**
- * A key-value pair from the gateway. Keys and values are base64, and 64-bit numbers are strings.
+ * A key-value pair from etcd's JSON gateway. Keys and values are base64, and 64-bit numbers are strings.
  * Fields with their default value are omitted.
  */
 interface Pair {
@@ -82,14 +82,14 @@ export class EtcdSource implements ServerSource {
 
   async *scan(): AsyncIterable<readonly ScannedKey[]> {
     this.#leasedKeyCount = 0;
-    for await (const [pairs] of this.#pages(undefined)) {
+    for await (const [pairs] of this.#readPages(undefined)) {
       this.#leasedKeyCount += pairs.filter(({ lease }) => lease !== undefined).length;
       yield pairs.map((pair) => ({ name: Buffer.from(pair.key, 'base64'), obstacle: this.#obstacleOf(pair) }));
     }
   }
 
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
-    for await (const [allPairs, next] of this.#pages(from)) {
+    for await (const [allPairs, next] of this.#readPages(from)) {
       const pairs = allPairs.filter((pair) => !this.#obstacleOf(pair));
       const expiries = await this.#leaseExpiries([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);
       const items = pairs.flatMap(({ key, value = '', lease }): SourceItem | [] => {
@@ -106,12 +106,12 @@ export class EtcdSource implements ServerSource {
   async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     const isUnderPrefix = (name: Buffer): boolean => name.subarray(0, this.#prefix.length).equals(this.#prefix);
     const namesUnderPrefix = names.filter(isUnderPrefix);
-    const found = new Set<string>();
+    const existingKeys = new Set<string>();
     const [first, last] = [namesUnderPrefix[0], namesUnderPrefix.at(-1)];
     if (first && last)
-      for await (const [pairs] of this.#pages(first.toString('base64'), Buffer.concat([last, ZERO]), true))
-        for (const { key } of pairs) found.add(key);
-    return names.map((name) => (isUnderPrefix(name) ? found.has(name.toString('base64')) : undefined));
+      for await (const [pairs] of this.#readPages(first.toString('base64'), Buffer.concat([last, ZERO_BYTE]), true))
+        for (const { key } of pairs) existingKeys.add(key);
+    return names.map((name) => (isUnderPrefix(name) ? existingKeys.has(name.toString('base64')) : undefined));
   }
 
   close(): void {
@@ -128,20 +128,20 @@ export class EtcdSource implements ServerSource {
     );
   }
 
-  async *#pages(
+  async *#readPages(
     from: string | undefined,
-    end = endOf(this.#prefix),
+    end = prefixRangeEnd(this.#prefix),
     keysOnly = false,
   ): AsyncIterable<readonly [readonly Pair[], next: string | undefined]> {
     let limit = keysOnly ? PAGE.keysMax : PAGE.keysMin;
     for (
-      let key: string | undefined = from ?? (this.#prefix.length > 0 ? this.#prefix : ZERO).toString('base64');
+      let key: string | undefined = from ?? (this.#prefix.length > 0 ? this.#prefix : ZERO_BYTE).toString('base64');
       key !== undefined;
     ) {
       const range: object = { key, range_end: end.toString('base64'), limit, keys_only: keysOnly };
       const { kvs = [], more } = await this.#call<{ kvs?: readonly Pair[]; more?: boolean }>('kv/range', range);
       const last = kvs.at(-1);
-      key = more && last ? Buffer.concat([Buffer.from(last.key, 'base64'), ZERO]).toString('base64') : undefined;
+      key = more && last ? Buffer.concat([Buffer.from(last.key, 'base64'), ZERO_BYTE]).toString('base64') : undefined;
       const largest = Math.max(1, ...kvs.map(({ value = '' }) => value.length));
       limit = Math.max(PAGE.keysMin, Math.min(PAGE.keysMax, 4 * limit, Math.floor(PAGE.bytes / largest)));
       yield [kvs, key];
@@ -151,12 +151,12 @@ export class EtcdSource implements ServerSource {
   /** The expiry time of each lease. Expired leases are omitted. */
   async #leaseExpiries(leases: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const expiries = new Map<string, number>();
-    const ask = async (lease: string): Promise<void> => {
+    const fetchExpiry = async (lease: string): Promise<void> => {
       const { TTL } = await this.#call<{ TTL?: string }>('lease/timetolive', { ID: lease });
       if (Number(TTL) > 0) expiries.set(lease, Date.now() + 1_000 * Number(TTL));
     };
     for (let at = 0; at < leases.length; at += LEASES_AT_ONCE)
-      await Promise.all(leases.slice(at, at + LEASES_AT_ONCE).map(ask));
+      await Promise.all(leases.slice(at, at + LEASES_AT_ONCE).map(fetchExpiry));
     return expiries;
   }
 
@@ -208,6 +208,6 @@ function explainResponse(status: number, body: string): string {
 }
 
 /** The smallest key after all keys with the prefix. The prefix is UTF-8, so its last byte is not 0xff. */
-function endOf(prefix: Buffer): Buffer {
-  return prefix.length === 0 ? ZERO : Buffer.from(prefix.with(-1, (prefix.at(-1) as number) + 1));
+function prefixRangeEnd(prefix: Buffer): Buffer {
+  return prefix.length === 0 ? ZERO_BYTE : Buffer.from(prefix.with(-1, (prefix.at(-1) as number) + 1));
 }

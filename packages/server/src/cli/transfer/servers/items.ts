@@ -1,4 +1,4 @@
-// Converts keys read from a source server into import rows, and compares them with Meridian's values.
+// Converts keys read from a Redis or etcd server ("items") into import rows, and compares them with Meridian's values.
 
 import { isUtf8 } from 'node:buffer';
 import { parseJson } from '@meridian/client/parse-json';
@@ -20,7 +20,7 @@ export function rowOfItem({ name, content, expiresAtMs }: SourceItem, prefix: st
     expiresAtMs === null
       ? '"ttl":null'
       : `"expiresAt":"${new Date(Math.min(expiresAtMs, latestExpiryMs())).toISOString()}"`;
-  return { key, operation: `{"op":"put","key":${JSON.stringify(key)},${fieldsOf(content)},${ttl}}` };
+  return { key, operation: `{"op":"put","key":${JSON.stringify(key)},${formatValueFields(content)},${ttl}}` };
 }
 
 /** Meridian's longest TTL is 100 years. */
@@ -28,14 +28,15 @@ function latestExpiryMs(): number {
   return Date.now() + 100 * 365 * 86_400_000;
 }
 
-function fieldsOf(content: Content): string {
+function formatValueFields(content: Content): string {
   if (content.type !== 'string')
-    return `"value":${objectText(content)},"contentType":"${COLLECTION_MEDIA[content.type]}"`;
+    return `"value":${formatCollection(content)},"contentType":"${COLLECTION_MEDIA[content.type]}"`;
   const { bytes } = content;
   return `"value":"${bytes.toString('base64')}","encoding":"base64","contentType":"${isUtf8(bytes) ? TEXT_MEDIA : BYTES_MEDIA}"`;
 }
 
-function objectText(content: Exclude<Content, { type: 'string' }>): string {
+/** A hash or set as a JSON object: `{"field":"value"}` for a hash, and `{"member":true}` for a set. */
+function formatCollection(content: Exclude<Content, { type: 'string' }>): string {
   const quoted = (bytes: Buffer): string => quotedOfBinary(bytes.toString('latin1'));
   const entries =
     content.type === 'set'
@@ -65,7 +66,7 @@ export function isSame(
     return typeof value === 'string' && content.bytes.equals(Buffer.from(value, encoding ?? 'utf8'));
   if (contentType !== COLLECTION_MEDIA[content.type]) return false;
   const [entries, storedEntries] = [
-    Object.entries(parseJson(objectText(content)) as object),
+    Object.entries(parseJson(formatCollection(content)) as object),
     new Map(Object.entries(value as object)),
   ];
   return entries.length === storedEntries.size && entries.every(([name, entry]) => storedEntries.get(name) === entry);

@@ -1,3 +1,5 @@
+// Lets an import from Redis or etcd confirm that its writes and deletes have been replicated to the other regions.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { errorLine } from '../../failure-text.ts';
 

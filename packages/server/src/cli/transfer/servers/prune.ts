@@ -1,3 +1,5 @@
+// Implements `meridian import --prune`, which deletes the keys that Meridian has and the source server lacks.
+
 import type { MeridianClient } from '@meridian/client/client';
 import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendSplittingIfTooLarge } from '../../../bulk/split-if-too-large.ts';

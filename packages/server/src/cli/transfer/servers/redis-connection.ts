@@ -22,15 +22,19 @@ export interface RedisSourceConnection {
   close(): void;
 }
 
-/** @throws CommandFailure */
+/**
+ * Connects to `server`, which is `HOST:PORT` or a Redis URL from the command line.
+ * @throws CommandFailure
+ */
 export async function connectToRedis(
   server: string,
   { env, folder: directory }: Pick<Dependencies, 'env' | 'folder'>,
 ): Promise<RedisSourceConnection> {
-  const settings = settingsOf(server, env.REDISCLI_AUTH);
+  const settings = parseServerArgument(server, env.REDISCLI_AUTH);
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
   if (isCluster)
     throw new CommandFailure(EXIT.usage, 'Name one primary of the cluster at a time, as redis://HOST:PORT.');
+  // `system` is not a path: it selects the system's CA certificates.
   const resolvePath = (file: string | undefined) =>
     file === undefined || file === 'system' ? file : resolve(directory, file);
   const { host, port } = servers[0] as RedisSettings['servers'][number];
@@ -58,7 +62,11 @@ export async function connectToRedis(
     try {
       return (await reply) as Reply;
     } catch (error) {
-      throw failureOf(error as NodeJS.ErrnoException, `Cannot read ${what} from ${host}:${port}`, client.isReady);
+      throw toCommandFailure(
+        error as NodeJS.ErrnoException,
+        `Cannot read ${what} from ${host}:${port}`,
+        client.isReady,
+      );
     }
   };
   await awaitReply('anything', client.connect()).catch((error: unknown) => {
@@ -73,7 +81,7 @@ export async function connectToRedis(
   };
 }
 
-function settingsOf(server: string, password: string | undefined): RedisSettings {
+function parseServerArgument(server: string, password: string | undefined): RedisSettings {
   try {
     return parseRedisUrl(/^rediss?:\/|:\/\//.test(server) ? server : `redis://${server}`, password);
   } catch (error) {
@@ -84,15 +92,20 @@ function settingsOf(server: string, password: string | undefined): RedisSettings
   }
 }
 
-function failureOf({ message, code }: NodeJS.ErrnoException, problem: string, isConnected: boolean): CommandFailure {
-  const isLogin = /^(?:NOAUTH|WRONGPASS)/.test(message);
+function toCommandFailure(
+  { message, code }: NodeJS.ErrnoException,
+  problem: string,
+  isConnected: boolean,
+): CommandFailure {
+  const isLoginFailure = /^(?:NOAUTH|WRONGPASS)/.test(message);
   const protocolAdvice = /closed|timeout/i.test(message)
     ? ' Check that a Redis runs there, and use rediss:// only if it has TLS.'
     : '';
-  const advice = isLogin
+  const advice = isLoginFailure
     ? ' Put the password into REDISCLI_AUTH, and a user, if there is one, into the URL: redis://user@HOST:PORT.'
     : protocolAdvice;
-  const isRejection = isLogin || isConnected || /^[A-Z]+ /.test(message);
+  // An error reply from Redis starts with a code in capitals, such as `ERR`. It shows that the server was reached.
+  const isRejection = isLoginFailure || isConnected || /^[A-Z]+ /.test(message);
   return new CommandFailure(
     isRejection ? EXIT.failed : EXIT.unreachable,
     `${problem}: ${(message || code)?.replace(/\.?$/, '.')}${advice}`,

@@ -11,8 +11,8 @@ import {
   type SourcePage,
 } from './server-source.ts';
 
-// Reads a Redis server as the source of an import. Strings, hashes and sets can be imported. Any other key has an
-// "obstacle": the reason why it cannot be imported, worded to follow "Keys that", such as "are lists".
+// Reads a Redis server as the source of an import. Strings, hashes and sets can be imported. For any other key,
+// `obstacle` is the reason why it cannot be imported, worded to follow "Keys that", such as "are lists".
 
 const SCAN_COUNT = '1000';
 /** How much is read from the server at a time. */
@@ -29,7 +29,7 @@ const TYPE_NAMES: Readonly<Record<string, string>> = { list: 'lists', zset: 'sor
 /** The start of a HyperLogLog string: a magic marker, its encoding (dense or sparse), and three unused bytes. */
 const HYPERLOGLOG_STARTS = ['HYLL\x00\0\0\0', 'HYLL\x01\0\0\0'];
 const HYPERLOGLOG_HEADER_BYTES = 16;
-/** A bitmap cannot be distinguished from other strings, so only the call counts of these commands reveal that bitmaps exist. */
+/** A bitmap looks like any other string, so only the call counts of these commands reveal that bitmaps exist. */
 const BITMAP_COMMANDS = ['setbit', 'getbit', 'bitcount', 'bitpos', 'bitop', 'bitfield', 'bitfield_ro'];
 
 interface MeasuredKey extends ScannedKey {
@@ -83,7 +83,9 @@ export class RedisSource implements ServerSource {
     const info = this.#info;
     const policy = info.get('maxmemory_policy') ?? 'noeviction';
     const evicts = this.hasEvicted || (Number(info.get('maxmemory')) > 0 && policy !== 'noeviction');
-    const others = [...info.keys()].filter((name) => /^db\d+$/.test(name) && name !== `db${this.#redis.database}`);
+    const otherDatabases = [...info.keys()].filter(
+      (name) => /^db\d+$/.test(name) && name !== `db${this.#redis.database}`,
+    );
     return [
       evicts &&
         `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, also before you import them.`,
@@ -91,8 +93,8 @@ export class RedisSource implements ServerSource {
         'Clients of this server use bitmaps. These are copied as plain strings, and Meridian has no commands such as SETBIT or BITCOUNT.',
       !this.#supportsGetRange &&
         'The server rejects GETRANGE, so HyperLogLogs cannot be found. They are copied as plain strings, which Meridian cannot count.',
-      others.length > 0 &&
-        `The server also has keys in ${others.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${others[0]?.slice(2)}.`,
+      otherDatabases.length > 0 &&
+        `The server also has keys in ${otherDatabases.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${otherDatabases[0]?.slice(2)}.`,
       info.get('master_link_status') === 'down' &&
         'This server is a replica that has lost its primary, so its data may be old. Import from the primary.',
       this.#isCluster &&
@@ -101,27 +103,29 @@ export class RedisSource implements ServerSource {
   }
 
   async *scan(): AsyncIterable<readonly ScannedKey[]> {
-    for await (const [names] of this.#scan(undefined))
+    for await (const [names] of this.#scanPages(undefined))
       yield (await this.#measure(names)).filter(({ type }) => type !== 'none');
   }
 
   async *read(from: string | undefined): AsyncIterable<SourcePage> {
-    for await (const [names, next] of this.#scan(from))
-      yield { parts: this.#partsOf(names.filter((name) => !obstacleOfName(name, this.#rules))), next };
+    for await (const [names, next] of this.#scanPages(from))
+      yield { parts: this.#readInParts(names.filter((name) => !obstacleOfName(name, this.#rules))), next };
   }
 
   async has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]> {
     // In a cluster, a key that belongs to another server gets an error reply.
-    const isThere = (name: Buffer) =>
+    const queryExists = (name: Buffer) =>
       this.#redis.send<number>('EXISTS', name).catch(fallbackOnError(/: MOVED /, undefined));
-    return (await Promise.all(names.map(isThere))).map((count) => (count === undefined ? undefined : count > 0));
+    return (await Promise.all(names.map(queryExists))).map((count) => (count === undefined ? undefined : count > 0));
   }
 
   close(): void {
     this.#redis.close();
   }
 
-  async *#scan(from: string | undefined): AsyncIterable<readonly [names: readonly Buffer[], next: string | undefined]> {
+  async *#scanPages(
+    from: string | undefined,
+  ): AsyncIterable<readonly [names: readonly Buffer[], next: string | undefined]> {
     for (let cursor: string | undefined = from ?? '0'; cursor !== undefined; ) {
       const [next, names]: [Buffer, Buffer[]] = await this.#redis.send('SCAN', cursor, 'COUNT', SCAN_COUNT);
       cursor = String(next) === '0' ? undefined : String(next);
@@ -129,15 +133,16 @@ export class RedisSource implements ServerSource {
     }
   }
 
+  /** Finds each key's type and size, and whether it can be imported. A key that is gone has the type `none`. */
   #measure(names: readonly Buffer[]): Promise<readonly MeasuredKey[]> {
     const { valueBytesMax } = this.#rules;
     const measure = async (name: Buffer): Promise<MeasuredKey> => {
       const type = String(await this.#redis.send('TYPE', name));
       const command = SIZE_COMMANDS[type];
       if (!command) return { name, type, bytes: 0, obstacle: `are ${TYPE_NAMES[type] ?? `of the type ${type}`}` };
-      const size = await this.#redis.send<number>(command, name).catch(fallbackOnError(CHANGED_TYPE, 0));
+      const size = await this.#redis.send<number>(command, name).catch(fallbackOnError(WRONG_TYPE_ERROR, 0));
       const isString = type === 'string';
-      const bytes = isString ? size : ((await this.#memoryOf(name)) ?? size * ENTRY_BYTES);
+      const bytes = isString ? size : ((await this.#memoryUsage(name)) ?? size * ENTRY_BYTES);
       if (isString) this.#stringBytesMax = Math.max(this.#stringBytesMax, bytes);
       const isLarge = bytes > (isString ? 1 : OVERHEAD_MAX) * valueBytesMax;
       const sizeObstacle =
@@ -159,7 +164,7 @@ export class RedisSource implements ServerSource {
     if (bytes < HYPERLOGLOG_HEADER_BYTES || !this.#supportsGetRange) return false;
     const header = await this.#redis
       .send<Buffer>('GETRANGE', name, '0', String(HYPERLOGLOG_HEADER_BYTES - 1))
-      .catch(fallbackOnError(CHANGED_TYPE, null))
+      .catch(fallbackOnError(WRONG_TYPE_ERROR, null))
       .catch(fallbackOnError(/: (?:NOPERM|ERR unknown command)/, undefined));
     this.#supportsGetRange &&= header !== undefined;
     return header ? beginsAsHyperLogLog(header) : false;
@@ -167,17 +172,17 @@ export class RedisSource implements ServerSource {
 
   async #hasFieldTtls(name: Buffer): Promise<boolean> {
     if (!this.#mayHaveFieldTtls) return false;
-    const fields = await this.#redis.send<Buffer[]>('HKEYS', name).catch(fallbackOnError(CHANGED_TYPE, []));
+    const fields = await this.#redis.send<Buffer[]>('HKEYS', name).catch(fallbackOnError(WRONG_TYPE_ERROR, []));
     if (fields.length === 0) return false;
     const fieldTtlsMs = await this.#redis
       .send<number[]>('HPTTL', name, 'FIELDS', String(fields.length), ...fields)
-      .catch(fallbackOnError(CHANGED_TYPE, []))
+      .catch(fallbackOnError(WRONG_TYPE_ERROR, []))
       .catch(fallbackOnError(/: ERR unknown command/, undefined));
     this.#mayHaveFieldTtls &&= fieldTtlsMs !== undefined;
     return fieldTtlsMs?.some((ms) => ms >= 0) ?? false;
   }
 
-  async #memoryOf(name: Buffer): Promise<number | null> {
+  async #memoryUsage(name: Buffer): Promise<number | null> {
     if (!this.#supportsMemoryUsage) return null;
     return this.#redis.send<number | null>('MEMORY', 'USAGE', name).catch(() => {
       this.#supportsMemoryUsage = false;
@@ -190,7 +195,7 @@ export class RedisSource implements ServerSource {
    * reads them without a size check, and returns nil for other types. The remaining keys are measured, and then read
    * individually. So are all keys in a cluster, which rejects an `MGET` across slots.
    */
-  async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly SourceItem[]> {
+  async *#readInParts(names: readonly Buffer[]): AsyncIterable<readonly SourceItem[]> {
     let unreadNames = names;
     const bytesMax = Math.min(PART_BYTES / names.length, this.#rules.valueBytesMax);
     const canUseMget = names.length > 0 && this.#stringBytesMax <= bytesMax && !this.#isCluster;
@@ -202,7 +207,7 @@ export class RedisSource implements ServerSource {
       const ordinaryStrings = values.map((value) => (value && beginsAsHyperLogLog(value) ? null : value));
       unreadNames = names.filter((_name, at) => ordinaryStrings[at] === null);
       const items = names.flatMap((name, at) =>
-        ordinaryStrings[at] ? this.#itemOf(name, { type: 'string', bytes: ordinaryStrings[at] }) : [],
+        ordinaryStrings[at] ? this.#itemWithExpiry(name, { type: 'string', bytes: ordinaryStrings[at] }) : [],
       );
       yield (await Promise.all(items)).flat();
     }
@@ -221,22 +226,24 @@ export class RedisSource implements ServerSource {
     const command = type === 'string' ? 'GET' : type === 'hash' ? 'HGETALL' : 'SMEMBERS';
     const reply = await this.#redis
       .send<Buffer | Buffer[] | null>(command, name)
-      .catch(fallbackOnError(CHANGED_TYPE, null));
-    if (!Array.isArray(reply)) return reply ? this.#itemOf(name, { type: 'string', bytes: reply }) : [];
+      .catch(fallbackOnError(WRONG_TYPE_ERROR, null));
+    if (!Array.isArray(reply)) return reply ? this.#itemWithExpiry(name, { type: 'string', bytes: reply }) : [];
     if (reply.length === 0) return [];
-    if (type === 'set') return this.#itemOf(name, { type, members: reply });
+    if (type === 'set') return this.#itemWithExpiry(name, { type, members: reply });
     const entries = reply.flatMap((field, at) => (at % 2 === 0 ? [[field, reply[at + 1] as Buffer] as const] : []));
-    return this.#itemOf(name, { type: 'hash', entries });
+    return this.#itemWithExpiry(name, { type: 'hash', entries });
   }
 
-  async #itemOf(name: Buffer, content: Content): Promise<readonly SourceItem[]> {
+  /** Reads the key's TTL to complete its item. Returns an empty list if the key is gone. */
+  async #itemWithExpiry(name: Buffer, content: Content): Promise<readonly SourceItem[]> {
     const leftMs = await this.#redis.send<number>('PTTL', name);
     return leftMs === PTTL_KEY_MISSING ? [] : [{ name, content, expiresAtMs: leftMs < 0 ? null : Date.now() + leftMs }];
   }
 }
 
 const PTTL_KEY_MISSING = -2;
-const CHANGED_TYPE = /: WRONGTYPE /;
+/** The reply if a client replaced the key with one of another type after `TYPE` was read. */
+const WRONG_TYPE_ERROR = /: WRONGTYPE /;
 
 function beginsAsHyperLogLog(value: Buffer): boolean {
   return HYPERLOGLOG_STARTS.includes(value.toString('latin1', 0, 8));

@@ -1,3 +1,5 @@
+// The interface through which `meridian import` reads another database. It is implemented for Redis and etcd.
+
 import { isUtf8 } from 'node:buffer';
 import { MeridianError } from '@meridian/core/base/errors';
 import { checkKey } from '../../../admission/check-key.ts';

@@ -44,7 +44,7 @@ export async function surveyOf(
   onProgress: (keys: number) => void,
   keysMax = Number.POSITIVE_INFINITY,
 ): Promise<SourceSurvey> {
-  const kinds = new Map<string, KeyExamples>();
+  const examplesByReason = new Map<string, KeyExamples>();
   let [keys, unmovable, isComplete] = [0, 0, true];
   for await (const page of source.scan()) {
     isComplete = keys < keysMax;
@@ -53,10 +53,15 @@ export async function surveyOf(
     for (const { name, obstacle } of page) {
       if (obstacle === undefined) continue;
       unmovable += 1;
-      kinds.set(obstacle, kinds.get(obstacle) ?? new KeyExamples());
-      kinds.get(obstacle)?.add(name);
+      examplesByReason.set(obstacle, examplesByReason.get(obstacle) ?? new KeyExamples());
+      examplesByReason.get(obstacle)?.add(name);
     }
     onProgress(keys);
   }
-  return { keys, unmovable, isComplete, obstacles: [...kinds].map(([what, examples]) => examples.line(what)) };
+  return {
+    keys,
+    unmovable,
+    isComplete,
+    obstacles: [...examplesByReason].map(([what, examples]) => examples.line(what)),
+  };
 }

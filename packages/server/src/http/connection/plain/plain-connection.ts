@@ -70,9 +70,9 @@ export function plainRequestFilter(server: {
 }
 
 /**
- * A fast HTTP reader for one connection. It sequentially reads *plain* requests: strictly well-formed requests that are delimited
- * by `Content-Length` alone. At the first input that is not a plain request, the connection is permanently handed to Node's
- * server, with all input that has no response yet. This class therefore needs no error handling for bad requests.
+ * A fast HTTP reader for one connection. It sequentially reads *plain* requests: strictly well-formed requests that are
+ * delimited by `Content-Length` alone. At the first other input, the connection is permanently handed to Node's server,
+ * with all input that has no response yet. This class therefore needs no error handling for bad requests.
  */
 export class PlainConnection {
   readonly #socket: Socket;
@@ -132,8 +132,8 @@ export class PlainConnection {
   }
 
   /**
-   * Closes the connection if it has been idle for too long, or if the client has stopped reading a response. Must be called every
-   * `intervalMs`, even after Node's server has taken over. Polling is used instead of a socket timeout,
+   * Closes the connection if it has been idle for too long, or if the client has stopped reading a response. Must be
+   * called every `intervalMs`, even after Node's server has taken over. Polling is used instead of a socket timeout,
    * whose restart at every read and write would add 2% to the cost of a small GET. A socket timeout would also detect
    * a stalled client only after twice the configured time.
    */

@@ -3,7 +3,7 @@ import { Server } from '../node-http.ts';
 import { PlainConnection, type PlainHandling } from './plain-connection.ts';
 
 /** How often to check for connections that have been idle for too long. */
-const WATCH_MS = 250;
+const IDLE_CHECK_INTERVAL_MS = 250;
 
 /**
  * Node's HTTP server with a fast path in front. `PlainConnection` handles plain (simple, strictly well-formed) requests in half
@@ -29,8 +29,8 @@ export class PlainFirstServer extends Server {
       handling.admit(connection, socket);
     });
     const idleCheckTimer = setInterval(() => {
-      for (const connection of this.#connections) connection.watch(WATCH_MS);
-    }, WATCH_MS).unref();
+      for (const connection of this.#connections) connection.watch(IDLE_CHECK_INTERVAL_MS);
+    }, IDLE_CHECK_INTERVAL_MS).unref();
     this.once('close', () => clearInterval(idleCheckTimer));
   }
 

@@ -22,7 +22,10 @@ export function dateText(timeMs: number): string {
   return date;
 }
 
-/** The response to a plain (fast-path) request, with the subset of Node's `ServerResponse` that the router and the routes use. */
+/**
+ * The response to a "plain" request: one so simple that Meridian's fast path read it without Node's HTTP server.
+ * It writes directly to the socket, and has the subset of `ServerResponse` that the router and the routes use.
+ */
 export class PlainResponse extends EventEmitter {
   readonly req: PlainRequest;
   /** If `false`, the connection closes after this response. */
@@ -53,7 +56,7 @@ export class PlainResponse extends EventEmitter {
    * @param date the time in the format of the `Date` header
    */
   writeWhole(status: number, headers: string, body: string, date: string): void {
-    const head = this.#headOf(status, headers + this.extraHeaders, date);
+    const head = this.#beginResponse(status, headers + this.extraHeaders, date);
     this.#end(BODILESS.has(status) ? head : head + body);
   }
 
@@ -62,7 +65,7 @@ export class PlainResponse extends EventEmitter {
     let lines = '';
     for (let at = 0; at < pairs.length; at += 2) lines += `${pairs[at]}: ${pairs[at + 1]}\r\n`;
     this.req.socket.cork();
-    this.req.socket.write(this.#headOf(status, lines + this.extraHeaders, dateText(Date.now())), 'latin1');
+    this.req.socket.write(this.#beginResponse(status, lines + this.extraHeaders, dateText(Date.now())), 'latin1');
     return this;
   }
 
@@ -84,7 +87,8 @@ export class PlainResponse extends EventEmitter {
     return this;
   }
 
-  #headOf(status: number, lines: string, date: string): string {
+  /** Marks the headers as sent, and returns the status line and headers for the caller to write. */
+  #beginResponse(status: number, lines: string, date: string): string {
     this.statusCode = status;
     this.headersSent = true;
     const connection = this.shouldKeepAlive ? `keep-alive\r\nKeep-Alive: timeout=${this.#keepAliveSeconds}` : 'close';
