@@ -46,7 +46,7 @@ export interface ReadCollaborators {
  * 1. **Resolve** the namespace. In a strong namespace, `kv/strong-key-values.ts` runs the next two stages.
  * 2. **Fetch** the key's record from as many replicas as the level requires (`eventual/record-reads.ts`).
  * 3. **Build** the result: the record's live values with its partial updates (CRDT entries) applied, and the tokens
- * that the client sends back in later requests.
+ * that the client sends back in later requests. The tokens are part of the result's metadata, its `head`.
  * 4. **Decompress** values that are stored compressed, unless the client accepts them compressed.
  * Each stage returns synchronously if it need not wait. Most reads are served immediately by the
  * node's own store, and promises would take longer than the read itself.
@@ -64,12 +64,12 @@ export class Reads {
     const request = begin(this.#context.clock, options);
     const namespace = this.#context.catalog.get(name);
     this.#collaborators.operations.demand.onUse(name, plainKey);
-    return this.#measured(name, 1, request, () =>
+    return this.#withMetrics(name, 1, request, () =>
       namespace
-        ? this.#readIn(namespace, plainKey, request)
+        ? this.#readKey(namespace, plainKey, request)
         : this.#collaborators.namespaces.find(name, request).then((foundNamespace) => {
             ensureMayRead(this.#context);
-            return this.#readIn(foundNamespace, plainKey, request);
+            return this.#readKey(foundNamespace, plainKey, request);
           }),
     );
   }
@@ -87,14 +87,14 @@ export class Reads {
   ): readonly KeyReadResult[] | Promise<readonly KeyReadResult[]> {
     const keys = plainKeys.map((key) => recordKey(namespace.id, key));
     for (const key of plainKeys) this.#collaborators.operations.demand.onUse(namespace.name, key);
-    const count = countingReads(options);
+    const checkReadBytes = countingReads(options);
     let decompressedBytes = 0;
     const onDecompress = (bytes: number): void => {
       decompressedBytes += bytes;
-      count(decompressedBytes);
+      checkReadBytes(decompressedBytes);
     };
     const request = begin(this.#context.clock, { ...options, level: 'eventual', onDecompress });
-    return this.#measured(namespace.name, reads, request, () => {
+    return this.#withMetrics(namespace.name, reads, request, () => {
       const token = this.#collaborators.tokens.openSession(request.session);
       const build = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         this.#decompress(this.#buildResult(namespace, keys[at] as RecordKey, token, outcome, request), request);
@@ -102,7 +102,7 @@ export class Reads {
         request.scheduleDecode?.(() => build(outcome, at)) ?? build(outcome, at);
       const toReadResult = (outcome: ReadOutcome, at: number): KeyReadResult | Promise<KeyReadResult> =>
         mayTakeLong(outcome.record) ? buildInTimeSlice(outcome, at) : build(outcome, at);
-      const fetched = this.#collaborators.decidedReads.readTogether(keys, request, count);
+      const fetched = this.#collaborators.decidedReads.readTogether(keys, request, checkReadBytes);
       if (!(fetched instanceof Promise)) return mapAll(fetched, toReadResult);
       return fetched.then((resolved) => {
         ensureMayRead(this.#context);
@@ -111,7 +111,10 @@ export class Reads {
     });
   }
 
-  /** Runs the last two stages for a record that a commit has read. The record's size has already been counted. */
+  /**
+   * Runs the stages Build and Decompress for a record that an atomic write has read. The record's size has already been
+   * counted against that operation's limit.
+   */
   plainValuesOf(
     namespace: Namespace,
     key: RecordKey,
@@ -120,13 +123,13 @@ export class Reads {
   ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
     if (!record) return NO_VALUES;
     const build = (): readonly SeenValue[] | Promise<readonly SeenValue[]> => {
-      const values = this.#valuesOf(namespace, key, record, { takesFields });
+      const values = this.#buildValues(namespace, key, record, { takesFields });
       return values.some(isCompressed) ? this.#context.valueCompressor.decompress(values) : values;
     };
     return inTimeSlice && mayTakeLong(record) ? inTimeSlice(build) : build();
   }
 
-  #measured<Result extends KeyReadResult | readonly KeyReadResult[]>(
+  #withMetrics<Result extends KeyReadResult | readonly KeyReadResult[]>(
     name: string,
     count: number,
     request: RunningRequest,
@@ -134,26 +137,26 @@ export class Reads {
   ): Result | Promise<Result> {
     try {
       const result = read();
-      if (!(result instanceof Promise)) this.#record(name, count, request, 'ok');
+      if (!(result instanceof Promise)) this.#recordMetrics(name, count, request, 'ok');
       else
         result.then(
-          (resolved) => this.#record(name, count, request, 'ok', 'head' in resolved ? resolved.head : undefined),
-          (error: unknown) => this.#record(name, 1, request, codeOf(error)),
+          (resolved) => this.#recordMetrics(name, count, request, 'ok', 'head' in resolved ? resolved.head : undefined),
+          (error: unknown) => this.#recordMetrics(name, 1, request, codeOf(error)),
         );
       return result;
     } catch (error) {
-      this.#record(name, 1, request, codeOf(error));
+      this.#recordMetrics(name, 1, request, codeOf(error));
       throw error;
     }
   }
 
-  #record(namespace: string, count: number, request: RunningRequest, outcome: string, head?: ResultHead): void {
+  #recordMetrics(namespace: string, count: number, request: RunningRequest, outcome: string, head?: ResultHead): void {
     // Look the namespace up only now, because this node may have learned of it during the request.
     const level = levelIn(this.#context.catalog.get(namespace), request);
     this.#collaborators.operations.add(request, { operation: 'get', namespace, level, outcome, head, count });
   }
 
-  #readIn(namespace: Namespace, plainKey: string, request: RunningRequest): KeyReadResult | Promise<KeyReadResult> {
+  #readKey(namespace: Namespace, plainKey: string, request: RunningRequest): KeyReadResult | Promise<KeyReadResult> {
     const key = recordKey(namespace.id, plainKey);
     const token = this.#collaborators.tokens.openSession(request.session);
     const result =
@@ -189,7 +192,8 @@ export class Reads {
     request: RunningRequest,
   ): KeyReadResult | Promise<KeyReadResult> {
     const { recordReads, decidedReads } = this.#collaborators;
-    // A read that is ordered with read-modify-writes, or asks for a reservation (`turn`), goes to the key's decider.
+    // A read that is ordered with read-modify-writes, or asks for a reservation (`turn`), goes to the key's decider:
+    // the replica that orders the key's atomic operations.
     const fetched =
       request.maxStalenessMs === undefined
         ? (request.isOrderedWithUpdates || request.turn !== undefined ? decidedReads : recordReads).read(
@@ -212,12 +216,12 @@ export class Reads {
   ): KeyReadResult {
     const { tokens } = this.#collaborators;
     const { record } = outcome;
-    const values = record ? this.#valuesOf(namespace, key, record, request) : NO_VALUES;
+    const values = record ? this.#buildValues(namespace, key, record, request) : NO_VALUES;
     const seen = new SeenByRead(key, token, outcome, values.length);
     return { head: headOf(tokens, seen, outcome, request.level, request.deadline), values };
   }
 
-  #valuesOf(
+  #buildValues(
     namespace: Namespace,
     key: RecordKey,
     record: VersionedRecord,

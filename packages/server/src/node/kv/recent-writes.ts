@@ -14,12 +14,12 @@ export const RECENT_WRITES_MIN = 8_192;
 const RESULT_BYTES = 1_024;
 
 /** Holds a cached result. It is `undefined` if the write has not run, or its result was not worth caching. */
-interface Slot {
+interface ResultHolder {
   result: Promise<CommitResult> | undefined;
 }
 
 /** One write or batch. The entry outlives its result, so that a duplicate with altered content is still rejected. */
-interface Entry extends Slot {
+interface Entry extends ResultHolder {
   /** A hash of the nonce, the namespace and the key. The strings themselves could keep the whole request in memory. */
   readonly check: number;
   /** A hash of the request's content. */
@@ -29,14 +29,14 @@ interface Entry extends Slot {
 }
 
 /** The writes of a batch that were committed together. */
-interface Part extends Slot {
+interface Part extends ResultHolder {
   /** Their positions in the batch. */
   readonly places: readonly number[];
 }
 
 type Commit = (operations: readonly KeyMutation[]) => Promise<CommitResult>;
 
-/** One client's entries, keyed by sequence. A further entry with the same sequence is keyed by "<sequence> <check>". */
+/** One client's entries, keyed by sequence. A further entry with that sequence is keyed by "<sequence> <its hash>". */
 type Entries = Map<number | string, Entry>;
 /** The entries added during one period, keyed by client. The cache evicts a whole generation at a time. */
 type Generation = Map<string, Entries>;
@@ -47,6 +47,7 @@ type Generation = Map<string, Entries>;
  * in all namespaces and for batches, but does not survive a restart.
  * A *write id* has the client's id, a sequence number and a nonce. It may also have a *ticket*, which lets the client
  * deliberately *retry* the write. A retry is deduplicated by the strong key's register, not by this cache.
+ * A batch may be executed in several calls under one write id. Each of those calls has the option `batchPart`.
  */
 export class RecentWrites {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -80,9 +81,9 @@ export class RecentWrites {
     };
     // A retry bypasses the cache and goes to the key's register, which can resolve an outcome that the first attempt left unknown.
     if (entry.result && !writeId.isRetry) return entry.result;
-    this.#keep(writeId, entry);
+    this.#addToNewerGeneration(writeId, entry);
     if (writeId.isRetry) return commit(operations);
-    if (batchPart !== undefined) return this.#onceEach(entry, operations, commit);
+    if (batchPart !== undefined) return this.#commitMissingWrites(entry, operations, commit);
     const isRecordedInRegister = writeId.ticket !== undefined && operations[0]?.action.kind !== 'delete';
     entry.result = commit(operations).then((result) => this.#onResult(entry, result, isRecordedInRegister));
     return entry.result;
@@ -109,7 +110,7 @@ export class RecentWrites {
   #find({ client, sequence, fingerprint }: WriteId, check: number): Entry | undefined {
     this.#rotateIfDue();
     const entry =
-      entryIn(this.#newer.get(client), sequence, check) ?? entryIn(this.#older?.get(client), sequence, check);
+      findEntry(this.#newer.get(client), sequence, check) ?? findEntry(this.#older?.get(client), sequence, check);
     if (entry && entry.fingerprint !== fingerprint) throw new ReusedWriteId();
     return entry;
   }
@@ -118,16 +119,16 @@ export class RecentWrites {
    * Adds an entry to the newer generation, even if it is in the older one. A write that is resent after a rejection
    * needs the full retention time.
    */
-  #keep({ client, sequence }: WriteId, entry: Entry): void {
+  #addToNewerGeneration({ client, sequence }: WriteId, entry: Entry): void {
     const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
-    if (entryIn(entries, sequence, entry.check)) return;
+    if (findEntry(entries, sequence, entry.check)) return;
     if (entries.size === 0) this.#newer.set(client, entries);
     entries.set(entries.has(sequence) ? `${sequence} ${entry.check}` : sequence, entry);
     this.#newerCount += 1;
   }
 
   /** Commits the writes of a batch that have no result yet. */
-  #onceEach(entry: Entry, operations: readonly KeyMutation[], commit: Commit): Promise<CommitResult> {
+  #commitMissingWrites(entry: Entry, operations: readonly KeyMutation[], commit: Commit): Promise<CommitResult> {
     entry.parts ??= [];
     const { parts } = entry;
     const uncommittedWrites = operations.filter((operation) => !parts[batchIndexOf(operation)]?.result);
@@ -152,10 +153,10 @@ export class RecentWrites {
    * Drops a result that need not be cached, and accounts for its size. With `isRecordedInRegister`, the key's
    * register records any success of this write, so only a failure is cached.
    */
-  #onResult(slot: Slot, result: CommitResult, isRecordedInRegister: boolean): CommitResult {
+  #onResult(holder: ResultHolder, result: CommitResult, isRecordedInRegister: boolean): CommitResult {
     const { outcomes } = result;
     if (outcomes.every(isRetryable) || (isRecordedInRegister && !(outcomes[0] instanceof Error)))
-      slot.result = undefined;
+      holder.result = undefined;
     for (const outcome of outcomes) {
       // Reading an error's stack also frees memory: until then, it keeps the request's closures and value alive.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
@@ -169,7 +170,7 @@ export class RecentWrites {
  * Finds the entry for a sequence and hash. Different writes share a sequence if their processes were
  * started from the same memory snapshot, or if a request was copied for another key.
  */
-function entryIn(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
+function findEntry(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
   const first = entries?.get(sequence);
   return !first || first.check === check ? first : entries?.get(`${sequence} ${check}`);
 }

@@ -59,8 +59,9 @@ export function conditionOf(
   // An empty list of `versions` is a condition that no version meets. Version 0 means that the client saw no version.
   if (seen === NO_VALUE) return ifMatch === undefined ? { kind: 'absent' } : { kind: 'versions', versions: [] };
   const version = seen && Math.max(0, ...seen.values());
+  // `orRemoved`: the condition also holds if the key's tombstone has been garbage-collected since the client's read.
   const orIfRemoved = seen?.has(ABSENT_ENTRY) ? { orRemoved: true } : undefined;
-  if (isCreate) return { ...absentSince(version), ...orIfRemoved };
+  if (isCreate) return { ...conditionForNoValue(version), ...orIfRemoved };
   if (ifNoneMatch !== undefined) {
     if (ifNoneMatch.trim() !== '*')
       throw new MeridianError(
@@ -68,14 +69,14 @@ export function conditionOf(
         'For a change, "If-None-Match" must be "*": it applies only if there is no live value.',
         { parameter: 'If-None-Match' },
       );
-    return { ...absentSince(version), ...orIfRemoved };
+    return { ...conditionForNoValue(version), ...orIfRemoved };
   }
   if (ifMatch !== undefined)
-    return ifMatch.trim() === '*' ? presentAs(version) : versionsOf(namespace, ifMatch, version);
+    return ifMatch.trim() === '*' ? conditionForAnyValue(version) : conditionFromTags(namespace, ifMatch, version);
   return version === undefined ? { kind: 'always' } : { kind: 'seen', version, ...orIfRemoved };
 }
 
-function absentSince(version: number | undefined): Condition & { readonly kind: 'absent' } {
+function conditionForNoValue(version: number | undefined): Condition & { readonly kind: 'absent' } {
   return version === undefined ? { kind: 'absent' } : { kind: 'absent', seen: version };
 }
 
@@ -83,7 +84,7 @@ function absentSince(version: number | undefined): Condition & { readonly kind: 
  * The condition for `If-Match: *`. Any live value matches, unless the client's context names a version. Then only that version does, so
  * that the client cannot overwrite a value that it has not seen.
  */
-function presentAs(version: number | undefined): Condition {
+function conditionForAnyValue(version: number | undefined): Condition {
   if (version === undefined) return { kind: 'present' };
   return { kind: 'versions', versions: version === 0 ? [] : [version] };
 }
@@ -92,11 +93,11 @@ function presentAs(version: number | undefined): Condition {
  * The condition for an `If-Match` header with a list of entity tags. Tags of other namespaces match nothing. If the client also sent a
  * context, only the version that it names (`seen`) can match.
  */
-function versionsOf(namespace: Namespace, header: string, seen: number | undefined): Condition {
+function conditionFromTags(namespace: Namespace, header: string, seen: number | undefined): Condition {
   const versions: number[] = [];
   for (const sentTag of tagsIn(header)) {
     const tag = versionTagOf(sentTag);
-    const version = versionIn(tag);
+    const version = parseTagVersion(tag);
     if (version !== undefined && registerTag(namespace, version) === tag) versions.push(version);
     if (versions.length > TAGS_MAX)
       throw new MeridianError('INVALID_PARAMETER', `"If-Match" has more than ${TAGS_MAX} tags. Send fewer.`, {
@@ -121,9 +122,10 @@ interface Hashing {
 }
 
 /**
- * Computes the ids by which a register recognizes retries of a request: the id to store, and all other
- * ids under which the request may have been stored. The other ids are in the older format of `requestIdOf`: one per id
- * that the namespace has had, and per cluster secret. `seal` has the current secret, and `seal.others` the rest.
+ * Computes the ids by which a register recognizes retries of a request. `idempotencyId` is the id to store.
+ * An earlier attempt may have been stored in the older format (`requestIdOf`), which depends on the namespace's id and
+ * the cluster's secret. So `otherIds` has one such id per combination of a current or former namespace id and a secret.
+ * `seal` computes MACs with the current secret, and `seal.others` with the cluster's other secrets.
  * @throws INVALID_PARAMETER
  */
 export function requestIdsOf(
@@ -131,25 +133,28 @@ export function requestIdsOf(
   { id, formerIds = [] }: Pick<Namespace, 'id' | 'formerIds'>,
   key: string,
   idempotencyKey: string,
-  asked: WriteContent,
+  content: WriteContent,
 ): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
   const secretBasedIds = [id, ...formerIds.toReversed()].flatMap((namespace) =>
     [seal, ...(seal.others ?? [])].map(
-      (one) => requestIdOf({ seal: one, hashes }, recordKey(namespace, key), idempotencyKey, asked) as string,
+      (signer) => requestIdOf({ seal: signer, hashes }, recordKey(namespace, key), idempotencyKey, content) as string,
     ),
   );
-  return { idempotencyId: stableIdOf(hashes, idempotencyKey, asked), otherIds: secretBasedIds.slice(0, OTHER_IDS_MAX) };
+  return {
+    idempotencyId: computeStableId(hashes, idempotencyKey, content),
+    otherIds: secretBasedIds.slice(0, OTHER_IDS_MAX),
+  };
 }
 
 /**
  * A request id that stays the same in a restored namespace, and in a cluster with another secret. It needs no secret: a register
  * compares it only with its own few requests, and anyone who could make two of them collide may write the key anyway.
  */
-function stableIdOf(hashes: Hashes, idempotencyKey: string, asked: WriteContent): string {
+function computeStableId(hashes: Hashes, idempotencyKey: string, content: WriteContent): string {
   const digits = (text: string, length: number): string =>
     hashes.text(text).toString(36).padStart(length, '0').slice(-length);
   const keyText = ['a', 'b'].map((half) => digits(half + idempotencyKey, IDEMPOTENCY_KEY_LENGTH / 2)).join('');
-  return keyText + digits(textOf(hashes, asked), FINGERPRINT_LENGTH);
+  return keyText + digits(serializeRequest(hashes, content), FINGERPRINT_LENGTH);
 }
 
 /**
@@ -158,10 +163,10 @@ function stableIdOf(hashes: Hashes, idempotencyKey: string, asked: WriteContent)
  */
 export function conditionAsAsked(condition: Condition, { ifMatch }: WriteConditions = {}): Condition {
   if (condition.kind !== 'versions' || condition.versions.length > 0 || ifMatch === undefined) return condition;
-  return { kind: 'versions', versions: tagsIn(ifMatch).flatMap((tag) => versionIn(versionTagOf(tag)) ?? []) };
+  return { kind: 'versions', versions: tagsIn(ifMatch).flatMap((tag) => parseTagVersion(versionTagOf(tag)) ?? []) };
 }
 
-function versionIn(tag: string): number | undefined {
+function parseTagVersion(tag: string): number | undefined {
   const digits = /^v([1-9][0-9]{0,15})\./.exec(tag)?.[1];
   return digits === undefined ? undefined : Number(digits);
 }
@@ -175,16 +180,16 @@ export function requestIdOf(
   { seal, hashes }: Hashing,
   key: RecordKey,
   idempotencyKey: string | undefined,
-  asked: WriteContent,
+  content: WriteContent,
 ): string | null {
   if (idempotencyKey === undefined) return null;
-  const bytes = bytesOfIdempotencyKey(idempotencyKey);
+  const bytes = validateIdempotencyKey(idempotencyKey);
   const keyText = macOf(seal, `request\0${key}`, bytes).slice(0, IDEMPOTENCY_KEY_LENGTH);
-  return keyText + macOf(seal, 'asked', utf8.encode(textOf(hashes, asked))).slice(0, FINGERPRINT_LENGTH);
+  return keyText + macOf(seal, 'asked', utf8.encode(serializeRequest(hashes, content))).slice(0, FINGERPRINT_LENGTH);
 }
 
-/** @throws INVALID_PARAMETER */
-function bytesOfIdempotencyKey(idempotencyKey: string): Uint8Array {
+/** Checks the length of an idempotency key, and returns its bytes. @throws INVALID_PARAMETER */
+function validateIdempotencyKey(idempotencyKey: string): Uint8Array {
   const bytes = utf8.encode(idempotencyKey);
   if (bytes.length > 0 && bytes.length <= IDEMPOTENCY_KEY_BYTES_MAX) return bytes;
   throw new MeridianError('INVALID_PARAMETER', `"Idempotency-Key" must have 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes.`, {
@@ -200,8 +205,9 @@ export interface AskedStep {
 }
 
 /**
- * Locates the idempotency record of a transaction. The record's key must not depend on the cluster's secret, or a retry during a
- * secret rotation would look up a different key. It is the idempotency key itself, so no two idempotency keys share a record.
+ * Locates a transaction's idempotency record, by which a retry is recognized. Returns the record's `key`, and a hash of
+ * the transaction's content as `id`. The key must not depend on the cluster's secret, or a retry during a secret
+ * rotation would look up a different key. It contains the whole idempotency key, so no two of those share a record.
  * @throws INVALID_PARAMETER
  */
 export function idempotencyRecordPlaceOf(
@@ -209,11 +215,11 @@ export function idempotencyRecordPlaceOf(
   idempotencyKey: string,
   steps: readonly AskedStep[],
 ): IdempotencyRecordPlace {
-  bytesOfIdempotencyKey(idempotencyKey);
+  validateIdempotencyKey(idempotencyKey);
   const texts = steps.map(({ key, action, condition }) =>
     typeof action === 'string'
       ? [key, action, condition.kind, versionsIn(condition)]
-      : [key, textOf(hashes, { mutation: action, condition })],
+      : [key, serializeRequest(hashes, { mutation: action, condition })],
   );
   return {
     key: IDEMPOTENCY_RECORD_PREFIX + idempotencyKey.toWellFormed(),
@@ -229,19 +235,19 @@ function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
  * Serializes a request for hashing. Registers store the hash, so the text must be the same for every retry, on every node and in every
  * release.
  */
-function textOf(hashes: Hashes, { mutation, condition }: WriteContent): string {
+function serializeRequest(hashes: Hashes, { mutation, condition }: WriteContent): string {
   const commonParts = [
     mutation.kind === 'edit' ? mutation.edit.kind : mutation.kind,
     condition.kind,
     versionsIn(condition),
   ];
   if (mutation.kind === 'delete') return JSON.stringify(commonParts);
-  if (mutation.kind === 'edit') return JSON.stringify([...commonParts, ...fieldsOf(hashes, mutation.edit)]);
+  if (mutation.kind === 'edit') return JSON.stringify([...commonParts, ...editPartsToHash(hashes, mutation.edit)]);
   const { value } = mutation;
-  return JSON.stringify([...commonParts, hashes.bytes(value.body).toString(16), value.contentType, ttlIn(value)]);
+  return JSON.stringify([...commonParts, hashes.bytes(value.body).toString(16), value.contentType, ttlToHash(value)]);
 }
 
-function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
+function editPartsToHash(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
   const ttl = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
   if (edit.kind === 'touch') return [ttl];
   if (edit.kind === 'increment')
@@ -253,7 +259,7 @@ function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null 
 }
 
 /** The TTL that a put asks for, in the form that goes into the request's hash. `null` if the request names none. */
-function ttlIn({ ttlSeconds, expiresAtMs }: PutValue): number | string | null {
+function ttlToHash({ ttlSeconds, expiresAtMs }: PutValue): number | string | null {
   if (expiresAtMs !== undefined) return `until ${expiresAtMs}`;
   return ttlSeconds === null ? 'for ever' : (ttlSeconds ?? null);
 }

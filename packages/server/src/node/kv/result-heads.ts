@@ -31,7 +31,7 @@ export interface Seen {
   readonly version?: number;
   /** Lets the client retry its later writes to this namespace on any node. Only strong namespaces issue one. */
   readonly ticket?: Ticket | undefined;
-  /** Set for a read. Other readers of the key will get the same tokens. */
+  /** Set for a read. Other readers of the key will get the same tokens, so they are worth caching. */
   readonly isRead?: boolean;
 }
 
@@ -41,19 +41,19 @@ export class SeenByRead implements Seen {
   readonly isRead = true;
   readonly #session: SessionToken;
   readonly #outcome: ReadOutcome;
-  readonly #liveValues: number;
-  #context: Context | undefined;
+  readonly #liveValueCount: number;
+  #cachedContext: Context | undefined;
 
-  constructor(key: RecordKey, session: SessionToken, outcome: ReadOutcome, liveValues: number) {
+  constructor(key: RecordKey, session: SessionToken, outcome: ReadOutcome, liveValueCount: number) {
     this.key = key;
     this.#session = session;
     this.#outcome = outcome;
-    this.#liveValues = liveValues;
+    this.#liveValueCount = liveValueCount;
   }
 
   get context(): Context {
-    this.#context ??= contextOfAll(this.#outcome.record);
-    return this.#context;
+    this.#cachedContext ??= contextOfAll(this.#outcome.record);
+    return this.#cachedContext;
   }
 
   get token(): SessionToken {
@@ -68,7 +68,9 @@ export class SeenByRead implements Seen {
     const { record } = this.#outcome;
     // The suffix is the number of live values, if that differs from the number stored. A record with CRDT entries
     // (`changes`) counts as storing one.
-    return record && this.#liveValues !== (record.changes ? 1 : record.siblings.length) ? `.${this.#liveValues}` : '';
+    return record && this.#liveValueCount !== (record.changes ? 1 : record.siblings.length)
+      ? `.${this.#liveValueCount}`
+      : '';
   }
 }
 
@@ -97,10 +99,7 @@ export class SeenByWrite implements Seen {
   }
 }
 
-/**
- * Builds the metadata (*head*) of a result for a key: its context, ETag, session token, and the
- * receipt that describes how the request was served.
- */
+/** Builds the head of one key's result. `served` says which node served the request, and how many replicas it asked. */
 export function headOf(tokens: Tokens, seen: Seen, served: Served, level: Level, deadline: Deadline): ResultHead {
   return new LazyHead(tokens, seen, served, level, deadline.spentMs);
 }
@@ -116,8 +115,8 @@ class LazyHead implements ResultHead {
   readonly #served: Served;
   readonly #level: Level;
   readonly #tookMs: number;
-  #context: string | undefined;
-  #signed: SignedRead | undefined;
+  #cachedContext: string | undefined;
+  #cachedReadTokens: SignedRead | undefined;
 
   constructor(tokens: Tokens, seen: Seen, served: Served, level: Level, tookMs: number) {
     this.version = seen.version;
@@ -155,11 +154,11 @@ class LazyHead implements ResultHead {
   }
 
   get context(): string {
-    if (this.#context !== undefined) return this.#context;
+    if (this.#cachedContext !== undefined) return this.#cachedContext;
     const { isRead, key, context } = this.#seen;
-    this.#signed = isRead ? this.#tokens.ofRead(key, context) : undefined;
-    this.#context = this.#signed?.context ?? this.#tokens.context(key, context);
-    return this.#context;
+    this.#cachedReadTokens = isRead ? this.#tokens.ofRead(key, context) : undefined;
+    this.#cachedContext = this.#cachedReadTokens?.context ?? this.#tokens.context(key, context);
+    return this.#cachedContext;
   }
 
   get unsignedContext(): Context {
@@ -170,12 +169,14 @@ class LazyHead implements ResultHead {
     const { etag, context, etagSuffix = '' } = this.#seen;
     if (etag !== undefined) return etag;
     const signed = this.context;
-    return (this.#signed?.etag ?? etagOf(context, signed)) + etagSuffix;
+    return (this.#cachedReadTokens?.etag ?? etagOf(context, signed)) + etagSuffix;
   }
 
   get session(): string {
     const { token, context } = this.#seen;
-    return this.#signed && token === context.vector ? this.#signed.session : this.#tokens.session(token);
+    return this.#cachedReadTokens && token === context.vector
+      ? this.#cachedReadTokens.session
+      : this.#tokens.session(token);
   }
 
   /** A session token of only those writes that the client's token does not cover yet. */

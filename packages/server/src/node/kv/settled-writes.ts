@@ -11,6 +11,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' |
 /** The cache of a shared store can return a replaced record for two seconds (`BEHIND_MS_MAX`). This is that time plus a margin. */
 const CACHED_MS = 3_000;
 
+/** The writes that were on every disk at one moment. */
 interface Sample {
   readonly atMs: number;
   readonly claims: VersionVector;
@@ -38,8 +39,9 @@ export class SettledWrites {
 
   /**
    * The part of a writer's session token that must be stored with its value: the writes that are not settled yet.
-   * With one store per region, tokens are short, and the whole token is stored. That helps a node that restarts during
-   * a network partition: it can serve the value before any peer has confirmed that its disk was not rolled back.
+   * The whole token is stored if no region has several stores, because tokens are then short. That helps a node that
+   * restarts during a network partition: it can serve the value before any peer has confirmed that the node's disk was
+   * not rolled back.
    */
   toStore(session: SessionToken): SessionToken {
     const { catalog, clock, upgrade } = this.#context;
@@ -54,10 +56,10 @@ export class SettledWrites {
     const { peers, store } = this.#context;
     this.#checkedAtMs = nowMs;
     const mayBeCached = store.shared !== undefined || [...peers.all()].some(({ isStoreShared }) => isStoreShared);
-    if (!mayBeCached) this.#settled = this.#onAllDisks();
+    if (!mayBeCached) this.#settled = this.#writesOnAllDisks();
     else if (nowMs - this.#pendingSample.atMs >= CACHED_MS) {
       this.#settled = this.#pendingSample.claims;
-      this.#pendingSample = { atMs: nowMs, claims: this.#onAllDisks() };
+      this.#pendingSample = { atMs: nowMs, claims: this.#writesOnAllDisks() };
     }
   }
 
@@ -65,24 +67,24 @@ export class SettledWrites {
    * The writes that are on every disk. Each store reports this for its own writes. The claims give the
    * same information later, but also cover stores that are down or were replaced.
    */
-  #onAllDisks(): VersionVector {
+  #writesOnAllDisks(): VersionVector {
     const { peers, store } = this.#context;
     const reported = [...peers.all()].flatMap(({ storeId, deliveredTo }) =>
       storeId ? [[storeId, deliveredTo] as const] : [],
     );
-    return join(this.#claimsOfAll(), new Map([...reported, [store.id, this.#deliveredTo()]]));
+    return join(this.#lowestClaims(), new Map([...reported, [store.id, this.#deliveredTo()]]));
   }
 
   /**
    * The lowest claims across all stores. A store that is down counts with its last report. So does a
    * retired store, which may still serve reads.
    */
-  #claimsOfAll(): VersionVector {
+  #lowestClaims(): VersionVector {
     const { appliedSequences, peers } = this.#context;
     const lowestClaims = new Map(appliedSequences.allClaims());
     for (const [, nodes] of peers.otherStores()) {
       for (const [id, sequence] of lowestClaims) {
-        const claim = claimAt(nodes, id);
+        const claim = highestReportedClaim(nodes, id);
         if (claim < sequence) lowestClaims.set(id, claim);
       }
     }
@@ -91,7 +93,7 @@ export class SettledWrites {
 }
 
 /** The highest claim about `id` that a node of one store has reported. */
-function claimAt(nodes: readonly Peer[], id: StoreId): Sequence {
+function highestReportedClaim(nodes: readonly Peer[], id: StoreId): Sequence {
   let highest = 0;
   for (const { storeId, sequence, applied } of nodes)
     highest = Math.max(highest, storeId === id ? sequence : sequenceIn(applied, id));

@@ -29,7 +29,7 @@ export class ShortStoreIds {
   shorten(token: SessionToken): SessionToken {
     if (token.size <= FULL_IDS_MAX) return token;
     if (this.#context.clock.monotonicMs() - this.#refreshedAtMs > REFRESH_MS) this.#refresh();
-    return renamed(token, this.#shortIdByFullId);
+    return withIdsReplaced(token, this.#shortIdByFullId);
   }
 
   /**
@@ -41,7 +41,7 @@ export class ShortStoreIds {
     if (short.length === 0) return token;
     const isRecent = this.#context.clock.monotonicMs() - this.#refreshedAtMs <= REFRESH_MS;
     if (!isRecent || !short.every((id) => this.#fullIdByShortId.has(id))) this.#refresh();
-    return renamed(token, this.#fullIdByShortId);
+    return withIdsReplaced(token, this.#fullIdByShortId);
   }
 
   #refresh(): void {
@@ -63,7 +63,7 @@ export class ShortStoreIds {
   }
 }
 
-function renamed(token: SessionToken, names: ReadonlyMap<StoreId, StoreId>): SessionToken {
+function withIdsReplaced(token: SessionToken, names: ReadonlyMap<StoreId, StoreId>): SessionToken {
   const result = new Map<StoreId, Sequence>();
   for (const [id, sequence] of token) {
     const name = names.get(id) ?? id;

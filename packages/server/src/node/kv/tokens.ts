@@ -16,9 +16,11 @@ import { CACHE_LIMITS, type CacheLimits } from '../runtime/limits.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
 import type { ShortStoreIds } from './short-store-ids.ts';
 
+// Encodes, signs and verifies the tokens that clients get with each result and send back in later requests.
+
 const writer = new ByteWriter();
 /** A session token is cached under this many characters from the end of its signature. */
-const SESSION_NAME_LENGTH = 8;
+const SESSION_CACHE_KEY_LENGTH = 8;
 /** An ETag uses this many characters from the end of the key's context token, where the signature is. */
 const ETAG_LENGTH = 20;
 /** Only one in this many cache misses is added to the cache, so that keys that are read only once cost little. */
@@ -32,22 +34,23 @@ const MISSES_PER_INSERT = 8;
 // - `version` and `shownAs`: which of several conflicting values the client replaces. `shownAs` is that value's digest,
 //   or `BY_DOT` if `own` identifies the value;
 // - `fieldTotals`: like `totals`, for each field that is a counter.
-// Parts have no tags: the decoder knows them by their position. The rarer parts are announced by the reserved numbers
-// below. Example: the number after `totals` is normally `shownAs`, but `WITH_INHERITED` there announces `inherited`.
+// The last three are called the *field context* below. Parts have no tags, and the decoder knows them by position.
+// The rarer parts, in parentheses here, are present only after their marker. The encoding ends after the last part
+// that the context needs:
+//
+//   vector  (WITH_INCARNATION incarnation)  own  totals  (WITH_INHERITED inherited)
+//   (WITH_VERSION version)  shownAs  fieldTotals
 
 /**
- * Written instead of `BY_DOT` if the context has no `fieldTotals`. `BY_DOT` followed by no field totals means something
- * else: that the client saw more counter fields than a context can hold.
+ * Written instead of `BY_DOT` if `fieldTotals` is undefined. That distinguishes it from an empty `fieldTotals`, which
+ * means that the client saw more counter fields than a context can hold.
  */
 const BY_DOT_WITHOUT_FIELD_TOTALS = 2;
 /** Marks that `Context.version` follows, and then `shownAs`. */
 const WITH_VERSION = 3;
-/** Marks that `Context.inherited` follows, and then whatever would otherwise be at this position, if anything. */
+/** Marks that `Context.inherited` follows. */
 const WITH_INHERITED = 4;
-/**
- * Used as the sequence of a dot without a store. Marks that `Context.incarnation` follows, and then
- * whatever would otherwise follow the vector, if anything.
- */
+/** Marks that `Context.incarnation` follows. It is written like a dot, with an empty store id and this sequence. */
 const WITH_INCARNATION = 1;
 
 /** The cached signed tokens of a frequently read key. */
@@ -65,9 +68,9 @@ interface Session {
 }
 
 /**
- * Encodes, signs and verifies the two kinds of tokens that clients send back: contexts (the versions of one key
- * that a client has seen) and session tokens (the writes that it has seen across all keys). The signature
- * prevents a client from claiming to have seen writes that were not made yet.
+ * Handles both kinds of tokens: contexts (the versions of one key that a client has seen) and session tokens (the
+ * writes that it has seen across all keys). The signature, which `Seal` makes and checks, prevents a client from
+ * claiming to have seen writes that were not made yet.
  */
 export class Tokens implements SessionService {
   readonly #seal: Seal;
@@ -75,9 +78,9 @@ export class Tokens implements SessionService {
   /** The session token that was verified or issued last. A read that sees nothing new returns the same token. */
   #lastSession: Session = { text: '', token: EMPTY_VECTOR };
   /** Caches recently verified session tokens, because a client sends the same token until it sees a newer write. */
-  #sessions = new KeyMap<Session>();
-  #reads = new KeyMap<SignedRead>();
-  #misses = 0;
+  #sessionCache = new KeyMap<Session>();
+  #readTokenCache = new KeyMap<SignedRead>();
+  #readCacheMisses = 0;
 
   /** Caches the encoding of the last version vector, because most responses sign it twice: as context and as session token. */
   #lastEncoded: { readonly vector: VersionVector; readonly bytes: Uint8Array } | undefined;
@@ -98,10 +101,10 @@ export class Tokens implements SessionService {
   ofRead(key: RecordKey, context: Context): SignedRead | undefined {
     if ('totals' in context) return undefined;
     const { vector } = context;
-    const known = this.#reads.get(key);
+    const known = this.#readTokenCache.get(key);
     if (known && sameVector(known.vector, vector)) return known;
-    if (++this.#misses % MISSES_PER_INSERT !== 0) return undefined;
-    if (this.#reads.size === this.#limits.signedReadsMax) this.#reads = new KeyMap();
+    if (++this.#readCacheMisses % MISSES_PER_INSERT !== 0) return undefined;
+    if (this.#readTokenCache.size === this.#limits.signedReadsMax) this.#readTokenCache = new KeyMap();
     const text = this.context(key, context);
     const signed = {
       vector,
@@ -109,7 +112,7 @@ export class Tokens implements SessionService {
       etag: flattened(etagOf(context, text)),
       session: flattened(this.session(vector)),
     };
-    this.#reads.set(key, signed);
+    this.#readTokenCache.set(key, signed);
     return signed;
   }
 
@@ -117,9 +120,9 @@ export class Tokens implements SessionService {
     key: RecordKey,
     { vector, own, totals, fieldTotals, shownAs, version, inherited, incarnation }: Context,
   ): string {
-    let bytes = this.#bytesOf(vector);
-    const hasFields = fieldTotals !== undefined || shownAs !== undefined;
-    const hasOptionalParts = own || totals || hasFields || inherited;
+    let bytes = this.#encodeVector(vector);
+    const hasFieldContext = fieldTotals !== undefined || shownAs !== undefined;
+    const hasOptionalParts = own || totals || hasFieldContext || inherited;
     if (incarnation || hasOptionalParts) writer.raw(bytes);
     if (incarnation) {
       writer.shortText('');
@@ -127,24 +130,22 @@ export class Tokens implements SessionService {
       for (const number of incarnationEntries(incarnation)) writer.varint(number);
     }
     if (hasOptionalParts) {
-      // Optional fields follow the version vector: the dot of the client's last write, the counter subtotals
-      // that the client has seen, and the field changes that it has seen. Their positions are fixed, so a
-      // missing dot is written as an empty store id with sequence 0.
+      // The parts have fixed positions, so a missing `own` is written as an empty store id with sequence 0.
       writer.shortText(own?.store ?? '');
       writer.varint(own?.sequence ?? 0);
-      if (totals || hasFields || inherited) writeTotals(writer, totals ?? NO_TOTALS);
+      if (totals || hasFieldContext || inherited) writeTotals(writer, totals ?? NO_TOTALS);
       if (inherited) {
         writer.varint(WITH_INHERITED);
         writeVector(writer, inherited);
       }
       if (version !== undefined) for (const number of [WITH_VERSION, version]) writer.varint(number);
-      if (hasFields) writeFieldContext(fieldTotals, shownAs);
+      if (hasFieldContext) writeFieldContext(fieldTotals, shownAs);
     }
     if (incarnation || hasOptionalParts) bytes = writer.take();
     return this.#seal.seal(`context\0${key}`, bytes);
   }
 
-  #bytesOf(vector: VersionVector): Uint8Array {
+  #encodeVector(vector: VersionVector): Uint8Array {
     if (this.#lastEncoded && sameVector(this.#lastEncoded.vector, vector)) return this.#lastEncoded.bytes;
     writeVector(writer, vector);
     this.#lastEncoded = { vector, bytes: writer.take() };
@@ -153,14 +154,14 @@ export class Tokens implements SessionService {
 
   session(token: VersionVector): string {
     if (token === this.#lastSession.token && this.#lastSession.text !== '') return this.#lastSession.text;
-    const text = this.#seal.seal('session', this.#bytesOf(this.#shortIds?.shorten(token) ?? token));
+    const text = this.#seal.seal('session', this.#encodeVector(this.#shortIds?.shorten(token) ?? token));
     this.#lastSession = { text, token };
     return text;
   }
 
-  #remember(session: Session): void {
-    if (this.#sessions.size === this.#limits.sessionsMax) this.#sessions = new KeyMap();
-    this.#sessions.set(session.text.slice(-SESSION_NAME_LENGTH), session);
+  #cacheSession(session: Session): void {
+    if (this.#sessionCache.size === this.#limits.sessionsMax) this.#sessionCache = new KeyMap();
+    this.#sessionCache.set(session.text.slice(-SESSION_CACHE_KEY_LENGTH), session);
     this.#lastSession = session;
   }
 
@@ -171,7 +172,7 @@ export class Tokens implements SessionService {
   openContext(key: RecordKey, text: string | undefined): Context | undefined {
     if (text === undefined) return undefined;
     if (text === '') return NOTHING_SEEN;
-    const context = this.#open(`context\0${key}`, text, readContext);
+    const context = this.#verifyAndDecode(`context\0${key}`, text, readContext);
     if (!context)
       throw new MeridianError(
         'INVALID_CONTEXT',
@@ -186,15 +187,15 @@ export class Tokens implements SessionService {
    */
   openSession(text: string | undefined): VersionVector {
     if (text === undefined || text === '') return EMPTY_VECTOR;
-    const known = this.#sessions.get(text.slice(-SESSION_NAME_LENGTH));
+    const known = this.#sessionCache.get(text.slice(-SESSION_CACHE_KEY_LENGTH));
     if (known?.text === text) {
       this.#lastSession = known;
       return known.token;
     }
-    const decodedToken = this.#open('session', text, readVector);
+    const decodedToken = this.#verifyAndDecode('session', text, readVector);
     const token = decodedToken && (this.#shortIds?.restore(decodedToken) ?? decodedToken);
     // During a secret rotation, skip the cache: the response must carry a token that is signed with the new secret.
-    if (token && !this.#seal.others) this.#remember({ text, token });
+    if (token && !this.#seal.others) this.#cacheSession({ text, token });
     if (token) return token;
     const tokenTexts = text.split(',');
     if (tokenTexts.length === 1)
@@ -215,13 +216,13 @@ export class Tokens implements SessionService {
     return this.session(joined);
   }
 
-  /** A token of only those writes in `token` that the token `sent` does not cover. */
+  /** A token of only those writes in `token` that `clientToken` does not cover. */
   addedToSession(token: VersionVector, clientToken: string | undefined): string {
     const clientVector = this.openSession(clientToken);
     return this.session(new Map([...token].filter(([store, sequence]) => sequence > (clientVector.get(store) ?? 0))));
   }
 
-  #open<Carried>(purpose: string, text: string, read: (reader: ByteReader) => Carried): Carried | undefined {
+  #verifyAndDecode<Decoded>(purpose: string, text: string, read: (reader: ByteReader) => Decoded): Decoded | undefined {
     const payload = this.#seal.open(purpose, text);
     if (!payload) return undefined;
     return orUndefined(() => read(new ByteReader(payload)));
@@ -259,19 +260,20 @@ function readRestOfContext(vector: VersionVector, dot: Dot, reader: ByteReader):
   const totals = readTotals(reader);
   if (reader.isAtEnd) return { vector, own, totals };
   const nextNumber = reader.varint();
-  if (nextNumber !== WITH_INHERITED) return withFieldContext({ vector, own, totals }, nextNumber, reader);
+  if (nextNumber !== WITH_INHERITED) return readFieldContext({ vector, own, totals }, nextNumber, reader);
   const inherited = readVector(reader);
   if (reader.isAtEnd) return { vector, own, totals, inherited };
-  return { ...withFieldContext({ vector, own, totals }, reader.varint(), reader), inherited };
+  return { ...readFieldContext({ vector, own, totals }, reader.varint(), reader), inherited };
 }
 
-function withFieldContext({ vector, own, totals }: Context, nextNumber: number, reader: ByteReader): Context {
+function readFieldContext({ vector, own, totals }: Context, nextNumber: number, reader: ByteReader): Context {
   const version = nextNumber === WITH_VERSION ? reader.varint() : undefined;
   const shownAs = version === undefined ? nextNumber : reader.varint();
   const hasNoFieldTotals = shownAs === BY_DOT_WITHOUT_FIELD_TOTALS;
   const fieldTotals = new Map<number, Totals>();
   while (!reader.isAtEnd) fieldTotals.set(reader.varint(), readTotals(reader));
-  // A number above the markers is the digest of a value.
+  // Here `shownAs` is a value's digest, unless it is one of the small reserved numbers `NO_DIGEST`, `BY_DOT` and
+  // `BY_DOT_WITHOUT_FIELD_TOTALS`.
   if (shownAs > BY_DOT_WITHOUT_FIELD_TOTALS)
     return { vector, totals, fieldTotals: fieldTotals.size > 0 ? fieldTotals : undefined, shownAs };
   return {

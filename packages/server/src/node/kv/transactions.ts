@@ -4,7 +4,10 @@ import type { RequestedTransaction, TransactionResult, TransactionService } from
 import { checkLimits } from './strong-transactions.ts';
 import type { Writes } from './write.ts';
 
-/** The transaction service. Delegates to `write.ts`. */
+/**
+ * Runs a client's multi-key transaction in the namespace `name`: checks its size limits, and commits it through
+ * `write.ts`. The result's `isRepeat` says that an earlier attempt had already been applied.
+ */
 export class Transactions implements TransactionService {
   readonly #writes: Writes;
 

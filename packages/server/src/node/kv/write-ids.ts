@@ -21,6 +21,7 @@ const TICKET_AHEAD_MS_MAX = 5_000;
 /** Issues a ticket. Returns `undefined` if some node would not recognize a retry in this namespace. */
 export function ticketFor({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
   if (namespace.mode !== 'strong' || !upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
+  // The end of the id changes if the namespace is replaced, and `versionBase` after a restore or an accepted data loss.
   const { id, versionBase = 0 } = namespace;
   return { timeMs: clusterClock.wallMs(), epoch: `${id.slice(id.lastIndexOf('.') + 1)}_${versionBase}` };
 }

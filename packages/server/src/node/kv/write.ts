@@ -56,7 +56,7 @@ interface CommitScope {
 }
 
 type PreparedWrite = PreparedOperation & KeyWrite;
-type Mutations = readonly Outcome<PreparedWrite>[];
+type PreparedWrites = readonly Outcome<PreparedWrite>[];
 
 /**
  * Runs every client write as a commit: a single request, the writes of a batch, an atomic multi-key
@@ -97,8 +97,9 @@ export class Writes {
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
       // A ticket limits for how long the client may retry this write. Reject the write if its ticket is outdated.
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
-      if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
+      if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(needsNullFields))
         await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
+      // While garbage collection of a strong namespace is behind, writes that may create keys in it are throttled.
       const throttledIndexes = throttle.isThrottling(namespace.id)
         ? throttle.indexesToThrottle(namespace.id, keyEffectsOf(commit, request, namespace, clock))
         : undefined;
@@ -115,11 +116,12 @@ export class Writes {
       if (commit.kind !== 'each') {
         committed = await this.#applyAtomically(scope, commit, prepared as readonly PreparedOperation[]);
       } else if (namespace.mode === 'strong') {
-        committed = { outcomes: await this.#applyEachStrong(scope, prepared as Mutations) };
+        committed = { outcomes: await this.#applyEachStrong(scope, prepared as PreparedWrites) };
       } else {
-        const writeOutcomes = await recordWrites.writeEach(withoutRejected(prepared as Mutations), request);
+        const writeOutcomes = await recordWrites.writeEach(withoutRejected(prepared as PreparedWrites), request);
         committed = { outcomes: this.#buildResults(scope, prepared, writeOutcomes) };
       }
+      // Refund the throttle for each write that failed, or whose key already existed.
       for (const at of throttledIndexes ?? []) {
         const outcome = committed.outcomes[at];
         if (outcome instanceof Error || outcome?.existed) throttle.refund(1);
@@ -129,13 +131,13 @@ export class Writes {
       committed = { outcomes: commit.operations.map(() => failure), failure };
     }
     operations.addCommit(request, name, commit, committed);
-    throwFailureOf(commit, committed);
+    throwIfCommitFailed(commit, committed);
     return committed;
   }
 
   #applyEachStrong(
     { namespace, session, request }: CommitScope,
-    prepared: Mutations,
+    prepared: PreparedWrites,
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
     return mapAll<Outcome<PreparedWrite>, Outcome<KeyOperationResult>>(prepared, (write) => {
       if (write instanceof Error) return write;
@@ -173,7 +175,7 @@ export class Writes {
     const { strongTransactions, recordWrites, reads } = this.#collaborators;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
     const writeOutcomes = await recordWrites.writeTogether(prepared, request, countingReads(request));
-    // The checks of keys that are not written come last, and have no outcome.
+    // `prepared` may end with extra operations that only check a key that was read. The client gets no result for them.
     const results = mapAll<CommitOperation, Outcome<KeyOperationResult>>(commit.operations, ({ action }, at) => {
       const operation = prepared[at] as PreparedOperation;
       const outcome = writeOutcomes[at] as WriteOutcome;
@@ -225,7 +227,7 @@ export class Writes {
 }
 
 /** In a merge with `removeWith`, that marker removes a field, so `null` is an ordinary value. Older nodes lack this. */
-function maySetNull({ action }: CommitOperation): boolean {
+function needsNullFields({ action }: CommitOperation): boolean {
   if (typeof action === 'string' || action.kind !== 'edit') return false;
   return action.edit.kind === 'merge' && action.edit.removeWith !== undefined;
 }
@@ -234,7 +236,7 @@ function isWrite(one: Outcome<PreparedWrite>): one is PreparedWrite {
   return !(one instanceof Error);
 }
 
-function withoutRejected(prepared: Mutations): readonly PreparedWrite[] {
+function withoutRejected(prepared: PreparedWrites): readonly PreparedWrite[] {
   return prepared.every(isWrite) ? prepared : prepared.filter(isWrite);
 }
 
@@ -242,7 +244,7 @@ function withoutRejected(prepared: Mutations): readonly PreparedWrite[] {
  * Throws the failure of an atomic commit, or of a single-key read-modify-write. In any other commit the keys fail
  * independently, and their errors are returned as outcomes.
  */
-function throwFailureOf({ kind, checks }: ClientCommit, { outcomes, failure }: CommitResult): void {
+function throwIfCommitFailed({ kind, checks }: ClientCommit, { outcomes, failure }: CommitResult): void {
   const thrown = kind === 'each' ? checks && outcomes[0] : failure;
   if (!(thrown instanceof Error)) return;
   throw checks && thrown instanceof MeridianError && thrown.code === 'CONDITION_FAILED' ? new Conflict() : thrown;

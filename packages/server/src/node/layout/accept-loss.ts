@@ -22,13 +22,16 @@ type Dependencies = Pick<
 
 /**
  * When a majority of a strong key's replicas has lost its data, the key is not served until an operator accepts that
- * *loss*. Until then the loss is *open*. This accepts the losses known to this node, so that the affected keys are
- * served again, with versions above the lost ones.
- * When this resolves, all connected nodes know of the acceptance.
- * If it fails partway, the remaining losses are still reported as problems.
- * Disks that were all rolled back together cannot detect the rollback. So if no loss is known, or a known loss is a
- * rollback, this assumes that all stores were rolled back, and raises the versions of all strong namespaces. It does
- * the same if this node runs on a fenced disk, because returning to that disk discards the writes to its replacement.
+ * *loss*. Until then the loss is *open*. This function implements `meridian layout accept-loss`: it accepts the open
+ * losses known to this node. The affected keys are then served again, with raised versions: if versions 8 and 9 of a
+ * key were lost, its next write must not get version 8 again.
+ *
+ * In two cases it assumes that all stores were rolled back, and raises the versions of all strong namespaces:
+ * - No loss is open, or an open loss is a rollback. Disks that were all rolled back together cannot detect that.
+ * - This node runs on a fenced disk. Returning to that disk discards the writes to the disk that replaced it.
+ *
+ * When this resolves, all connected nodes know of the acceptance. If it fails partway, the remaining losses are still
+ * reported as problems.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, LAYOUT_CONFLICT
  */
 export async function acceptLoss(
@@ -38,14 +41,15 @@ export async function acceptLoss(
   options: RequestOptions,
 ): Promise<AcceptedLoss> {
   const { losses, clusterClock, log } = context;
-  if (losses.isOwnDiskFenced) await reinstateOnlyStore(context, rollbackOfAll(context));
+  if (losses.isOwnDiskFenced) await reinstateOnlyStore(context, describeRollbackOfAll(context));
   const { open } = losses;
   const assumedRollbacks =
-    open.length === 0 || open.some(({ isRollback }) => isRollback) ? [rollbackOfAll(context)] : [];
+    open.length === 0 || open.some(({ isRollback }) => isRollback) ? [describeRollbackOfAll(context)] : [];
   const lossesToAccept = [...open, ...assumedRollbacks];
   // `shutOut` lists the disks to fence.
   await losses.learn(open.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
-  // Each loss has a `mark`. Raising a namespace's versions above that mark is what records the acceptance.
+  // A loss's `mark` is a version number. The loss counts as accepted in a namespace once the namespace's definition
+  // requires all new versions to be above the mark.
   const mark = Math.max(...lossesToAccept.map((loss) => loss.mark));
   try {
     await Promise.all(
@@ -71,8 +75,8 @@ export async function acceptLoss(
   } catch (error) {
     throw withAdvice(error);
   }
-  // Record the assumed rollback only now that the versions are raised. It then blocks only a node that was unreachable,
-  // until that node has learned the new versions.
+  // A recorded loss blocks strong keys on every node that has not learned the raised versions. So record the assumed
+  // rollback only now, when that affects just the nodes that were unreachable.
   if (assumedRollbacks.length > 0) await losses.learn(assumedRollbacks);
   const accepted = {
     stores: storesIn(open),
@@ -99,7 +103,7 @@ function withAdvice(error: unknown): unknown {
 }
 
 /** Describes a loss in which all stores were rolled back, which affects the catalog and the strong namespaces. */
-function rollbackOfAll({ bootstrap, catalog, losses, peers, store }: Dependencies): Loss {
+function describeRollbackOfAll({ bootstrap, catalog, losses, peers, store }: Dependencies): Loss {
   if (losses.open.length === 0 && !bootstrap.isBootstrapped())
     throw new MeridianError(
       'QUORUM_UNAVAILABLE',

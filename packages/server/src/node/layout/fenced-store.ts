@@ -38,6 +38,7 @@ function ensureOnlyStore({ catalog, peers, self }: Dependencies): void {
   );
 }
 
+/** Throws if another node of this shared store is still connected to a different database, such as the replacement. */
 function ensureOneDatabase({ peers, store }: Dependencies): void {
   const nodes = peers.sharingStore().flatMap(({ node, isUp, storeId }) => (isUp && storeId !== store.id ? node : []));
   if (nodes.length === 0) return;

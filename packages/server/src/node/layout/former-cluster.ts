@@ -30,7 +30,7 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   const formerName = store.metadataEntry(CLUSTER_ENTRY);
   if (formerName === file.cluster) return;
   // `running.after` has the regions of the stored layout, or of its target if a layout change was in progress.
-  const storedRegions = layoutIn(await store.get(LAYOUT_KEY))?.running?.after ?? [];
+  const storedRegions = decodeLayout(await store.get(LAYOUT_KEY))?.running?.after ?? [];
   const storedNodes = storedRegions.flatMap(({ nodes }) => nodes);
   const fileNodes = file.regions.flatMap(({ nodes }) => nodes);
   // The store leaves its cluster if the file has one node, and the stored layout has other nodes or the disk is
@@ -39,7 +39,7 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   const isStandalone = fileNodes.length === 1 && (storedNodes.some(({ name }) => name !== node) || isFenced(store));
   // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of
   // date. So it counts as a copy only if two more conditions hold: the stored layout does not list this node at
-  // its current address, and the store last ran with a different cluster file.
+  // its current address, and the store's data file is not the one on which it last ran (`mayBeCopy`).
   const isNotAtStoredAddress = storedNodes.every(({ name, peer }) => name !== node || peer !== fileNodes[0]?.peer);
   if (!isStandalone || (formerName === undefined && !(isNotAtStoredAddress && mayBeCopy(store)))) {
     // The store stays in its cluster. Record the cluster's name only if none is recorded: only `Membership` may replace
@@ -50,20 +50,22 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   // Take a new id first. Under the old id, this write would reuse a sequence that the original store may have given to another write.
   await store.renewId();
   await store.update([LAYOUT_KEY], (view) => ({
-    writes: storedNodes.length > 0 ? withLayoutOf(file, view.record(0)) : [],
+    writes: storedNodes.length > 0 ? writesToReplaceLayout(file, view.record(0)) : [],
+    // The metadata entries to set in the same write.
     notes: new Map([[CLUSTER_ENTRY, file.cluster]]),
     result: undefined,
   }));
 }
 
-function layoutIn(bytes: Uint8Array | undefined): LayoutDefinition | undefined {
+function decodeLayout(bytes: Uint8Array | undefined): LayoutDefinition | undefined {
   return bytes && definitionIn<LayoutDefinition>(decodeStored(bytes));
 }
 
-function withLayoutOf({ regions }: Layout, bytes: Uint8Array | undefined): readonly RecordWrite[] {
+/** Rewrites the layout's Paxos register (`bytes`) so that its chosen value has the cluster file's regions. */
+function writesToReplaceLayout({ regions }: Layout, bytes: Uint8Array | undefined): readonly RecordWrite[] {
   const chosenProposal = bytes && decodeRegister(bytes).committed;
   const value = chosenProposal?.value && decodeRegisterValue(encodeRegisterValue(chosenProposal.value));
-  const definition = layoutIn(bytes);
+  const definition = decodeLayout(bytes);
   if (!chosenProposal || !value || !definition) return [];
   const body = definitionBody(withStableLayout(definition, regions));
   return [{ key: LAYOUT_KEY, record: chosenRow(LAYOUT_KEY, chosenProposal.ballot, { ...value, body }).bytes }];

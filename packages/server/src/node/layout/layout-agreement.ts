@@ -89,17 +89,17 @@ export class LayoutAgreement {
     }
     const nowMs = clock.monotonicMs();
     this.#differsSinceMs ??= nowMs;
-    if (nowMs - this.#differsSinceMs >= DIFFERENCE_UNREPORTED_MS) this.#report();
+    if (nowMs - this.#differsSinceMs >= DIFFERENCE_UNREPORTED_MS) this.#logDifferenceOnce();
   }
 
   #isDue(): boolean {
     if (this.#differsSinceMs === undefined) return false;
     // Only the live node with the lowest name proposes the layout, so that proposals do not compete.
-    return this.#livePeers().every(({ node }) => this.#context.self.node < node) && !this.#obstacle();
+    return this.#livePeers().every(({ node }) => this.#context.self.node < node) && !this.#reasonNotToPropose();
   }
 
   async #pass(): Promise<PassEnd> {
-    await this.#agree({ requestId: 'layout', level: 'strong', timeoutMs: AGREE_TIMEOUT_MS });
+    await this.#proposeFileLayout({ requestId: 'layout', level: 'strong', timeoutMs: AGREE_TIMEOUT_MS });
     return { pauseMs: AGREE_AGAIN_MS };
   }
 
@@ -112,7 +112,7 @@ export class LayoutAgreement {
   }
 
   /** The reason why this node may not propose the layout of its cluster file now, or `undefined` if it may. */
-  #obstacle(): string | undefined {
+  #reasonNotToPropose(): string | undefined {
     const { self, placement, layoutFingerprint: fileFingerprint } = this.#context;
     const live = this.#livePeers();
     const differingNodeNames = live.filter(({ layout }) => layout?.file !== fileFingerprint).map(({ node }) => node);
@@ -123,7 +123,7 @@ export class LayoutAgreement {
     return stores.size < required ? `${required} stores must be up, and ${stores.size} are` : undefined;
   }
 
-  async #agree(options: RequestOptions): Promise<void> {
+  async #proposeFileLayout(options: RequestOptions): Promise<void> {
     const { catalog, placement, log } = this.#context;
     // A new cluster must agree on the definition of the namespace `default` before it agrees on its first layout.
     if (!catalog.layout.latest) await this.#defaultNamespace.settle(options);
@@ -150,7 +150,7 @@ export class LayoutAgreement {
     return this.#definitions.change(LAYOUT_NAME, options, change);
   }
 
-  #report(): void {
+  #logDifferenceOnce(): void {
     const { catalog, log } = this.#context;
     if (this.#isDifferenceLogged || !catalog.layout.latest) return;
     this.#isDifferenceLogged = true;
@@ -167,8 +167,8 @@ export class LayoutAgreement {
     // `running` is set from the first online layout change on. Cluster files then no longer matter.
     if (!latest || latest.running) return [];
     const agreed = fingerprintOf(latest.regions, hashes);
-    const differingNodeNames = this.#livePeers().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
-    return [...(fileFingerprint === agreed ? [] : [self.node]), ...differingNodeNames.map(({ node }) => node)].sort();
+    const differingPeers = this.#livePeers().filter(({ layout }) => layout !== undefined && layout.file !== agreed);
+    return [...(fileFingerprint === agreed ? [] : [self.node]), ...differingPeers.map(({ node }) => node)].sort();
   }
 
   /**
@@ -180,10 +180,13 @@ export class LayoutAgreement {
     const request = begin(clock, options);
     if (catalog.layout.latest) return catalog.layout.latest;
     // Wait briefly before failing, because the nodes of a new cluster may not yet have exchanged the layouts in their cluster files.
-    const isPossible = (): boolean => catalog.layout.latest !== undefined || this.#obstacle() === undefined;
+    const isPossible = (): boolean => catalog.layout.latest !== undefined || this.#reasonNotToPropose() === undefined;
     if (!(await isDoneWithin(clock, Math.min(LAYOUT_EXCHANGE_MS_MAX, request.deadline.leftMs), isPossible)))
-      throw new MeridianError('LAYOUT_CONFLICT', `The nodes have not agreed on a layout yet: ${this.#obstacle()}.`);
-    await this.#agree(request);
+      throw new MeridianError(
+        'LAYOUT_CONFLICT',
+        `The nodes have not agreed on a layout yet: ${this.#reasonNotToPropose()}.`,
+      );
+    await this.#proposeFileLayout(request);
     return catalog.layout.latest ?? definitionOf(this.#context.placement.layout, undefined);
   }
 }

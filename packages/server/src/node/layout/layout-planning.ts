@@ -53,10 +53,11 @@ export async function planChange(
       { version },
     );
   const before = snapshotPlacement(context);
-  const requestedRegions = regions && continuedRegions(context, regions);
+  const requestedRegions = regions && validateAndCompleteRegions(context, regions);
   await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
   const namespaces = await measureNamespaces(context);
   const next = { ...before.layout, regions: requestedRegions ?? (await balancedRegions(context, before, namespaces)) };
+  // `continuedBy` computes the placement under the next layout.
   const after = await inTimeSlices(clock, before.continuedBy(next, hashes.text));
   // A retired store is one that an operator has declared lost. It is "away" until it comes back.
   const isLost = (store: StoreName) => catalog.layout.isRetiredAndAway(store);
@@ -87,7 +88,10 @@ async function balancedRegions(
   return inTimeSlices(clock, evenedRegions(before, groups, hashes.text));
 }
 
-/** Refreshes the size estimates. They lag behind writes, so a plan that follows an import would otherwise see an empty store. */
+/**
+ * Refreshes the namespaces' size estimates, which `storeChunks` keeps. They lag behind writes, so a plan that follows
+ * an import would otherwise see an empty store.
+ */
 async function countRecentWrites({ storeChunks, clock }: Dependencies, timeLimitMs: number): Promise<void> {
   const untilMs = clock.monotonicMs() + timeLimitMs;
   // If the store cannot be read, the plan reports its sizes as unknown.
@@ -106,7 +110,7 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
     const only = partitionBy === 'namespace' ? context.catalog.partitionIn(namespace, recordKey(id, '')) : undefined;
     // Keys are "loose" if they are spread over partitions, so that an atomic operation may span several stores.
     const hasLooseKeys = mode === 'eventual' && only === undefined;
-    namespaces.push({ name, placement, only, hasLooseKeys, usage: await usageOf(context, id) });
+    namespaces.push({ name, placement, only, hasLooseKeys, usage: await estimateUsage(context, id) });
   }
   return namespaces;
 }
@@ -116,7 +120,10 @@ async function measureNamespaces(context: Dependencies): Promise<readonly Measur
  * leftovers of keys that have moved to other stores. Their fraction is estimated from the first rows, which are a fair sample because keys
  * are placed by hash. Returns `undefined` if the namespace's size has not been computed yet, or if the store cannot be read.
  */
-async function usageOf({ storeChunks, store, catalog }: Dependencies, id: NamespaceId): Promise<Size | undefined> {
+async function estimateUsage(
+  { storeChunks, store, catalog }: Dependencies,
+  id: NamespaceId,
+): Promise<Size | undefined> {
   const { keys, bytes, isComplete } = storeChunks.usage(id);
   if (!isComplete) return undefined;
   if (keys === 0) return { keys, bytes };
@@ -148,7 +155,7 @@ function snapshotPlacement({ placement, hashes }: Dependencies): PlacementTable 
  * Validates the requested regions, and fills in from the current layout when each store was added or removed (`continuedLayout`).
  * @throws INVALID_BODY, LAYOUT_CONFLICT
  */
-function continuedRegions(context: Dependencies, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {
+function validateAndCompleteRegions(context: Dependencies, regions: readonly PlacedRegion[]): readonly LayoutRegion[] {
   const stores = regions.reduce(
     (sum, { stores: { length }, formerStores = [] }) => sum + length + formerStores.length,
     0,

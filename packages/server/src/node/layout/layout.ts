@@ -114,8 +114,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   const arrivals = new Arrivals(context, collaborators.absentRecords);
   const leftoverBytes = new LeftoverBytes(context);
   const changes = new LayoutChanges(context, agreement);
-  const news = new LayoutPropagation(context);
-  const connections = new LayoutConnections(context, collaborators.transport, news);
+  const propagation = new LayoutPropagation(context);
+  const connections = new LayoutConnections(context, collaborators.transport, propagation);
   const storeSteps = new StoreSteps(context, {
     linkOwner,
     identity,
@@ -156,7 +156,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     requests: new LayoutRequests(context, agreement, changes, knownStores, definitions),
     changes,
     agreement,
-    news,
+    news: propagation,
     arrivals,
     leftoverBytes,
     ...fileChecks(context),
@@ -180,7 +180,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       agreement: agreement.job,
       clusterId: clusterIdJob(context, agreement),
       storeReturn: returnedStore.job,
-      news,
+      news: propagation,
       connections,
       rebalancing: storeSteps.job,
       phases: changes.job,

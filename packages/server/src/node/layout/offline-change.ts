@@ -41,7 +41,7 @@ export function fileChecks(context: Dependencies): FileChecks {
  */
 function rejectStrandingFile(context: Dependencies): void {
   const { catalog, placement } = context;
-  const agreed = replacedPlacement(context);
+  const agreed = placementBeingReplaced(context);
   if (!agreed) return;
   const storesWithStrandedData = catalog
     .held()
@@ -69,7 +69,7 @@ function rejectStrandingFile(context: Dependencies): void {
  */
 async function recordStrandedKeys(context: Dependencies): Promise<void> {
   const { catalog, hashes, log, losses } = context;
-  const agreed = replacedPlacement(context);
+  const agreed = placementBeingReplaced(context);
   if (!agreed) return;
   const stranded = catalog.held().flatMap((namespace) =>
     replicaSets(context, agreed, namespace)
@@ -92,7 +92,7 @@ async function recordStrandedKeys(context: Dependencies): Promise<void> {
  * The agreed placement, if the cluster file is about to replace it. After an online layout change (`running` is set),
  * cluster files never replace it.
  */
-function replacedPlacement({ catalog, hashes, placement }: Dependencies): PlacementTable | undefined {
+function placementBeingReplaced({ catalog, hashes, placement }: Dependencies): PlacementTable | undefined {
   const { latest } = catalog.layout;
   if (!latest || latest.running || isSameLayout(placement.layout, latest)) return undefined;
   const regions = latest.regions.map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));

@@ -17,9 +17,9 @@ const REPLACE_FIRST =
   'If its data is lost, start its node with an empty store, and run "meridian layout accept-loss" if "meridian status" then reports a loss. The other stores keep their keys. Afterwards, "meridian layout apply" can remove the store.';
 
 /**
- * Retires a store that is permanently lost, so that the other stores remove tombstones without waiting for it. A retired store may still
- * come back (`ReturnedStore`). So the other stores do not raise their claims (watermarks) about its writes: it may hold
- * writes that none of them has merged.
+ * Retires a store that is permanently lost, so that the other stores remove tombstones without waiting for it.
+ * The other stores do not raise their claims (watermarks) about the retired store's writes, because it may still come
+ * back (`ReturnedStore`) with writes that none of them has merged.
  *
  * When this resolves, all connected nodes know of the retirement.
  * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if the store is up, or has the only replica of some keys,
@@ -46,7 +46,7 @@ export async function retireStore(
     );
     return isAlreadyRetired
       ? undefined
-      : withRetired(currentLayout, store, idsOf(context, knownStores, store), clusterClock.wallMs());
+      : withRetired(currentLayout, store, knownIdsOf(context, knownStores, store), clusterClock.wallMs());
   });
   return (await changing.catch((error: unknown) => rejectWithAdvice(error, store))) ?? catalog.layout.latest ?? agreed;
 }
@@ -101,7 +101,7 @@ function rejectOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
 }
 
 /** All ids that the store is known to have had. */
-function idsOf(
+function knownIdsOf(
   { peers, appliedSequences }: Dependencies,
   knownStores: Strong['knownStores'],
   store: StoreName,

@@ -60,7 +60,7 @@ export class ReturnedStore {
       );
       return { isUnfinished: true };
     }
-    await this.#return();
+    await this.#recordReturn();
     return { pauseMs: RETRY_MS };
   }
 
@@ -68,7 +68,7 @@ export class ReturnedStore {
    * Records the store's new id in the agreed layout, and then requests all replication streams again, because peers send a retired store
    * nothing until the layout has its new id.
    */
-  async #return(): Promise<void> {
+  async #recordReturn(): Promise<void> {
     const { store, log } = this.#context;
     const options = { requestId: 'layout', level: 'strong', timeoutMs: CALL_TIMEOUT_MS } as const;
     const { id } = store;

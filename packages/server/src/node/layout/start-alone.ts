@@ -6,9 +6,10 @@ import { asMeridianError } from '../store/store-errors.ts';
 type Dependencies = Pick<NodeContext, 'emptyStart' | 'membership' | 'self' | 'status'>;
 
 /**
- * Lets a node that is waiting for its peers start without them, at an operator's request. A node waits if its store is
- * empty (`empty-alone`), or until peers confirm that its store belongs to their cluster (`isUnconfirmed`). The request
- * fails if the peers' reports indicate that the store belongs to another cluster (`isOutvoted`).
+ * Lets a node that is waiting for its peers start without them, at an operator's request. A node waits in two cases:
+ * - Its store is empty (the state `empty-alone`). `emptyStart.skip` ends that wait.
+ * - No peer has confirmed yet that its store belongs to their cluster (`isUnconfirmed`).
+ * The request fails if the peers' reports indicate that the store belongs to another cluster (`isOutvoted`).
  * See `LayoutService.startAlone`.
  */
 export async function startAlone({ emptyStart, membership, self, status }: Dependencies): Promise<LoneStart> {

@@ -13,7 +13,7 @@ const ABANDONED_TICKS = 20;
 /** The memory limit for one peer's incomplete messages. */
 const BYTES_MAX = 3 * MESSAGE_BYTES_MAX;
 
-interface Unfinished {
+interface IncompleteMessage {
   readonly flow: number;
   readonly bytes: Uint8Array;
   /** How many of the bytes have arrived. */
@@ -22,8 +22,8 @@ interface Unfinished {
 
 /** The receiving end of the bulk lane of one connection. Reassembles fragments, and tracks which flows have more data coming. */
 export class BulkReceiver {
-  readonly #unfinished = new Map<number, Unfinished>();
-  #bytes = 0;
+  readonly #incompleteMessages = new Map<number, IncompleteMessage>();
+  #reservedBytes = 0;
   /**
    * For each flow, the ticks since its last activity. Ticks are counted instead of time, so that a process that was
    * paused does not discard data that it has yet to read.
@@ -40,17 +40,18 @@ export class BulkReceiver {
   }
 
   /** Returns the bytes of a message once its last fragment has arrived. */
-  onFragment([, flow, messageNumber, length, from, part]: Fragment): Uint8Array | undefined {
+  onFragment([, flow, messageNumber, length, offset, part]: Fragment): Uint8Array | undefined {
     this.onActivity(flow);
     const message =
-      this.#unfinished.get(messageNumber) ?? (from === 0 ? this.#begin(flow, messageNumber, length) : undefined);
-    if (!message || (length > 0 && from < message.filled)) return undefined;
+      this.#incompleteMessages.get(messageNumber) ??
+      (offset === 0 ? this.#begin(flow, messageNumber, length) : undefined);
+    if (!message || (length > 0 && offset < message.filled)) return undefined;
     // The sender cancels a message with a fragment whose `length` is 0. Also drop the message if a fragment is missing.
-    if (length !== message.bytes.length || from > message.filled || from + part.length > length) {
+    if (length !== message.bytes.length || offset > message.filled || offset + part.length > length) {
       this.#drop(messageNumber);
       return undefined;
     }
-    message.bytes.set(part, from);
+    message.bytes.set(part, offset);
     message.filled += part.length;
     if (message.filled < length) return undefined;
     this.#drop(messageNumber);
@@ -59,21 +60,22 @@ export class BulkReceiver {
 
   onTick(): void {
     for (const flow of FLOWS) this.#quietTicks[flow] = (this.#quietTicks[flow] as number) + 1;
-    for (const [messageNumber, { flow }] of this.#unfinished)
+    for (const [messageNumber, { flow }] of this.#incompleteMessages)
       if ((this.#quietTicks[flow] ?? ABANDONED_TICKS) >= ABANDONED_TICKS) this.#drop(messageNumber);
   }
 
-  #begin(flow: number, messageNumber: number, length: number): Unfinished | undefined {
+  #begin(flow: number, messageNumber: number, length: number): IncompleteMessage | undefined {
     if (length === 0 || length > MESSAGE_BYTES_MAX) return undefined;
-    for (const oldest of this.#unfinished.keys()) if (this.#bytes + length > BYTES_MAX) this.#drop(oldest);
+    for (const oldest of this.#incompleteMessages.keys())
+      if (this.#reservedBytes + length > BYTES_MAX) this.#drop(oldest);
     const message = { flow, bytes: new Uint8Array(length), filled: 0 };
-    this.#unfinished.set(messageNumber, message);
-    this.#bytes += length;
+    this.#incompleteMessages.set(messageNumber, message);
+    this.#reservedBytes += length;
     return message;
   }
 
   #drop(messageNumber: number): void {
-    this.#bytes -= this.#unfinished.get(messageNumber)?.bytes.length ?? 0;
-    this.#unfinished.delete(messageNumber);
+    this.#reservedBytes -= this.#incompleteMessages.get(messageNumber)?.bytes.length ?? 0;
+    this.#incompleteMessages.delete(messageNumber);
   }
 }

@@ -22,7 +22,7 @@ const NEAR_WINDOW_BYTES = 8 * KIB * KIB;
 /** A window holds about this many fragments, and as many marks. */
 const FRAGMENTS_IN_WINDOW = 8;
 const FRAGMENT_BYTES_MAX = 1024 * KIB;
-/** Calls of about the same size share a queue. These are the size boundaries between the queues. */
+/** Requests or responses (*calls*) of similar size share a queue. These are the boundaries between the queues. */
 const SIZE_CLASSES = [32 * KIB, 256 * KIB, 2048 * KIB];
 /** An idle lane sends a mark after this many ticks, so that the transport detects a dead connection. */
 const IDLE_TICKS = 10;
@@ -51,7 +51,7 @@ export interface BulkSenderDependencies {
   onStreamMoved(): void;
 }
 
-interface Queued {
+interface QueuedMessage {
   readonly number: number;
   readonly flow: Flow;
   readonly traffic: Traffic;
@@ -75,7 +75,7 @@ export class BulkSender {
   readonly #window: SendWindow | undefined;
   readonly #beganAtMs: number;
   /** In round-robin order. No queue is empty. */
-  readonly #queues = new Map<number, Queued[]>();
+  readonly #queues = new Map<number, QueuedMessage[]>();
   readonly #queuedBytes = FLOWS.map(() => 0);
   /** For each flow, `#sentBytes` after its latest fragment: currently, and as of the last tick. */
   readonly #endsAt = FLOWS.map(() => 0);
@@ -85,13 +85,13 @@ export class BulkSender {
   #markedBytes = 0;
   /** How many of the sent bytes the peer has acknowledged, by echoing a mark. */
   #receivedBytes = 0;
-  #lastNumber = 0;
+  #lastMessageNumber = 0;
   /** Starts at the limit, so that the first tick sends a mark and measures the round trip. */
   #idleTicks = IDLE_TICKS;
   /** When the bandwidth cap allows the next send. */
   #capFreeAtMs = Number.NEGATIVE_INFINITY;
   #cancelCapTimer: CancelTimer | undefined;
-  #hasWaited = false;
+  #hasWaitedThisTick = false;
   /** The number of consecutive ticks in which data had to wait for the link. */
   fullTicks = 0;
   /** The number of consecutive ticks in which data was in flight and none was acknowledged. */
@@ -135,8 +135,8 @@ export class BulkSender {
     // Leave extra room for small calls, so that large calls cannot starve them.
     if (this.queuedBytes(flow) >= (sizeClass === 0 && flow >= FLOW.requests ? 1.5 : 1) * FLOW_BYTES_MAX)
       return undefined;
-    const queued: Queued = {
-      number: ++this.#lastNumber,
+    const queued: QueuedMessage = {
+      number: ++this.#lastMessageNumber,
       flow,
       traffic,
       bytes,
@@ -149,7 +149,7 @@ export class BulkSender {
     if (queue) queue.push(queued);
     else this.#queues.set(id, [queued]);
     this.#adjustQueuedBytes(queued, bytes);
-    this.#pump();
+    this.#sendQueued();
     const isMoving = (): boolean => queued.content !== undefined || queued.endsAt > this.#receivedBytes;
     return {
       get hasBegun() {
@@ -162,7 +162,7 @@ export class BulkSender {
     };
   }
 
-  #cancel(id: number, queued: Queued): boolean {
+  #cancel(id: number, queued: QueuedMessage): boolean {
     const queue = this.#queues.get(id);
     if (queued.content === undefined || !queue) return false;
     queue.splice(queue.indexOf(queued), 1);
@@ -182,7 +182,7 @@ export class BulkSender {
     if (receivedBytes > this.#receivedBytes) this.stuckTicks = 0;
     this.#receivedBytes = receivedBytes;
     this.#window?.onSample(sample);
-    this.#pumpAndNotify();
+    this.#sendQueuedAndNotify();
   }
 
   /** Sends a mark for unacknowledged data, which also replaces a lost mark, and notifies the peer of the flows that have a backlog. */
@@ -190,15 +190,15 @@ export class BulkSender {
     const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
     if (flows.length > 0) this.#dependencies.send([BACKLOG, flows], 'urgent', 'heartbeat');
     this.#endsAtLastTick = [...this.#endsAt];
-    this.fullTicks = this.#hasWaited ? this.fullTicks + 1 : 0;
-    this.#hasWaited = this.#queues.size > 0;
+    this.fullTicks = this.#hasWaitedThisTick ? this.fullTicks + 1 : 0;
+    this.#hasWaitedThisTick = this.#queues.size > 0;
     if (this.#sentBytes > this.#receivedBytes) this.stuckTicks += 1;
-    if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#mark();
+    if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#sendMark();
   }
 
   /** Sends a mark now, if data has been sent since the last one. */
   markSent(): void {
-    if (this.#sentBytes > this.#markedBytes) this.#mark();
+    if (this.#sentBytes > this.#markedBytes) this.#sendMark();
   }
 
   /** Drops everything, because the connection has ended. */
@@ -209,19 +209,19 @@ export class BulkSender {
     this.#receivedBytes = this.#sentBytes;
   }
 
-  #pumpAndNotify(): void {
+  #sendQueuedAndNotify(): void {
     const queuedBytesBefore = this.queuedBytes(FLOW.stream);
-    this.#pump();
+    this.#sendQueued();
     if (this.queuedBytes(FLOW.stream) < queuedBytesBefore) this.#dependencies.onStreamMoved();
   }
 
-  #pump(): void {
+  #sendQueued(): void {
     for (const [id, queue] of this.#queues) {
       if (this.#sentBytes - this.#receivedBytes >= this.#windowBytes || this.#isCapped()) {
-        this.#hasWaited = true;
+        this.#hasWaitedThisTick = true;
         return;
       }
-      const queued = queue[0] as Queued;
+      const queued = queue[0] as QueuedMessage;
       this.#sendPart(queued);
       if (queued.content === undefined) queue.shift();
       // Move the queue to the end, so that the loop reaches it again after all others.
@@ -237,13 +237,13 @@ export class BulkSender {
     if (waitMs <= 0) return false;
     this.#cancelCapTimer ??= clock.timer(Math.ceil(waitMs), () => {
       this.#cancelCapTimer = undefined;
-      this.#pumpAndNotify();
+      this.#sendQueuedAndNotify();
     });
     return true;
   }
 
   /** Sends a whole message if it is small, and otherwise its next fragment. */
-  #sendPart(queued: Queued): void {
+  #sendPart(queued: QueuedMessage): void {
     const { codec, bytesPerMsMax } = this.#dependencies;
     const windowBytes = Math.min(this.#windowBytes, FRAGMENTS_IN_WINDOW * Math.max(KIB, bytesPerMsMax * BURST_MS));
     const partBytes = Math.min(FRAGMENT_BYTES_MAX, Math.ceil(windowBytes / FRAGMENTS_IN_WINDOW));
@@ -261,7 +261,7 @@ export class BulkSender {
     if (queued.sentBytes === encodedMessage.length) this.#release(queued);
   }
 
-  #send(queued: Queued, message: Message, bytes: number, markBytes: number): void {
+  #send(queued: QueuedMessage, message: Message, bytes: number, bytesPerMark: number): void {
     const { clock, bytesPerMsMax } = this.#dependencies;
     this.#dependencies.send(message, 'bulk', queued.traffic, bytes);
     queued.sentBytes += bytes;
@@ -270,22 +270,22 @@ export class BulkSender {
     this.#endsAt[queued.flow] = this.#sentBytes;
     this.#window?.onSent(this.#sentBytes - this.#receivedBytes);
     this.#capFreeAtMs = Math.max(this.#capFreeAtMs, clock.monotonicMs() - BURST_MS) + bytes / bytesPerMsMax;
-    if (this.#sentBytes - this.#markedBytes < markBytes) return;
-    this.#mark();
+    if (this.#sentBytes - this.#markedBytes < bytesPerMark) return;
+    this.#sendMark();
     if (this.#window?.takeUrgentMark(this.#ageMs()))
       this.#dependencies.send([MARK, 0, this.#ageMs()], 'urgent', 'heartbeat');
   }
 
-  #release(queued: Queued): void {
+  #release(queued: QueuedMessage): void {
     queued.content = undefined;
     this.#adjustQueuedBytes(queued, -queued.bytes);
   }
 
-  #adjustQueuedBytes({ flow }: Queued, bytes: number): void {
+  #adjustQueuedBytes({ flow }: QueuedMessage, bytes: number): void {
     this.#queuedBytes[flow] = this.queuedBytes(flow) + bytes;
   }
 
-  #mark(): void {
+  #sendMark(): void {
     this.#idleTicks = 0;
     this.#markedBytes = this.#sentBytes;
     this.#dependencies.send([MARK, this.#sentBytes, this.#ageMs()], 'bulk', 'heartbeat');

@@ -32,7 +32,7 @@ import { FLOW, type Flow, flowOf, trafficOf } from './traffic.ts';
  */
 const NEAR_URGENT_BYTES_MAX = 64 * 1024;
 /** A link counts as saturated once data has waited for it for this many consecutive ticks. */
-const FULL_TICKS = 6;
+const SATURATED_TICKS = 6;
 /** Even the slowest link acknowledges some data within this many ticks. */
 const STUCK_TICKS = 4;
 /** The weight of the last tick in the moving average of the rate. With this weight, the average covers a few seconds. */
@@ -59,7 +59,7 @@ interface Counts {
 }
 
 /** The bulk lane of an open connection. */
-interface Bulk {
+interface BulkLane {
   readonly sender: BulkSender;
   readonly receiver: BulkReceiver;
   readonly urgentBytesMax: number;
@@ -77,7 +77,7 @@ interface Bulk {
 export class Links {
   readonly #dependencies: LinkDependencies;
   readonly #counts = new Map<NodeName, Counts>();
-  readonly #bulk = new Map<NodeName, Bulk>();
+  readonly #bulk = new Map<NodeName, BulkLane>();
 
   constructor(dependencies: LinkDependencies) {
     this.#dependencies = dependencies;
@@ -96,7 +96,7 @@ export class Links {
       onUp: (node, version) => {
         this.#bulk.set(
           node,
-          this.#newBulk(node, () => onStreamMoved(node)),
+          this.#createBulkLane(node, () => onStreamMoved(node)),
         );
         handler.onUp(node, version);
       },
@@ -187,7 +187,7 @@ export class Links {
   }
 
   statusOf(node: NodeName): LinkStatus {
-    const { sentBytes, bytesPerSecond } = this.#countsOf(node);
+    const { sentBytes, bytesPerSecond } = this.#getOrCreateCounts(node);
     return {
       sentBytes: { ...sentBytes },
       bytesPerSecond: Math.round(bytesPerSecond),
@@ -203,7 +203,7 @@ export class Links {
   troubleOf(node: NodeName): Pick<LinkStatus, 'fullForMs' | 'via' | 'isFailing'> {
     const fullTicks = this.#bulk.get(node)?.sender.fullTicks ?? 0;
     return {
-      fullForMs: fullTicks >= FULL_TICKS ? fullTicks * PING_MS : 0,
+      fullForMs: fullTicks >= SATURATED_TICKS ? fullTicks * PING_MS : 0,
       via: this.#dependencies.transport.detourTo(node) ?? null,
       isFailing: this.#dependencies.transport.isFailing?.(node) ?? false,
     };
@@ -220,7 +220,7 @@ export class Links {
     }
   }
 
-  #newBulk(node: NodeName, onStreamMoved: () => void): Bulk {
+  #createBulkLane(node: NodeName, onStreamMoved: () => void): BulkLane {
     const { clock, codec, limits } = this.#dependencies;
     const isFar = this.#dependencies.isFar(node);
     const sender = new BulkSender({
@@ -242,13 +242,13 @@ export class Links {
 
   #sendNow(to: NodeName, message: Message, lane: Lane, traffic: Traffic, bytes: number): boolean {
     if (!this.#dependencies.transport.send(to, message, lane)) return false;
-    const counts = this.#countsOf(to);
+    const counts = this.#getOrCreateCounts(to);
     counts.sentBytes[traffic] += bytes;
     counts.bytesThisTick += bytes;
     return true;
   }
 
-  #countsOf(node: NodeName): Counts {
+  #getOrCreateCounts(node: NodeName): Counts {
     let counts = this.#counts.get(node);
     if (!counts) {
       const sentBytes = Object.fromEntries(TRAFFIC.map((traffic) => [traffic, 0])) as Counts['sentBytes'];
@@ -279,12 +279,12 @@ export class Links {
 
   #onFragment(from: NodeName, fragment: Fragment, handler: TransportHandler): void {
     const bytes = this.#bulk.get(from)?.receiver.onFragment(fragment);
-    const message = bytes && this.#decoded(from, bytes);
+    const message = bytes && this.#tryDecode(from, bytes);
     if (message) handler.onMessage(from, message);
     else handler.onPartialMessage?.(from);
   }
 
-  #decoded(from: NodeName, bytes: Uint8Array): Message | undefined {
+  #tryDecode(from: NodeName, bytes: Uint8Array): Message | undefined {
     try {
       return this.#dependencies.codec.unpack(bytes);
     } catch (error) {

@@ -57,19 +57,19 @@ export class SendWindow {
   /** The current size of the window. */
   bytes = INITIAL_BYTES;
   /** The round-trip time without queueing. */
-  #baseMs = Number.POSITIVE_INFINITY;
+  #baseRttMs = Number.POSITIVE_INFINITY;
   /** When the window was last resized. Only marks sent since then show the effect of the current size. */
-  #changedAtMs = 0;
+  #resizedAtMs = 0;
   /** The samples of this round: the first sample, their count, and the shortest round trip. */
   #firstSample: Sample | undefined;
-  #samples = 0;
+  #sampleCount = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
-  #urgentSamples = 0;
+  #urgentSampleCount = 0;
   #shortestUrgentMs = Number.POSITIVE_INFINITY;
   /** The most bytes that were in flight during this round. */
   #peakBytes = 0;
-  /** The latest sample, and for how long it was overdue while no other sample arrived. */
-  #last: Sample | undefined;
+  #lastSample: Sample | undefined;
+  /** The silence before `#lastSample`: the time since it was due, or since the previous sample if that came later. */
   #pauseMs = 0;
   #lossyUntilMs = 0;
   /** The factor by which `#resizeBySteps` grows the window next. */
@@ -84,7 +84,7 @@ export class SendWindow {
   /** Whether to send a mark in the urgent lane now. If so, it counts as sent. */
   takeUrgentMark(nowMs: number): boolean {
     const isNeeded = nowMs < this.#lossyUntilMs || this.#peakBytes >= this.bytes / 2;
-    if (!isNeeded || nowMs - this.#urgentMarkAtMs < this.#baseMs / URGENT_MARKS) return false;
+    if (!isNeeded || nowMs - this.#urgentMarkAtMs < this.#baseRttMs / URGENT_MARKS) return false;
     this.#urgentMarkAtMs = nowMs;
     return true;
   }
@@ -92,37 +92,39 @@ export class SendWindow {
   /** Records the round trip of a mark that had no bulk data ahead of it. */
   onUrgentSample({ sentAtMs, arrivedAtMs }: Sample): void {
     const rttMs = arrivedAtMs - sentAtMs;
-    this.#baseMs = Math.min(this.#baseMs, rttMs);
-    if (sentAtMs < this.#changedAtMs) return;
-    this.#urgentSamples += 1;
+    this.#baseRttMs = Math.min(this.#baseRttMs, rttMs);
+    if (sentAtMs < this.#resizedAtMs) return;
+    this.#urgentSampleCount += 1;
     this.#shortestUrgentMs = Math.min(this.#shortestUrgentMs, rttMs);
   }
 
   onSample(sample: Sample): void {
     const rttMs = sample.arrivedAtMs - sample.sentAtMs;
-    this.#baseMs = Math.min(this.#baseMs, rttMs);
+    this.#baseRttMs = Math.min(this.#baseRttMs, rttMs);
     this.#detectLoss(sample);
-    if (sample.sentAtMs < this.#changedAtMs) return;
+    if (sample.sentAtMs < this.#resizedAtMs) return;
     this.#firstSample ??= sample;
     this.#shortestMs = Math.min(this.#shortestMs, rttMs);
-    if (++this.#samples < ROUND.samples || sample.arrivedAtMs - this.#changedAtMs < ROUND.ms) return;
+    if (++this.#sampleCount < ROUND.samples || sample.arrivedAtMs - this.#resizedAtMs < ROUND.ms) return;
     const isLossy = sample.arrivedAtMs < this.#lossyUntilMs;
     // Urgent marks can be lost too. One fast mark proves that there is no queue, but it takes several slow
     // marks to prove that there is one.
-    if (isLossy && this.#routerQueueMs >= QUEUE_MS / 2 && this.#urgentSamples < ROUND.urgentSamples) return;
+    if (isLossy && this.#routerQueueMs >= QUEUE_MS / 2 && this.#urgentSampleCount < ROUND.urgentSamples) return;
     // With at most `BYTES_MIN` in flight, this lane causes no significant queueing. A longer round trip then means a
     // longer route, or cross traffic, so it becomes the new baseline.
     if (Math.min(this.bytes, this.#peakBytes) <= BYTES_MIN)
-      this.#baseMs = Math.min(this.#shortestMs, this.#shortestUrgentMs);
+      this.#baseRttMs = Math.min(this.#shortestMs, this.#shortestUrgentMs);
     // Data sent in a burst arrives at the rate of the link, even while the window is too small to keep the link busy.
     const spanMs = Math.max(1, sample.arrivedAtMs - this.#firstSample.arrivedAtMs);
+    // That rate cannot be measured under packet loss, or if bulk marks are slower than urgent ones, which means that
+    // TCP is holding bulk data back.
     if (isLossy) this.#resizeBySteps(RTT_FACTOR_MAX.lossy);
     else if (this.#shortestMs - this.#shortestUrgentMs > QUEUE_MS / 4) this.#resizeBySteps(RTT_FACTOR_MAX.clean);
-    else this.#resize((sample.receivedBytes - this.#firstSample.receivedBytes) / spanMs);
-    this.#changedAtMs = sample.arrivedAtMs;
+    else this.#resizeByRate((sample.receivedBytes - this.#firstSample.receivedBytes) / spanMs);
+    this.#resizedAtMs = sample.arrivedAtMs;
     this.#firstSample = undefined;
-    this.#samples = 0;
-    this.#urgentSamples = 0;
+    this.#sampleCount = 0;
+    this.#urgentSampleCount = 0;
     this.#urgentMarkAtMs = 0;
     this.#shortestMs = Number.POSITIVE_INFINITY;
     this.#shortestUrgentMs = Number.POSITIVE_INFINITY;
@@ -130,19 +132,22 @@ export class SendWindow {
   }
 
   get #routerQueueMs(): number {
-    return Math.min(this.#shortestMs, this.#shortestUrgentMs) - this.#baseMs;
+    return Math.min(this.#shortestMs, this.#shortestUrgentMs) - this.#baseRttMs;
   }
 
-  /** Detects packet loss. Data leaves a queue at an even rate. Behind a lost packet it pauses, and then arrives in a burst. */
+  /**
+   * Detects packet loss. Data leaves a queue at an even rate. Behind a lost packet it pauses, and then arrives in a
+   * burst: for example, no echo for 200 ms, and then two echoes 2 ms apart.
+   */
   #detectLoss(sample: Sample): void {
     const { sentAtMs, arrivedAtMs, receivedBytes } = sample;
-    const last = this.#last ?? sample;
+    const last = this.#lastSample ?? sample;
     const hasData = receivedBytes - last.receivedBytes >= this.bytes / 16;
-    const hasPaused = this.#pauseMs > Math.max(QUEUE_MS, this.#baseMs / 2);
+    const hasPaused = this.#pauseMs > Math.max(QUEUE_MS, this.#baseRttMs / 2);
     if (hasPaused && hasData && BURST_PAUSE_RATIO * (arrivedAtMs - last.arrivedAtMs) < this.#pauseMs)
       this.#lossyUntilMs = arrivedAtMs + LOSSY_MS;
-    this.#pauseMs = arrivedAtMs - Math.max(last.arrivedAtMs, sentAtMs + this.#baseMs);
-    this.#last = sample;
+    this.#pauseMs = arrivedAtMs - Math.max(last.arrivedAtMs, sentAtMs + this.#baseRttMs);
+    this.#lastSample = sample;
   }
 
   /**
@@ -151,7 +156,7 @@ export class SendWindow {
    */
   #resizeBySteps(rttFactorMax: number): void {
     const queueMs = this.#routerQueueMs;
-    const rttHeadroom = (rttFactorMax * this.#baseMs + QUEUE_MS) / Math.max(1, this.#shortestMs);
+    const rttHeadroom = (rttFactorMax * this.#baseRttMs + QUEUE_MS) / Math.max(1, this.#shortestMs);
     if (queueMs > QUEUE_MS || rttHeadroom < 1) {
       const fittingFactor = Math.min(rttHeadroom, 1 - (queueMs - QUEUE_MS) / this.#shortestMs);
       this.bytes = Math.max(BYTES_MIN, this.bytes * Math.max(1 / GROWTH.max, Math.min(SHRINK_FACTOR, fittingFactor)));
@@ -162,9 +167,10 @@ export class SendWindow {
     }
   }
 
-  #resize(bytesPerMs: number): void {
-    const queueMs = this.#shortestMs - this.#baseMs;
-    const fittingBytes = bytesPerMs * (this.#baseMs + QUEUE_MS / 2);
+  /** Moves the window towards the bytes that the measured rate delivers in one round trip plus half of `QUEUE_MS`. */
+  #resizeByRate(bytesPerMs: number): void {
+    const queueMs = this.#shortestMs - this.#baseRttMs;
+    const fittingBytes = bytesPerMs * (this.#baseRttMs + QUEUE_MS / 2);
     if (queueMs > QUEUE_MS) this.bytes = Math.max(BYTES_MIN, Math.min(SHRINK_FACTOR * this.bytes, fittingBytes));
     else if (queueMs < QUEUE_MS / 2 && this.#peakBytes >= this.bytes)
       this.bytes = Math.min(WINDOW_BYTES_MAX, GROWTH.max * this.bytes, Math.max(GROWTH.min * this.bytes, fittingBytes));

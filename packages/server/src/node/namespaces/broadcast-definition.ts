@@ -24,9 +24,10 @@ const RETRY_AFTER_MS = 50;
 const NO_RETRY_NEEDED: ReadonlySet<ErrorCode> = new Set(['STORE_FULL', 'STORE_UNAVAILABLE', 'SHUTTING_DOWN']);
 
 /**
- * Sends a new definition to all other nodes, and resolves when every connected node has it. Only then may the change be
- * acknowledged: with the old definition, a node would give new values the old TTL, write into a dropped namespace, or accept a
- * revoked token. Unreachable nodes read the definitions from a majority when they reconnect (`CatalogMonitor`).
+ * Sends a new definition (`row`), such as a namespace's settings, to all other nodes, and resolves when every connected
+ * node has it. Only then may the change be acknowledged: with the old definition, a node would give new values the old
+ * TTL, write into a dropped namespace, or accept a revoked token. Unreachable nodes read the definitions from a
+ * majority when they reconnect (`CatalogMonitor`).
  * @throws OUTCOME_UNKNOWN if the request times out first
  */
 export async function broadcastDefinition(
@@ -40,6 +41,7 @@ export async function broadcastDefinition(
     others.map((peer) => sendToNode(context, peer, row, request.requestId, deadline)),
   );
   const unconfirmed = others.filter((_peer, at) => !confirmed[at]);
+  // A node that was given the full `CONFIRM_MS_MAX` counts as unreachable. Fail only if the request allowed less time.
   if (unconfirmed.length === 0 || deadline.timeoutMs >= CONFIRM_MS_MAX) return;
   const regions = [...new Set(unconfirmed.map(({ region }) => region))];
   throw new MeridianError(

@@ -53,7 +53,7 @@ export class CatalogMonitor {
    */
   #isDefaultUnverified: boolean;
   /** The writes of a new store wait for the first ping, but not past `untilMs`, because its peers may not have been started yet. */
-  #firstPing: { readonly came: PromiseWithResolvers<void>; readonly untilMs: number } | undefined;
+  #firstPingWait: { readonly came: PromiseWithResolvers<void>; readonly untilMs: number } | undefined;
 
   constructor(context: Dependencies, namespaces: Namespaces) {
     this.#context = context;
@@ -67,7 +67,7 @@ export class CatalogMonitor {
     );
     this.#isDefaultUnverified = context.store.isNew;
     if (this.#isDefaultUnverified && context.peers.count > 0)
-      this.#firstPing = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_HELLO_MS };
+      this.#firstPingWait = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_HELLO_MS };
   }
 
   /**
@@ -75,7 +75,7 @@ export class CatalogMonitor {
    * attempt to reread them. `nowMs` is on the monotonic clock.
    */
   isFresh(nowMs: number): boolean {
-    return this.#isFresh && !this.#firstPing && !this.#wasSuspended(this.#context.sleeps.uptimeMs(nowMs));
+    return this.#isFresh && !this.#firstPingWait && !this.#wasSuspended(this.#context.sleeps.uptimeMs(nowMs));
   }
 
   /** Called every `PING_MS`. A tick that comes much too late reveals that the process was suspended. */
@@ -83,12 +83,12 @@ export class CatalogMonitor {
     const nowMs = this.#context.sleeps.uptimeMs();
     if (this.#wasSuspended(nowMs)) this.#onInterruption();
     this.#tickedAtMs = nowMs;
-    if (this.#firstPing && nowMs >= this.#firstPing.untilMs) this.#stopWaitingForPing();
+    if (this.#firstPingWait && nowMs >= this.#firstPingWait.untilMs) this.#stopWaitingForPing();
   }
 
   #stopWaitingForPing(): void {
-    this.#firstPing?.came.resolve();
-    this.#firstPing = undefined;
+    this.#firstPingWait?.came.resolve();
+    this.#firstPingWait = undefined;
   }
 
   /** Whether the process, or its whole machine, was suspended: the last tick is then overdue. */
@@ -103,12 +103,12 @@ export class CatalogMonitor {
   async untilFresh(deadline: Deadline): Promise<void> {
     await deadline
       .share(1 / 2)
-      .race(this.#refreshing(), notReady)
+      .race(this.#startOrJoinReread(), notReady)
       .catch(() => undefined);
   }
 
-  #refreshing(): Promise<void> {
-    if (this.#firstPing) return this.#firstPing.came.promise.then(() => this.#rereading);
+  #startOrJoinReread(): Promise<void> {
+    if (this.#firstPingWait) return this.#firstPingWait.came.promise.then(() => this.#rereading);
     this.onTick();
     this.#rereading ??= this.#reread();
     return this.#rereading;
@@ -146,7 +146,7 @@ export class CatalogMonitor {
    * Fetches the definition of the namespace "default" from one peer, for a new store. A read from a majority would cost more, because it
    * leaves a Paxos promise on the disks even for a definition that was never written.
    */
-  async #learnFrom({ node }: Peer): Promise<void> {
+  async #fetchDefaultNamespaceFrom({ node }: Peer): Promise<void> {
     const { calls, catalog } = this.#context;
     const interruptionsBefore = this.#interruptions;
     const definitionKeys = [definitionKey(DEFAULT_NAMESPACE)];
@@ -175,7 +175,7 @@ export class CatalogMonitor {
       this.#isDefaultUnverified = false;
       if (this.#isFresh) {
         this.#isFresh = false;
-        this.#rereading = this.#learnFrom(peer);
+        this.#rereading = this.#fetchDefaultNamespaceFrom(peer);
       }
     }
     const lastDifference = this.#differing.get(peer.node);

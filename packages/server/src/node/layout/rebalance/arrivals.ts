@@ -134,7 +134,7 @@ export class Arrivals {
       const sourceStates = () =>
         sources.map(({ storeId, bootstrappingReports }) => `${storeId} ${bootstrappingReports}`).join();
       const statesAtStart = sourceStates();
-      const { claimedBefore, cursors } = this.#progressOn(`${epoch} ${statesAtStart}`, sources);
+      const { claimedBefore, cursors } = this.#resumeOrRestartProgress(`${epoch} ${statesAtStart}`, sources);
       // Copy the catalog first, because this node may not know all namespaces yet.
       for (const peer of sources) await this.#copyFrom(peer, CATALOG_NAMESPACE, since, new Map());
       const gained = this.#namespacesWithGainedKeys().map(({ id }) => id);
@@ -148,8 +148,8 @@ export class Arrivals {
           'REPLICA_UNAVAILABLE',
           'A store restarted its bootstrap while keys were being copied from it.',
         );
-      // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. Their version vectors
-      // are capped at this store's claims, so the claims must be lowered first, as done above.
+      // Adopt the peers' *floors*: summaries of the keys that they have garbage-collected. A floor's version vector
+      // is capped at this store's claims, so this must come after `lowerClaimsOfRetired`.
       const mayLack = (stores: readonly StoreName[]) => !sources.some(({ storeName }) => stores.includes(storeName));
       await adoptPeerFloors(this.#context, gained, mayLack);
       if (catalog.layout.epoch !== epoch) return false;
@@ -164,7 +164,7 @@ export class Arrivals {
     return true;
   }
 
-  #progressOn(basis: string, sources: readonly Peer[]): Progress {
+  #resumeOrRestartProgress(basis: string, sources: readonly Peer[]): Progress {
     if (this.#progress?.basis !== basis) {
       this.#copiedSize = ZERO_SIZE;
       this.#progress = { basis, claimedBefore: sources.map(({ applied }) => applied), cursors: new Map() };
@@ -207,7 +207,10 @@ export class Arrivals {
     if (this.#copiedSize !== before) await recordCopied(store, since, this.#copiedSize);
   }
 
-  /** The gained keys and catalog keys of a peer's page whose records this store lacks, or has with other contents. */
+  /**
+   * The gained keys and catalog keys whose records this store lacks, or has with other contents than a peer. `page` has
+   * a short hash (fingerprint) of each of the peer's records.
+   */
   async #differingKeys(page: Fingerprints): Promise<readonly RecordKey[]> {
     const { localStore, hashes } = this.#context;
     const keys = [...page.keys()].filter((key) => isInCatalog(key) || this.#isGained(key));
@@ -231,11 +234,11 @@ export class Arrivals {
     // phase `rewriting` proposes them again.
     const chosen = rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []);
     // Normally a store ignores an incoming register that may be older than a tombstone that it has garbage-collected,
-    // because a late message could otherwise resurrect a deleted value. `takesAll` turns this check off for gained
-    // keys: their rows were read from a replica after garbage collection had stopped. With the check, the store would
-    // serve a gained key as absent until it had read the key through consensus.
-    const takesAll = !keys.some(isInCatalog);
-    await localStore.merge(chosen, /* areLost */ false, takesAll);
+    // because a late message could otherwise resurrect a deleted value. Gained keys skip this check: their rows were
+    // read from a replica after garbage collection had stopped. With the check, the store would serve a gained key as
+    // absent until it had read the key through consensus.
+    const skipsTombstoneCheck = !keys.some(isInCatalog);
+    await localStore.merge(chosen, /* areLost */ false, skipsTombstoneCheck);
   }
 
   async #removeDeleted(sources: readonly Peer[], id: NamespaceId): Promise<void> {

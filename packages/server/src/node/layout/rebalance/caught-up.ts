@@ -30,7 +30,7 @@ export class CaughtUp {
       (id) => !this.#liveNodesOfOtherStores().some(([peer]) => peer?.storeId === id),
     );
     if (this.#epoch !== epoch || isOutdated) {
-      const goal = this.#goalOf(epoch);
+      const goal = this.#computeGoal(epoch);
       if (!goal) return false;
       this.#goal = goal;
       this.#epoch = epoch;
@@ -48,7 +48,7 @@ export class CaughtUp {
   }
 
   /** The current sequence of each other store. `undefined` until all of them have entered the layout phase with the number `epoch`. */
-  #goalOf(epoch: number): Map<StoreId, Sequence> | undefined {
+  #computeGoal(epoch: number): Map<StoreId, Sequence> | undefined {
     const goal = new Map<StoreId, Sequence>();
     for (const nodes of this.#liveNodesOfOtherStores()) {
       const nodesInPhase = nodes.filter(({ progress, storeId }) => progress.epoch >= epoch && storeId !== undefined);

@@ -92,12 +92,12 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
   );
   const confirmations = peers.map((peer) => {
     const claims = peersInRegion.includes(peer) || !peer.isBootstrapped ? undefined : claimsOf(peer)?.claims;
-    const isClaimed = (vector: VersionVector | undefined) =>
+    const isCoveredByClaims = (vector: VersionVector | undefined) =>
       claims !== undefined && vector !== undefined && descends(claims, vector);
     const rowsToConfirm = rows.filter(
-      ({ key }, at) => catalog.isHeldBy(peer.storeName, key) && !isClaimed(vectors[at]),
+      ({ key }, at) => catalog.isHeldBy(peer.storeName, key) && !isCoveredByClaims(vectors[at]),
     );
-    return confirmAt(context, peer, rowsToConfirm);
+    return sendMissingRows(context, peer, rowsToConfirm);
   });
   await Promise.all(confirmations);
 }
@@ -106,7 +106,7 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
  * Compares the rows with the peer's by their fingerprints (short hashes), and sends it those that are missing or
  * differ.
  */
-async function confirmAt(context: Dependencies, peer: Peer, rows: readonly Row[]): Promise<void> {
+async function sendMissingRows(context: Dependencies, peer: Peer, rows: readonly Row[]): Promise<void> {
   const [first, last] = [rows[0], rows.at(-1)];
   if (!first || !last) return;
   const unconfirmed = new Map(rows.map(({ key, record }) => [key, record]));

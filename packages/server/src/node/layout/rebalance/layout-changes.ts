@@ -24,12 +24,12 @@ import { isStranded, losesDropped, rejectStranded } from '../stranded-namespaces
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'>;
 
-const STEP_TIMEOUT_MS = 5_000;
+const ADVANCE_TIMEOUT_MS = 5_000;
 /**
  * The pause after this node has advanced a layout change to its next phase. If another node makes an
  * attempt meanwhile, both propose the same next phase, which is harmless.
  */
-const STEP_AGAIN_MS = 500;
+const PAUSE_AFTER_ADVANCE_MS = 500;
 
 /**
  * Coordinates an online layout change: starts the change, and advances it through its phases.
@@ -52,8 +52,8 @@ export class LayoutChanges {
     this.#agreement = agreement;
     this.job = new Job(context, {
       name: 'layout-phases',
-      isDue: () => this.#isStepDue(),
-      pass: () => this.#step(context.catalog.layout.epoch),
+      isDue: () => this.#isNextPhaseDue(),
+      pass: () => this.#advancePhase(context.catalog.layout.epoch),
     });
   }
 
@@ -86,7 +86,9 @@ export class LayoutChanges {
           `The layout has changed since this plan was made: it has version ${currentLayout.version} now. Plan again.`,
           { version: currentLayout.version },
         );
-      return this.#ensureReplicas(withChange(currentLayout, before, after, { planned, isRemoved: this.#isRemoved }));
+      return this.#ensureReplicas(
+        withChange(currentLayout, before, after, { planned, isRemoved: this.#isNamespaceDropped }),
+      );
     });
   }
 
@@ -109,12 +111,12 @@ export class LayoutChanges {
       const currentPlacement = running ? placedIn(running, id, definedPlacement).placement : definedPlacement;
       if (isSamePlacement(currentPlacement, placement)) return undefined;
       const regions = running?.after ?? this.#context.placement.layout.regions;
-      const details = { moved: { [id]: placement }, isRemoved: this.#isRemoved };
+      const details = { moved: { [id]: placement }, isRemoved: this.#isNamespaceDropped };
       return this.#ensureReplicas(withChange(currentLayout, regions, regions, details));
     });
   }
 
-  readonly #isRemoved = (id: NamespaceId): boolean => this.#context.catalog.byId(id) === 'dropped';
+  readonly #isNamespaceDropped = (id: NamespaceId): boolean => this.#context.catalog.byId(id) === 'dropped';
 
   #ensureReady(): void {
     const waitsFor = this.waitsFor();
@@ -154,7 +156,7 @@ export class LayoutChanges {
           'LAYOUT_CONFLICT',
           'The change is almost done: the old replicas are deleting their data. To go back, apply the old layout as a new change.',
         );
-      this.#rejectLoss(currentLayout);
+      this.#rejectCancelThatLosesData(currentLayout);
       return withCancel(currentLayout);
     });
   }
@@ -163,7 +165,7 @@ export class LayoutChanges {
    * Rejects a cancellation that would lose data: if a store was retired during the change, the old layout may have no
    * replica left for some keys.
    */
-  #rejectLoss({ running }: LayoutDefinition): void {
+  #rejectCancelThatLosesData({ running }: LayoutDefinition): void {
     const { catalog } = this.#context;
     if (!running || running.phase === 'stable' || running.isCancelled) return;
     const names = namespacesLostWith(catalog, undefined, 'before');
@@ -193,7 +195,7 @@ export class LayoutChanges {
     return { phase: layout.latest?.running?.phase ?? 'stable', epoch: layout.epoch, waitsFor: this.waitsFor() };
   }
 
-  #isStepDue(): boolean {
+  #isNextPhaseDue(): boolean {
     const { catalog, peers, self } = this.#context;
     if (!catalog.layout.isChanging || catalog.layout.latest?.running?.isPaused) return false;
     // Only the live node with the lowest name advances the phase, so that proposals do not compete.
@@ -201,8 +203,8 @@ export class LayoutChanges {
     return isFirst && this.waitsFor().length === 0;
   }
 
-  async #step(epoch: number): Promise<PassEnd> {
-    const options = { requestId: 'layout', level: 'strong', timeoutMs: STEP_TIMEOUT_MS } as const;
+  async #advancePhase(epoch: number): Promise<PassEnd> {
+    const options = { requestId: 'layout', level: 'strong', timeoutMs: ADVANCE_TIMEOUT_MS } as const;
     const advancedLayout = await this.#agreement.change(
       options,
       (currentLayout) => currentLayout && withNextPhase(currentLayout, epoch),
@@ -212,6 +214,6 @@ export class LayoutChanges {
         { event: 'layout.change_advanced', phase: advancedLayout.running?.phase },
         'the layout change has advanced to its next phase',
       );
-    return { pauseMs: STEP_AGAIN_MS };
+    return { pauseMs: PAUSE_AFTER_ADVANCE_MS };
   }
 }

@@ -16,7 +16,7 @@ export class LayoutConnections {
   readonly #propagation: LayoutPropagation;
   #leaving: readonly LayoutNode[] = [];
   /** The nodes of the new layout. Set only from the end of a change until the leaving nodes are disconnected. */
-  #remaining: readonly LayoutNode[] | undefined;
+  #remainingNodes: readonly LayoutNode[] | undefined;
   #changedAtMs = 0;
 
   constructor(context: Dependencies, transport: Transport, propagation: LayoutPropagation) {
@@ -25,6 +25,7 @@ export class LayoutConnections {
     this.#propagation = propagation;
   }
 
+  /** Called for each new phase of a change from the layout `before` to the layout `after`. */
   follow({ before, after, phase }: RunningLayout): void {
     const oldNodes = before.flatMap(({ nodes }) => nodes);
     const newLayoutNodes = after.flatMap(({ nodes }) => nodes);
@@ -34,24 +35,25 @@ export class LayoutConnections {
       ({ name, peer }) => !newLayoutNodes.some((node) => node.name === name && node.peer === peer),
     );
     this.#transport.follow([...newLayoutNodes, ...nodesAtOldAddress]);
-    this.#remaining = phase === 'stable' ? newLayoutNodes : undefined;
+    this.#remainingNodes = phase === 'stable' ? newLayoutNodes : undefined;
     this.#leaving = nodesAtOldAddress.filter(({ name }) => !newLayoutNodes.some((node) => node.name === name));
     this.#changedAtMs = this.#context.clock.monotonicMs();
-    if (phase === 'stable' && !this.#isIn(newLayoutNodes))
+    if (phase === 'stable' && !this.#includesThisNode(newLayoutNodes))
       this.#context.log.info({ event: 'layout.node_removed' }, 'this node has left the cluster and can be stopped');
   }
 
-  #isIn(nodes: readonly LayoutNode[]): boolean {
+  #includesThisNode(nodes: readonly LayoutNode[]): boolean {
     return nodes.some(({ name }) => name === this.#context.self.node);
   }
 
   /** After a change, keeps sending the layout to the nodes that have left, and disconnects them after `LEAVING_MS`. */
   onTick(): void {
-    const newLayoutNodes = this.#remaining;
+    const newLayoutNodes = this.#remainingNodes;
     if (!newLayoutNodes) return;
     if (this.#context.clock.monotonicMs() - this.#changedAtMs >= LEAVING_MS) {
-      this.#remaining = undefined;
+      this.#remainingNodes = undefined;
       this.#transport.follow(newLayoutNodes);
-    } else if (this.#isIn(newLayoutNodes)) for (const { name } of this.#leaving) this.#propagation.sendLayoutTo(name);
+    } else if (this.#includesThisNode(newLayoutNodes))
+      for (const { name } of this.#leaving) this.#propagation.sendLayoutTo(name);
   }
 }

@@ -21,7 +21,7 @@ const RESEND_MS = 2_000;
  * How long this node waits for a peer's pings to report a new layout phase, before it sends that peer the layout.
  * Normally there is no need, because the node that starts a phase sends it to all others.
  */
-const REPORTED_MS = 2 * PING_MS;
+const REPORT_GRACE_MS = 2 * PING_MS;
 
 /**
  * Whether another node's layout is compatible with this node's:
@@ -79,7 +79,7 @@ export class LayoutPropagation {
     // Send the layout to nodes that are behind. Just after a phase starts, the others have had no time to
     // report it, and every node would send the layout to all others. So for a short while, only nodes that
     // also missed the previous phase count as behind.
-    const expectedEpoch = nowMs - this.#epochSinceMs < REPORTED_MS ? epoch - 1 : epoch;
+    const expectedEpoch = nowMs - this.#epochSinceMs < REPORT_GRACE_MS ? epoch - 1 : epoch;
     for (const { node, isUp, progress } of peers.all())
       if (isUp && progress.epoch < expectedEpoch) this.sendLayoutTo(node);
   }

@@ -8,7 +8,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'log' 
  * region.
  */
 const METADATA_NAME = 'leftover-bytes';
-const IS_DUE = 'due';
+const ERASURE_DUE = 'due';
 /** The pauses after failures are long, because each attempt may rewrite the whole store. */
 const RETRY_MS = { min: 600_000, max: 6 * 3_600_000 };
 
@@ -31,7 +31,7 @@ export class LeftoverBytes {
     this.job = new Job(context, {
       name: 'leftover-bytes',
       // The phase `cleaning` runs the erasure itself, once it has deleted all records.
-      isDue: () => this.#isDue && context.catalog.layout.latest?.running?.phase !== 'cleaning',
+      isDue: () => this.#isErasureDue && context.catalog.layout.latest?.running?.phase !== 'cleaning',
       pass: () => this.#pass(),
       retryMs: RETRY_MS,
       behindAfterMs: WHOLE_STORE_MS,
@@ -44,16 +44,18 @@ export class LeftoverBytes {
   async expect(): Promise<void> {
     const { store } = this.#context;
     this.#mayHaveNewDeletes = true;
-    if (store.eraseRemoved && !this.#isDue) await store.setMetadataEntry(METADATA_NAME, IS_DUE);
+    if (store.eraseRemoved && !this.#isErasureDue) await store.setMetadataEntry(METADATA_NAME, ERASURE_DUE);
   }
 
-  get #isDue(): boolean {
-    return this.#context.store.metadataEntry(METADATA_NAME) === IS_DUE;
+  get #isErasureDue(): boolean {
+    return this.#context.store.metadataEntry(METADATA_NAME) === ERASURE_DUE;
   }
 
   async #pass(): Promise<PassEnd> {
     await this.remove();
-    return this.#isDue && !this.#mayHaveNewDeletes ? { problem: 'the files of the store could not be rewritten' } : {};
+    return this.#isErasureDue && !this.#mayHaveNewDeletes
+      ? { problem: 'the files of the store could not be rewritten' }
+      : {};
   }
 
   /** Erases the bytes of deleted records, if `expect` was called. A failure is logged, and the job retries later. */
@@ -76,7 +78,7 @@ export class LeftoverBytes {
 
   async #erase(): Promise<void> {
     const { store, log } = this.#context;
-    if (!store.eraseRemoved || !this.#isDue) return;
+    if (!store.eraseRemoved || !this.#isErasureDue) return;
     this.#mayHaveNewDeletes = false;
     try {
       await store.eraseRemoved();
