@@ -5,6 +5,15 @@ import { unitAt } from './key-map.ts';
 /** Thrown when bytes cannot be decoded. The message includes none of the bytes, because they may be secret. */
 export class MalformedBytes extends Error {
   override readonly name = 'MalformedBytes';
+  /** The rule of the encoding that the bytes break, for callers that explain the failure themselves. */
+  readonly detail: string;
+
+  constructor(detail: string) {
+    super(
+      `Data from a disk, a backup or another node cannot be decoded (${detail}). It is corrupt, or was written by a newer release. Run "meridian status --nodes" to check for corruption and to compare versions.`,
+    );
+    this.detail = detail;
+  }
 }
 
 export function sameBytes(left: Uint8Array, right: Uint8Array): boolean {
