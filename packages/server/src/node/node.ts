@@ -38,14 +38,14 @@ export class MeridianNode {
   readonly requestLimits: RequestLimits | undefined;
   readonly #tasks: readonly BackgroundTask[];
   /** Wraps the transport, and keeps out the nodes of other clusters. */
-  readonly #gate: ClusterGate;
+  readonly #clusterGate: ClusterGate;
   #cancelTick: CancelTimer = () => {};
 
   constructor(givenOptions: NodeOptions) {
-    this.#gate = new ClusterGate(new VersionGate(givenOptions.transport, givenOptions.log));
-    const options = { ...givenOptions, transport: this.#gate };
+    this.#clusterGate = new ClusterGate(new VersionGate(givenOptions.transport, givenOptions.log));
+    const options = { ...givenOptions, transport: this.#clusterGate };
     const components = connectComponents(options, this.#jobs);
-    this.#gate.setMembership(components.context.membership);
+    this.#clusterGate.setMembership(components.context.membership);
     this.#options = options;
     this.#components = components;
     this.service = components.service;
@@ -72,20 +72,20 @@ export class MeridianNode {
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
-    membership.start(() => this.#resume());
-    if (store.shared) await rejectEmptyDatabase(context, this.#gate);
+    membership.start(() => this.#finishStartWithRetries());
+    if (store.shared) await rejectEmptyDatabase(context, this.#clusterGate);
     // An unconfirmed store may belong to another cluster. Until a peer confirms that it belongs to this one, the node
     // only listens for peers: nothing may write to the store, back it up or clean it.
-    if (membership.isUnconfirmed) await this.#gate.listen();
-    else await this.#useStore();
+    if (membership.isUnconfirmed) await this.#clusterGate.listen();
+    else await this.#finishStart();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
   }
 
   /** Finishes a start that has waited for a peer to confirm the store. No caller could handle a failure, so it retries. */
-  async #resume(): Promise<void> {
+  async #finishStartWithRetries(): Promise<void> {
     const { clock, lifecycle, log } = this.#components.context;
     while (!lifecycle.isStarted && !lifecycle.isStopping)
-      await this.#useStore().catch((error: unknown) => {
+      await this.#finishStart().catch((error: unknown) => {
         log.error(
           { event: 'node.start_failed', reason: (error as Error).message },
           'the node failed to finish starting; retrying',
@@ -94,7 +94,7 @@ export class MeridianNode {
       });
   }
 
-  async #useStore(): Promise<void> {
+  async #finishStart(): Promise<void> {
     const { store, clock } = this.#options;
     const { context, replication, layout, repair, peerMessages } = this.#components;
     const { identity, sender } = replication;
@@ -180,7 +180,7 @@ export class MeridianNode {
 
   #tick(): void {
     this.#cancelTick = this.#options.clock.timer(PING_MS, () => this.#tick());
-    this.#gate.onTick();
+    this.#clusterGate.onTick();
     if (this.#components.context.lifecycle.isStarted) for (const task of this.#tasks) task.onTick?.();
   }
 

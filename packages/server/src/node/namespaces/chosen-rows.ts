@@ -1,3 +1,6 @@
+// Builds register rows that hold only a *chosen* value: one that a Paxos majority has accepted. Such rows pass
+// definitions and strong keys to other stores without a Paxos round.
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';

@@ -16,9 +16,10 @@ type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'log' 
 const SETTLE_OPTIONS: RequestOptions = { requestId: 'default', level: 'strong', timeoutMs: 5_000 };
 
 /**
- * Gives the namespace `default` of a new cluster the default placement and hash tags. Older clusters have no
- * stored definition of it, and keep the built-in definition. A node with an empty disk cannot distinguish the
- * two cases by itself, so the nodes *settle* the definition by consensus.
+ * Decides which of two definitions the namespace `default` has. A cluster that an older release created keeps the
+ * *built-in* one (`DEFAULT_DEFINITION`). A new cluster gets the current default placement, and partitions keys by their
+ * hash tags. A node with an empty disk cannot tell by itself which kind of cluster it is in, so the nodes *settle* the
+ * definition: they store one of the two by consensus.
  * Invariants:
  * - A new cluster settles the definition before it first agrees on a layout. So a cluster with a
  * layout and no such definition is an old cluster.
@@ -105,7 +106,7 @@ export class DefaultNamespace {
     return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placement };
   }
 
-  /** @throws QUORUM_UNAVAILABLE */
+  /** Waits until this node serves requests in `default`. @throws QUORUM_UNAVAILABLE after the timeout */
   async untilServed({ timeoutMs }: RequestOptions): Promise<void> {
     const { catalog, clock } = this.#context;
     const isServed = (): boolean => {

@@ -88,7 +88,7 @@ export class DefinitionRegisters<Stored extends object = Definition> {
     } = await this.#registers
       .change({ key, requestId: request.requestId, deadline: request.deadline }, proposed)
       .catch((error: unknown) => {
-        throw isUnknown(error) ? undecided(error) : error;
+        throw isUnknown(error) ? unconfirmedChangeError(error) : error;
       });
     this.#learn(name, current);
     // `repeated` means that this same write had already been applied. `chosen` is the ballot that chose the value.
@@ -103,7 +103,7 @@ export function isUnknown(error: unknown): error is MeridianError {
   return error instanceof MeridianError && error.code === 'OUTCOME_UNKNOWN';
 }
 
-function undecided({ figures: details }: MeridianError): MeridianError {
+function unconfirmedChangeError({ figures: details }: MeridianError): MeridianError {
   return new MeridianError(
     'OUTCOME_UNKNOWN',
     'Too few stores have confirmed the change in time, and it may still be made. Send the same request again to find out.',

@@ -34,20 +34,21 @@ const PAUSE_MS = 5_000;
 const REMOVE_TIMEOUT_MS = 5_000;
 
 /**
- * Drops and restores namespaces, and ends the retention of dropped ones. All three change the definition of the namespace, which lists
- * the dropped data that can be restored. Data that is not in that list is removed by every store (`purge.ts`).
- * That list is `kept`. Each time a name is created again, the new namespace gets a new *generation*, and so a new id.
+ * Drops and restores namespaces, and ends the retention of dropped ones. All three only change the definition that is
+ * stored under the namespace's name. Each time a name is created again, the new namespace gets a new *generation*, and
+ * so a new id. The definition's `kept` lists the dropped generations that can still be restored. Every store deletes
+ * the data of any other dropped generation (`purge.ts`).
  */
 export class NamespaceDrops implements DropService {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
-  readonly #keepMs: number;
+  readonly #retentionMs: number;
 
-  constructor(context: Dependencies, definitions: DefinitionRegisters, keepMs: number) {
+  constructor(context: Dependencies, definitions: DefinitionRegisters, retentionMs: number) {
     this.#context = context;
     this.#definitions = definitions;
-    this.#keepMs = keepMs;
+    this.#retentionMs = retentionMs;
     this.job = new Job(context, {
       name: 'drop-retention',
       isDue: () => this.#namesWithExpiredRetention().length > 0,
@@ -71,7 +72,7 @@ export class NamespaceDrops implements DropService {
    */
   async drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined> {
     const definition = await this.#change(name, options, (existing) =>
-      existing.isDropped ? existing : dropped(existing, this.#context.clusterClock.wallMs(), this.#keepMs),
+      existing.isDropped ? existing : dropped(existing, this.#context.clusterClock.wallMs(), this.#retentionMs),
     );
     return droppedIn(name, definition).find(({ id }) => id === namespaceIdFor(name, definition.generation));
   }
@@ -134,12 +135,12 @@ export class NamespaceDrops implements DropService {
       const drop = existing?.kept?.findLast(isWanted);
       if (existing && !existing.isDropped && isRetryOfRestore(name, existing, id)) return existing;
       if (existing && !existing.isDropped && !replacesLiveNamespace)
-        throw nameIsTaken(name, drop && namespaceIdFor(name, drop.generation), this.#keepMs > 0);
+        throw nameIsTaken(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
       if (!existing || !drop) throw notRestorable(name);
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
       ensureLasting(this.#context.catalog.placed(namespaceOf(name, drop)).placement, this.#context);
       const nowMs = this.#context.clusterClock.wallMs();
-      return restored(existing.isDropped ? existing : dropped(existing, nowMs, this.#keepMs), drop, nowMs);
+      return restored(existing.isDropped ? existing : dropped(existing, nowMs, this.#retentionMs), drop, nowMs);
     });
     return this.#context.catalog.placed(namespaceOf(name, definition));
   }

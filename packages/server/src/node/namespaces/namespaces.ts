@@ -41,7 +41,8 @@ export class Namespaces implements NamespaceService {
   readonly #defaultNamespace: DefaultNamespace;
   readonly #move: MoveNamespace;
   /** The running lookups of `learnOf`, by namespace name, so that concurrent requests for one unknown namespace share a lookup. */
-  readonly #learning = new Map<string, Promise<void>>();
+  readonly #runningLookups = new Map<string, Promise<void>>();
+  /** How often each command has run non-atomically, by namespace and command. See `permitNonAtomic`. */
   readonly #nonAtomic = new Map<string, NonAtomic>();
 
   /** `move` moves the keys of a namespace to the replicas of another placement. */
@@ -61,7 +62,10 @@ export class Namespaces implements NamespaceService {
     return this.#context.catalog.all();
   }
 
-  /** Reads the definition from a majority if this node does not know the name. @throws NAMESPACE_NOT_FOUND, QUORUM_UNAVAILABLE */
+  /**
+   * Reads the definition from a majority if this node does not know the name.
+   * @throws NAMESPACE_NOT_FOUND, QUORUM_UNAVAILABLE
+   */
   async find(name: string, options: RequestOptions): Promise<Namespace> {
     // `default` is withheld (not served) while a node with a new disk has yet to learn its definition.
     if (name === DEFAULT_NAMESPACE && this.#context.catalog.isDefaultWithheld)
@@ -136,7 +140,7 @@ export class Namespaces implements NamespaceService {
    */
   learnOf(key: RecordKey, requestId: string, timeoutMs: number): Promise<void> {
     const name = namespaceNameOf(namespaceIdOf(key));
-    const runningLookup = this.#learning.get(name);
+    const runningLookup = this.#runningLookups.get(name);
     if (runningLookup) return runningLookup;
     const lookup = this.#definitions
       .refresh(name, { requestId, timeoutMs, level: 'strong' })
@@ -144,8 +148,8 @@ export class Namespaces implements NamespaceService {
         () => undefined,
         () => undefined,
       )
-      .finally(() => this.#learning.delete(name));
-    this.#learning.set(name, lookup);
+      .finally(() => this.#runningLookups.delete(name));
+    this.#runningLookups.set(name, lookup);
     return lookup;
   }
 
@@ -173,7 +177,7 @@ export class Namespaces implements NamespaceService {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
       if (!former || former.isDropped) return this.#newDefinition(former, change);
-      rejectMove(catalog.placed(namespaceOf(name, former)), change);
+      rejectConflictingChange(catalog.placed(namespaceOf(name, former)), change);
       return withSettings(former, change);
     });
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
@@ -196,17 +200,19 @@ export class Namespaces implements NamespaceService {
       placement: settings.placement ?? this.#defaultNamespace.placement,
     });
     ensureLasting(definition.placement, this.#context);
-    return this.#aboveEarlierVersions(definition, dropped);
+    return this.#withVersionBase(definition, dropped);
   }
 
   /**
    * Sets `versionBase`, the number at which the key versions of a new strong namespace start. Clients use versions as
-   * fencing tokens: if "locks" is dropped and created again, its new versions must be above all its old ones.
-   * `former` is the dropped definition. After a data loss in the catalog, that definition may be gone. So the base must
-   * also exceed each loss's `mark`, an upper bound on all version bases at the time. `lossesAcceptedBelow` is a bound
-   * on the marks of the losses that an operator has accepted.
+   * fencing tokens: if "locks" is dropped and created again, its new versions must be above all its old ones. So the
+   * new base must exceed:
+   * - the base in `former`, the definition of the dropped namespace;
+   * - the `mark` of each recorded data loss in the catalog, because `former` may have been lost. A mark is an upper
+   *   bound on all version bases at the time of the loss;
+   * - `lossesAcceptedBelow`, an upper bound on the marks of the losses that an operator has accepted.
    */
-  #aboveEarlierVersions(definition: Definition, former: Definition | undefined): Definition {
+  #withVersionBase(definition: Definition, former: Definition | undefined): Definition {
     const { catalog, losses, clusterClock } = this.#context;
     const marks = losses.known
       .filter(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))
@@ -242,7 +248,7 @@ export class Namespaces implements NamespaceService {
  * Rejects a change of a fixed setting, or a placement that still differs after `#movePlacement`, due to a concurrent
  * request.
  */
-function rejectMove(namespace: Namespace, change: NamespaceChange): void {
+function rejectConflictingChange(namespace: Namespace, change: NamespaceChange): void {
   const { placement } = change;
   rejectFixedSettings(namespace, change);
   if (placement === undefined || isSamePlacement(placement, namespace.placement)) return;

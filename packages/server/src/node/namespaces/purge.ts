@@ -14,14 +14,14 @@ export class Purge {
   readonly #context: Pick<NodeContext, 'store' | 'clock' | 'log'>;
   /** The scheduled purges, each with the monotonic time at which it is due. */
   readonly #planned = new Set<{ readonly id: NamespaceId; readonly atMs: number }>();
-  readonly #isNeeded: (id: NamespaceId) => boolean;
+  readonly #isStillNeeded: (id: NamespaceId) => boolean;
 
   /**
-   * A purge is postponed while `isNeeded` returns true for its namespace: while this node still has to copy writes from
-   * it into the namespace that replaced it.
+   * `isStillNeeded` returns true for a dropped namespace whose writes this node has yet to copy into the namespace that
+   * replaced it. Its purge is postponed meanwhile.
    */
-  constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>, isNeeded = (_id: NamespaceId) => false) {
-    this.#isNeeded = isNeeded;
+  constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>, isStillNeeded = (_id: NamespaceId) => false) {
+    this.#isStillNeeded = isStillNeeded;
     this.#context = context;
     this.job = new Job(context, {
       name: 'purge',
@@ -40,7 +40,8 @@ export class Purge {
 
   #dueCount(): number {
     const nowMs = this.#context.clock.monotonicMs();
-    return new Set([...this.#planned].flatMap(({ id, atMs }) => (atMs <= nowMs && !this.#isNeeded(id) ? id : []))).size;
+    return new Set([...this.#planned].flatMap(({ id, atMs }) => (atMs <= nowMs && !this.#isStillNeeded(id) ? id : [])))
+      .size;
   }
 
   /** A namespace whose purge fails stays due, and does not block the others. */
@@ -48,7 +49,7 @@ export class Purge {
     const { clock, log } = this.#context;
     const errors: unknown[] = [];
     for (const planned of this.#planned) {
-      if (planned.atMs > clock.monotonicMs() || this.#isNeeded(planned.id)) continue;
+      if (planned.atMs > clock.monotonicMs() || this.#isStillNeeded(planned.id)) continue;
       const removed = await this.removeAll(planned.id).catch((error: unknown) => void errors.push(error));
       if (this.job.isStopped) return;
       if (removed !== undefined) this.#planned.delete(planned);
@@ -64,7 +65,7 @@ export class Purge {
   /** Resolves with the number of rows removed. May run concurrently with a purge of the same namespace. */
   async removeAll(id: NamespaceId): Promise<number> {
     const { store } = this.#context;
-    if (this.#isNeeded(id))
+    if (this.#isStillNeeded(id))
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         'The old data of a replaced namespace cannot be deleted yet: this node must first copy writes from it to the new namespace. Try again later.',

@@ -35,8 +35,10 @@ type Dependencies = Pick<
 >;
 
 /**
- * Publish and subscribe. Subscriptions are known only to their own node, and each message is broadcast to all nodes in the regions of its
- * namespace. So a subscription gets messages from all regions as soon as it is confirmed, and no shared state needs repair after a crash.
+ * Publish and subscribe. Subscriptions are known only to their own node, and each message is broadcast to all nodes in
+ * the regions of its namespace. So a subscription gets messages from all regions as soon as it is confirmed, and no
+ * shared state needs repair after a crash.
+ * Clients subscribe to a *topic*: a channel, a pattern of channel names, or a shard channel (as in Redis).
  */
 export class Channels implements ChannelService {
   readonly calls: CallHandlers<typeof SUBSCRIBERS> = {
@@ -50,7 +52,7 @@ export class Channels implements ChannelService {
   readonly #relay: Relay;
   readonly #subscriptions: Subscriptions;
   readonly #inbox: Inbox;
-  #published = 0;
+  #publishedCount = 0;
 
   constructor(context: Dependencies, namespaces: Namespaces, relay: Relay) {
     this.#context = context;
@@ -62,13 +64,13 @@ export class Channels implements ChannelService {
 
   metrics() {
     const { subscriptions, delivered, dropped } = this.#subscriptions.stats;
-    return { subscriptions, published: this.#published, delivered, dropped: dropped + this.#relay.dropped };
+    return { subscriptions, published: this.#publishedCount, delivered, dropped: dropped + this.#relay.dropped };
   }
 
   publish(name: string, channel: Channel, body: Uint8Array, options: RequestOptions): number | Promise<number> {
     checkName(channel);
     return this.#withNamespace(name, options, (namespace) => {
-      this.#published += 1;
+      this.#publishedCount += 1;
       // `after` lists this connection's recent writes. Other nodes delay the message until they have those writes.
       const after = options.lastWrites?.size ? new Map(options.lastWrites) : EMPTY_VECTOR;
       // The connection's later messages need not list the same writes, because they are delivered after this one.
@@ -113,13 +115,17 @@ export class Channels implements ChannelService {
       (peer) => this.#receivesMessagesOf(peer, namespace) && peers.isLive(peer),
     );
     const sums = new Map(localCounts);
-    for (const counts of await Promise.all(livePeers.map((peer) => this.#ask(peer, call, options))))
+    for (const counts of await Promise.all(livePeers.map((peer) => this.#fetchCounts(peer, call, options))))
       for (const [topicName, count] of counts) sums.set(topicName, (sums.get(topicName) ?? 0) + count);
     return sums;
   }
 
   /** Asks a peer for its subscription counts. A peer that has gone down meanwhile counts as having no subscribers. */
-  async #ask(peer: Peer, call: SubscribersCall, { requestId, timeoutMs }: RequestOptions): Promise<SubscribersResult> {
+  async #fetchCounts(
+    peer: Peer,
+    call: SubscribersCall,
+    { requestId, timeoutMs }: RequestOptions,
+  ): Promise<SubscribersResult> {
     const { calls, peers } = this.#context;
     try {
       return await calls.call(peer.node, requestId, timeoutMs, call, subscribersResult);
@@ -174,7 +180,8 @@ export class Channels implements ChannelService {
   }
 
   /**
-   * A *run* is a list of consecutive messages on one channel. `take` queues one, and returns its number of receivers.
+   * Passes a peer's batch to the local subscribers. The batch consists of *runs*: consecutive messages on one channel.
+   * The rest of a run is skipped if its channel has no subscribers here.
    */
   #deliver(message: Published): void {
     for (const [namespace, isShard, name, bodies] of message[PUBLISHED_FIELD.runs]) {
@@ -183,6 +190,7 @@ export class Channels implements ChannelService {
     }
   }
 
+  /** Counts this node's subscribers per topic, for `count` here or at a peer. */
   onCall([, namespace, kind, names, start]: SubscribersCall): SubscribersResult {
     return this.#subscriptions.in(namespace)?.count({ kind, names: names ?? undefined, start }) ?? [];
   }

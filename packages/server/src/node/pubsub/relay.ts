@@ -52,8 +52,8 @@ export class Relay {
    * A random id of this process. Batch numbers start again after a restart, and the id keeps new batches
    * from being mistaken for duplicates.
    */
-  #origin: string | undefined;
-  #lastNumber = 0;
+  #processId: string | undefined;
+  #lastBatchNumber = 0;
 
   constructor(links: Links, clock: Clock, random: Random) {
     this.#links = links;
@@ -100,11 +100,11 @@ export class Relay {
   }
 
   #sendBatch(to: NodeName, batch: readonly QueuedRun[]): void {
-    this.#origin ??= this.#random.id(ORIGIN_LENGTH);
+    this.#processId ??= this.#random.id(ORIGIN_LENGTH);
     const runs = batch.map(
       ({ namespace, channel, bodies }) => [namespace, channel.kind === 'shard', channel.name, bodies] as const,
     );
-    const message: Published = [PUBLISHED, this.#origin, ++this.#lastNumber, runs];
+    const message: Published = [PUBLISHED, this.#processId, ++this.#lastBatchNumber, runs];
     const after = batch.reduce((all, run) => join(all, run.after), EMPTY_VECTOR);
     if (this.#links.send(to, after.size > 0 ? withExtras(message, [[EXTRA.after, vectorEntries(after)]]) : message))
       return;

@@ -1,3 +1,6 @@
+// Groups pub/sub messages into *runs*: consecutive messages on one channel. `Relay` sends runs to other nodes, and
+// `Subscriptions` delivers them to local clients.
+
 import type { NamespaceId } from '@meridian/core/base/ids';
 import type { Channel } from '../service/channels.ts';
 
@@ -7,7 +10,7 @@ export const RUN_BYTES = 64 * 1024;
  * The approximate memory overhead of a message, in addition to its channel name and body. Counting it also limits the number of empty
  * messages in a run, which could otherwise exceed the protocol's limits.
  */
-const MESSAGE_BYTES = 64;
+const MESSAGE_OVERHEAD_BYTES = 64;
 
 /** A batch of consecutive messages on one channel. They are matched, encoded and sent together. */
 export interface MessageRun {
@@ -31,5 +34,5 @@ export function append(run: MessageRun, body: Uint8Array): number {
 }
 
 export function bytesOfMessage(channel: string, body: Uint8Array): number {
-  return MESSAGE_BYTES + channel.length + body.length;
+  return MESSAGE_OVERHEAD_BYTES + channel.length + body.length;
 }

@@ -18,16 +18,19 @@ export interface SubscriberDependencies {
   readonly onEnd: (subscriber: Subscriber) => void;
 }
 
-/** One connection with subscriptions. Its permissions are checked before each delivery, because connections outlive tokens. */
+/**
+ * One client connection with pub/sub subscriptions. Its `sink` writes messages to the connection. The client's
+ * permissions are checked before each delivery, because connections outlive tokens.
+ */
 export class Subscriber {
   readonly sink: ChannelSink;
   readonly groups = new Set<Group>();
   readonly #options: RequestOptions;
   readonly #dependencies: SubscriberDependencies;
   /** The client's identity at the last permission check. If the identity changes, all groups are checked again. */
-  #checked: PermissionCheck | undefined;
+  #lastCheckedIdentity: PermissionCheck | undefined;
   /** The groups that were joined since the last check. They may have been authorized with an earlier token, so they are checked again. */
-  readonly #unchecked = new Set<Group>();
+  readonly #uncheckedGroups = new Set<Group>();
   /** Set while the client's token is being verified. It buffers the messages that arrive until the result is known. */
   #buffer: { readonly deliveries: (readonly [Group, Delivery])[]; bytes: number } | undefined;
 
@@ -80,23 +83,23 @@ export class Subscriber {
   }
 
   #check(client: PermissionCheck): void {
-    const isSameIdentity = client === this.#checked;
-    if (isSameIdentity && this.#unchecked.size === 0) return;
-    for (const { namespace, topic } of isSameIdentity ? this.#unchecked : this.groups)
+    const isSameIdentity = client === this.#lastCheckedIdentity;
+    if (isSameIdentity && this.#uncheckedGroups.size === 0) return;
+    for (const { namespace, topic } of isSameIdentity ? this.#uncheckedGroups : this.groups)
       for (const permission of permissionsToSubscribe(namespace, topic)) client.checkAhead(permission, this.#options);
-    this.#checked = client;
-    this.#unchecked.clear();
+    this.#lastCheckedIdentity = client;
+    this.#uncheckedGroups.clear();
   }
 
   join(group: Group): void {
     this.groups.add(group);
-    this.#unchecked.add(group);
+    this.#uncheckedGroups.add(group);
     group.members.add(this);
   }
 
   /** Returns whether the subscriber was a member of the group. */
   leave(group: Group): boolean {
-    this.#unchecked.delete(group);
+    this.#uncheckedGroups.delete(group);
     group.members.delete(this);
     return this.groups.delete(group);
   }

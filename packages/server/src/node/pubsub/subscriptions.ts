@@ -13,30 +13,31 @@ import { Topics } from './topics.ts';
  * Once this many deliveries are pending, they are flushed before another run (consecutive messages on one channel) is
  * started. The work is then charged to the time slice of the client that publishes.
  */
-const DUE_DELIVERIES = 1_024;
+const PENDING_DELIVERIES_MAX = 1_024;
 
 /**
  * A run that awaits delivery. `audience` has one group of subscribers per matching topic, and `receivers` counts them
  * all.
  */
-interface DueRun extends MessageRun {
+interface PendingRun extends MessageRun {
   readonly audience: readonly Group[];
   readonly receivers: number;
 }
 
 /**
- * The subscriptions at this node. Messages are batched until the end of the tick, so that each subscriber is called once per run of
- * messages, and not once per message. Pending messages are flushed before a subscription is added or closed, so a message reaches the
- * clients that were subscribed when it arrived.
+ * The pub/sub subscriptions at this node. Messages are batched until the end of the tick, so that each subscriber is
+ * called once per run of messages, and not once per message. Pending messages are flushed before a subscription is
+ * added or closed, so a message reaches the clients that were subscribed when it arrived.
+ * A *topic* is a channel or a pattern, and a *group* is the set of subscribers of one topic.
  */
 export class Subscriptions {
   readonly stats = { subscriptions: 0, delivered: 0, dropped: 0 };
   readonly #clock: Clock;
   readonly #topics = new Map<NamespaceId, Topics>();
-  readonly #topicsOf = new WeakMap<Group, Topics>();
+  readonly #topicsByGroup = new WeakMap<Group, Topics>();
   readonly #subscribers = new Map<ChannelSink, Subscriber>();
-  #due: DueRun[] = [];
-  #dueDeliveries = 0;
+  #pendingRuns: PendingRun[] = [];
+  #pendingDeliveries = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -48,7 +49,7 @@ export class Subscriptions {
 
   /** @throws RATE_LIMITED */
   add({ id, name }: Namespace, topic: Topic, sink: ChannelSink, options: RequestOptions): Subscription {
-    this.#deliver();
+    this.#flush();
     const subscriber =
       this.#subscribers.get(sink) ?? new Subscriber(sink, options, { figures: this.stats, onEnd: this.#onEnd });
     const { subscriptionsMax, ownSubscriptionsMax } = CHANNEL_LIMITS;
@@ -61,14 +62,14 @@ export class Subscriptions {
     const topics = this.#topics.get(id) ?? new Topics(id, name);
     const group = topics.groupOf(topic);
     this.#topics.set(id, topics);
-    this.#topicsOf.set(group, topics);
+    this.#topicsByGroup.set(group, topics);
     this.#subscribers.set(sink, subscriber);
     subscriber.join(group);
     topics.recordMembership(subscriber, 1);
     this.stats.subscriptions += 1;
     return {
       close: () => {
-        this.#deliver();
+        this.#flush();
         this.#leave(subscriber, group);
       },
     };
@@ -104,7 +105,7 @@ export class Subscriptions {
     if (!subscriber.leave(group)) return;
     this.stats.subscriptions -= 1;
     if (subscriber.groups.size === 0) this.#subscribers.delete(subscriber.sink);
-    const topics = this.#topicsOf.get(group) as Topics;
+    const topics = this.#topicsByGroup.get(group) as Topics;
     topics.recordMembership(subscriber, -1);
     if (group.members.size === 0) topics.remove(group);
     if (topics.subscriptions === 0) this.#topics.delete(topics.id);
@@ -112,30 +113,30 @@ export class Subscriptions {
 
   /** How many subscriptions get the messages of a channel. */
   reach(namespace: NamespaceId, channel: Channel): number {
-    return receiversIn(this.#topics.get(namespace)?.audienceOf(channel) ?? []);
+    return countMembers(this.#topics.get(namespace)?.audienceOf(channel) ?? []);
   }
 
   /** Queues a message for delivery at this node, and returns the number of subscriptions that will get it. */
   take(namespace: NamespaceId, channel: Channel, body: Uint8Array): number {
-    let run = this.#due.at(-1);
+    let run = this.#pendingRuns.at(-1);
     if (!run || !isContinued(run, namespace, channel)) {
-      if (this.#dueDeliveries >= DUE_DELIVERIES) this.#deliver();
+      if (this.#pendingDeliveries >= PENDING_DELIVERIES_MAX) this.#flush();
       const audience = this.#topics.get(namespace)?.audienceOf(channel);
       if (!audience?.length) return 0;
-      run = { namespace, channel, bodies: [], bytes: 0, audience, receivers: receiversIn(audience) };
-      this.#dueDeliveries += run.receivers;
-      if (this.#due.push(run) === 1) this.#clock.soon(this.#deliver);
+      run = { namespace, channel, bodies: [], bytes: 0, audience, receivers: countMembers(audience) };
+      this.#pendingDeliveries += run.receivers;
+      if (this.#pendingRuns.push(run) === 1) this.#clock.soon(this.#flush);
     }
     append(run, body);
     return run.receivers;
   }
 
-  readonly #deliver = (): void => {
-    const due = this.#due;
-    if (due.length === 0) return;
-    this.#due = [];
-    this.#dueDeliveries = 0;
-    for (const { channel, bodies, bytes, audience } of due)
+  readonly #flush = (): void => {
+    const runs = this.#pendingRuns;
+    if (runs.length === 0) return;
+    this.#pendingRuns = [];
+    this.#pendingDeliveries = 0;
+    for (const { channel, bodies, bytes, audience } of runs)
       for (const group of audience) {
         const { kind, name } = group.topic;
         const delivery = { channel, pattern: kind === 'pattern' ? name : undefined, bodies };
@@ -156,6 +157,6 @@ export class Subscriptions {
   }
 }
 
-function receiversIn(audience: readonly Group[]): number {
+function countMembers(audience: readonly Group[]): number {
   return audience.reduce((sum, { members }) => sum + members.size, 0);
 }

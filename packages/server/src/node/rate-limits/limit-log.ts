@@ -13,21 +13,21 @@ const LINES_MAX = 20;
  */
 export class LimitLog {
   readonly #log: Log;
-  readonly #clients = new Set<string>();
-  #notLogged = 0;
-  #startedAtMs = 0;
+  readonly #loggedClients = new Set<string>();
+  #unloggedRejections = 0;
+  #periodStartedAtMs = 0;
 
   constructor(log: Log) {
     this.#log = log;
   }
 
   rejected({ client, limit }: LimitReached, { requestId, traceId, address }: Caller, nowMs: number): void {
-    if (this.#clients.size === 0) this.#startedAtMs = nowMs;
-    if (this.#clients.has(client) || this.#clients.size >= LINES_MAX) {
-      this.#notLogged += 1;
+    if (this.#loggedClients.size === 0) this.#periodStartedAtMs = nowMs;
+    if (this.#loggedClients.has(client) || this.#loggedClients.size >= LINES_MAX) {
+      this.#unloggedRejections += 1;
       return;
     }
-    this.#clients.add(client);
+    this.#loggedClients.add(client);
     this.#log.warn(
       { event: 'rate_limit.exceeded', requestId, traceId, client, address, limit },
       'a client exceeded its rate limit; its excess requests are rejected',
@@ -35,16 +35,16 @@ export class LimitLog {
   }
 
   onTick(nowMs: number): void {
-    if (this.#clients.size > 0 && nowMs - this.#startedAtMs >= PERIOD_MS) this.finish();
+    if (this.#loggedClients.size > 0 && nowMs - this.#periodStartedAtMs >= PERIOD_MS) this.finish();
   }
 
   finish(): void {
-    if (this.#notLogged > 0)
+    if (this.#unloggedRejections > 0)
       this.#log.warn(
-        { event: 'rate_limit.rejections_suppressed', refusalsNotLogged: this.#notLogged },
+        { event: 'rate_limit.rejections_suppressed', refusalsNotLogged: this.#unloggedRejections },
         'more requests were rejected by rate limits than were logged individually',
       );
-    this.#clients.clear();
-    this.#notLogged = 0;
+    this.#loggedClients.clear();
+    this.#unloggedRejections = 0;
   }
 }

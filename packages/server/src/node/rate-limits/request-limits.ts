@@ -33,8 +33,8 @@ export class RequestLimiter implements service.RequestLimits {
   readonly #limits: RateLimits;
   readonly #clock: Clock;
   readonly #log: LimitLog;
-  readonly #addresses = new RateBuckets(COUNTED_CLIENTS_MAX);
-  readonly #clients = new RateBuckets(COUNTED_CLIENTS_MAX);
+  readonly #addressBuckets = new RateBuckets(COUNTED_CLIENTS_MAX);
+  readonly #credentialBuckets = new RateBuckets(COUNTED_CLIENTS_MAX);
   /** The number of rejected requests per limit. */
   readonly rejected: Record<LimitName, number> = { perAddress: 0, perToken: 0 };
 
@@ -65,7 +65,7 @@ export class RequestLimiter implements service.RequestLimits {
     count: number,
     alreadyCharged?: number,
   ): LimitReached | undefined {
-    const buckets = limit === 'perAddress' ? this.#addresses : this.#clients;
+    const buckets = limit === 'perAddress' ? this.#addressBuckets : this.#credentialBuckets;
     const waitMs = buckets.take(client, rate, count, this.#clock.monotonicMs(), alreadyCharged);
     return waitMs === 0 ? undefined : { ...rate, limit, client, waitMs };
   }
@@ -79,20 +79,20 @@ export class RequestLimiter implements service.RequestLimits {
   /** Returns how much of their rate limits the clients have used since the last call, to be sent to the other nodes of the region. */
   report(): ReportedUsage {
     return [
-      this.#addresses.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
-      this.#clients.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+      this.#addressBuckets.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+      this.#credentialBuckets.report(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
     ];
   }
 
   onReport([byAddress, byName]: ReportedUsage): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#addresses.takeUsed(byAddress, nowMs);
-    this.#clients.takeUsed(byName, nowMs);
+    this.#addressBuckets.takeUsed(byAddress, nowMs);
+    this.#credentialBuckets.takeUsed(byName, nowMs);
   }
 
   onTick(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const buckets of [this.#addresses, this.#clients]) buckets.removeFull(CHECKED_AT_TICK, nowMs);
+    for (const buckets of [this.#addressBuckets, this.#credentialBuckets]) buckets.removeFull(CHECKED_AT_TICK, nowMs);
     this.#log.onTick(nowMs);
   }
 

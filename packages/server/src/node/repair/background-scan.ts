@@ -21,6 +21,7 @@ const SCAN_FOR_MS = 10;
 const OVERRUN_MAX = 6;
 /** A namespace that has not been scanned since startup gets about 15% of the time, because its size is only an estimate until then. */
 const FIRST_SCAN_FOR_MS = 90;
+/** How often the namespaces' sizes are saved to the store, and how long a stopping node waits for the last save. */
 const SAVE_EVERY_MS = 30_000;
 const SAVE_WAIT_MS = 500;
 /**
@@ -48,7 +49,7 @@ export class BackgroundScan {
    */
   #remainingNamespaces: readonly NamespaceId[] = [];
   #chunkIndex = 0;
-  #roundAtMs = Number.NEGATIVE_INFINITY;
+  #roundStartedAtMs = Number.NEGATIVE_INFINITY;
   #savedAtMs: number;
 
   constructor(context: Dependencies) {
@@ -114,8 +115,8 @@ export class BackgroundScan {
 
   #beginRound(): void {
     const nowMs = this.#context.clock.monotonicMs();
-    if (nowMs - this.#roundAtMs < ROUND_EVERY_MS) return;
-    this.#roundAtMs = nowMs;
+    if (nowMs - this.#roundStartedAtMs < ROUND_EVERY_MS) return;
+    this.#roundStartedAtMs = nowMs;
     this.#remainingNamespaces = this.#context.storeChunks.namespaces();
   }
 

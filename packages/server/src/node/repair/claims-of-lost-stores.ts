@@ -15,8 +15,8 @@ type Dependencies = Pick<
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
 interface BeforeComparison extends ClaimReport {
   /**
-   * The ids of the disks that were already lost when the comparison started. The peer can receive no more writes from
-   * them. So the comparison gives this store every write of those disks that the peer will ever have.
+   * The ids whose disks had already been replaced when the comparison started. The peer can receive no more writes from
+   * those disks. So the comparison gives this store every write of theirs that the peer will ever have.
    */
   readonly lostDisks: ReadonlySet<StoreId>;
 }
@@ -36,7 +36,10 @@ interface CompletedComparison extends BeforeComparison {
  * Say store C dies after sending its writes up to 100 to A, but only up to 90 to B. No stream will bring B the rest.
  * After anti-entropy comparisons with all peers, B has every write that they have. It then raises its claim towards
  * 100, as far as is safe if C should come back.
- * A store id is *lost* if the store has since taken another id, or was retired (declared lost by an operator).
+ * A store id is *lost* in any of three cases, which differ in how far a claim may be raised (`#adoptableClaims`):
+ * - *Replaced*: the store has since taken another id. The old id's disk is gone for good.
+ * - *Departed*: the store has left the layout.
+ * - *Retired*: an operator has declared the store gone. It may still come back with its disk.
  */
 export class ClaimsOfLostStores {
   readonly #context: Dependencies;
@@ -55,7 +58,7 @@ export class ClaimsOfLostStores {
     const { peers, bootstrap } = this.#context;
     const peer = peers.ofStore(store);
     const report = peer && bootstrap.isBootstrapped() ? claimsOf(peer) : undefined;
-    return report && { ...report, lostDisks: this.#lostDisks() };
+    return report && { ...report, lostDisks: this.#replacedDisks() };
   }
 
   /**
@@ -70,9 +73,9 @@ export class ClaimsOfLostStores {
   }
 
   /** The claims that `store` had just before its last anti-entropy comparison with this store. */
-  comparedAt = (store: StoreName): VersionVector | undefined => this.#lastCompared(store)?.claims;
+  comparedAt = (store: StoreName): VersionVector | undefined => this.#lastComparisonWith(store)?.claims;
 
-  #lastCompared(store: StoreName): CompletedComparison | undefined {
+  #lastComparisonWith(store: StoreName): CompletedComparison | undefined {
     const compared = this.#compared.get(store);
     return compared?.bootstrapCount === this.#context.bootstrap.count ? compared : undefined;
   }
@@ -85,8 +88,8 @@ export class ClaimsOfLostStores {
     return others.map(({ name }) => name);
   }
 
-  /** Whether no store has this id any more, or the store was retired. */
-  #isReplacedOrRetired(id: StoreId): boolean {
+  /** Whether the id is replaced, departed or retired. */
+  #isLost(id: StoreId): boolean {
     const { peers, self, store, catalog } = this.#context;
     const name = storeNameOf(id);
     if (name === self.store) return id !== store.id;
@@ -98,22 +101,22 @@ export class ClaimsOfLostStores {
    * Whether the disk behind `id` is permanently gone, which is known when its store has taken another id. It is false for
    * a store that was retired or has left the layout, because such a store may still have its disk.
    */
-  #isDiskLost(id: StoreId): boolean {
+  #isDiskReplaced(id: StoreId): boolean {
     const { peers, self, catalog } = this.#context;
     const name = storeNameOf(id);
     const isInLayout = name === self.store || peers.nodesOf(name).length > 0;
-    return isInLayout && !catalog.layout.isRetiredAndAway(name) && this.#isReplacedOrRetired(id);
+    return isInLayout && !catalog.layout.isRetiredAndAway(name) && this.#isLost(id);
   }
 
-  #lostDisks(): ReadonlySet<StoreId> {
+  #replacedDisks(): ReadonlySet<StoreId> {
     const { appliedSequences, peers } = this.#context;
     const known = [appliedSequences.claims(), ...[...peers.all()].map(({ applied }) => applied)];
-    return new Set(known.flatMap((claims) => [...claims.keys()]).filter((id) => this.#isDiskLost(id)));
+    return new Set(known.flatMap((claims) => [...claims.keys()]).filter((id) => this.#isDiskReplaced(id)));
   }
 
   /**
-   * The peers that this store must compare its records with (anti-entropy) before it may claim more writes of a store whose disk is gone.
-   * Empty if no peer has more of those writes than this store.
+   * The peers that this store must compare its records with (anti-entropy) before it may claim more writes of a lost
+   * store. Empty if no peer has more of those writes than this store.
    */
   due(): readonly StoreName[] {
     const { peers, bootstrap, appliedSequences } = this.#context;
@@ -123,30 +126,30 @@ export class ClaimsOfLostStores {
       return peer && peers.isLive(peer) && peer.isBootstrapped ? [peer] : [];
     });
     const isBehind = live.some((peer) =>
-      this.#claimsOfLost(peer).some(([id, sequence]) => appliedSequences.appliedOf(id) < sequence),
+      this.#claimsAboutLostStores(peer).some(([id, sequence]) => appliedSequences.appliedOf(id) < sequence),
     );
-    return isBehind ? live.filter((peer) => !this.#isCompared(peer)).map(({ storeName }) => storeName) : [];
+    return isBehind ? live.filter((peer) => !this.#isComparisonCurrent(peer)).map(({ storeName }) => storeName) : [];
   }
 
   /** Whether the last comparison with the peer still covers everything that the peer now claims about lost stores. */
-  #isCompared(peer: Peer): boolean {
-    const compared = this.#lastCompared(peer.storeName);
+  #isComparisonCurrent(peer: Peer): boolean {
+    const compared = this.#lastComparisonWith(peer.storeName);
     if (!compared) return false;
-    const claims = this.#claimsOfLost(peer);
-    const isDiskLostSinceComparison = claims.some(([id]) => this.#isDiskLost(id) && !compared.lostDisks.has(id));
-    return !isDiskLostSinceComparison && descends(compared.claims, new Map(claims));
+    const claims = this.#claimsAboutLostStores(peer);
+    const isReplacedSinceComparison = claims.some(([id]) => this.#isDiskReplaced(id) && !compared.lostDisks.has(id));
+    return !isReplacedSinceComparison && descends(compared.claims, new Map(claims));
   }
 
-  #claimsOfLost({ applied }: Peer): readonly (readonly [StoreId, Sequence])[] {
-    return [...applied].filter(([id]) => this.#isReplacedOrRetired(id));
+  #claimsAboutLostStores({ applied }: Peer): readonly (readonly [StoreId, Sequence])[] {
+    return [...applied].filter(([id]) => this.#isLost(id));
   }
 
   async #adoptClaims(): Promise<void> {
     const { store, bootstrap } = this.#context;
     const others = this.#otherStores();
-    const compared = others.flatMap((name) => this.#lastCompared(name) ?? []);
+    const compared = others.flatMap((name) => this.#lastComparisonWith(name) ?? []);
     if (compared.length < others.length) return;
-    const adoptable = [...this.#claimsAfter(compared)].filter(([id]) => this.#isReplacedOrRetired(id));
+    const adoptable = [...this.#adoptableClaims(compared)].filter(([id]) => this.#isLost(id));
     const bootstrapCount = bootstrap.count;
     // In a replication position, `applied` is the claim, and `isFilled` means that no bootstrap from that id is needed.
     await changePositions(store, (view) =>
@@ -157,31 +160,31 @@ export class ClaimsOfLostStores {
   }
 
   /** The claims that this store may adopt after anti-entropy comparisons with all other stores. */
-  #claimsAfter(compared: readonly CompletedComparison[]): VersionVector {
+  #adoptableClaims(compared: readonly CompletedComparison[]): VersionVector {
     const { catalog, placement, self, appliedSequences } = this.#context;
     const highestClaims = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
     // For a disk that was gone before all comparisons began, this store has every surviving write. Take the highest
     // claim.
-    const lostDisks = [...highestClaims].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
-    // A store that seems lost may come back with writes that no other store has. If this store claimed too much, it would drop
-    // those writes as already seen. So raise a claim only to a sequence that, for every key held here, some replica has reached.
-    // If one key's replicas have reached at most 90, and another key's 100, the claim becomes 90.
+    const claimsAboutReplaced = [...highestClaims].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
+    // The cautious rule, `inheritedClaims`: for each key held here, take the highest claim among its replicas, and then
+    // the lowest of those values. If one key's replicas have reached at most 90, and another key's 100, the claim
+    // becomes 90. A store that seems lost may come back with writes that no other store has. With a higher claim, this
+    // store would drop those writes as already seen.
     const placements = placementsOf(catalog.held());
     const holders = [...compared, { store: self.store, claims: appliedSequences.allClaims() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);
-    // A store that left in an online layout change has handed over all its keys, and never comes back with data. The
-    // comparisons have copied all its writes here, so take the highest claim of any peer about it.
-    // That is unsafe in two cases: a retired store may still return with some of those writes, or the layout
-    // was never changed online (`epoch` is 0). Then raise the claim only to a sequence that, for every key held here,
-    // some other replica has reached. Keys with no other replica are ignored.
+    // A store that departed in an online layout change has handed over all its keys, and never comes back with data.
+    // The comparisons have copied all its writes here, so take the highest claim of any peer about it.
+    // That is unsafe if a retired store may still return with some of those writes, or if the layout was never changed
+    // online (`epoch` is 0). Then apply the cautious rule to the peers' claims alone, ignoring keys that no peer holds.
     const { hasRetired, epoch } = catalog.layout;
     const claimsOfPeers =
       hasRetired || epoch === 0 ? inheritedClaims(self.store, compared, placements, placement) : highestClaims;
-    const claimsAboutDeparted = [...claimsOfPeers].filter(([id]) => this.#hasLeft(id));
-    return join(inherited, new Map([...claimsAboutDeparted, ...lostDisks]));
+    const claimsAboutDeparted = [...claimsOfPeers].filter(([id]) => this.#hasDeparted(id));
+    return join(inherited, new Map([...claimsAboutDeparted, ...claimsAboutReplaced]));
   }
 
-  #hasLeft(id: StoreId): boolean {
+  #hasDeparted(id: StoreId): boolean {
     const { peers, self, catalog } = this.#context;
     const name = storeNameOf(id);
     return name !== self.store && peers.nodesOf(name).length === 0 && !catalog.layout.isRetired(id);

@@ -115,7 +115,7 @@ export class StoreComparison implements ComparisonService {
       .filter(
         ({ name, region: storeRegion }) => name !== self.store && (region === undefined || storeRegion === region),
       );
-    const counts = noCounts();
+    const counts = emptyCounts();
     const unreachableStores: StoreName[] = [];
     let failure: unknown;
     for (const { name } of stores) {
@@ -127,7 +127,7 @@ export class StoreComparison implements ComparisonService {
       }
     }
     if (failure !== undefined) throw failure;
-    if (unreachableStores.length > 0) throw notReached(unreachableStores);
+    if (unreachableStores.length > 0) throw unreachableStoresError(unreachableStores);
     return {
       partitionsCompared: counts.compared.size,
       partitionsDifferent: counts.different.size,
@@ -143,7 +143,7 @@ export class StoreComparison implements ComparisonService {
    */
   async compareWith(store: StoreName, options: RequestOptions, mayRecheck: boolean): Promise<void> {
     const { missedDeletes, peers, storeChunks } = this.#context;
-    const [counts, missedDeletesBefore] = [noCounts(), missedDeletes.state];
+    const [counts, missedDeletesBefore] = [emptyCounts(), missedDeletes.state];
     const wasBootstrapped = peers.ofStore(store)?.isBootstrapped;
     await this.#compareStore(
       store,
@@ -163,7 +163,7 @@ export class StoreComparison implements ComparisonService {
   async compareEventualWith(store: StoreName, options: RequestOptions): Promise<boolean> {
     const eventual = this.#context.catalog.held().filter(({ mode }) => mode === 'eventual');
     const ids = eventual.map(({ id }) => id);
-    const counts = noCounts();
+    const counts = emptyCounts();
     await this.#compareStore(store, ids, counts, options);
     return counts.inconclusive === 0;
   }
@@ -174,7 +174,7 @@ export class StoreComparison implements ComparisonService {
    * @throws CallFailed, MeridianError
    */
   async takeRegistersOf(peer: Peer, id: NamespaceId, options: RequestOptions): Promise<boolean> {
-    const counts = noCounts();
+    const counts = emptyCounts();
     await this.#compareNamespace({ peer, counts, options }, id, true);
     return counts.refused === 0;
   }
@@ -189,10 +189,10 @@ export class StoreComparison implements ComparisonService {
   ): Promise<void> {
     const { peers, metrics } = this.#context;
     const peer = peers.ofStore(store);
-    if (!peer || !peers.isLive(peer)) throw notReached([store]);
+    if (!peer || !peers.isLive(peer)) throw unreachableStoresError([store]);
     const { sent, received } = counts;
     try {
-      for (const id of this.#sharedAmong(ids, peer))
+      for (const id of this.#filterSharedNamespaces(ids, peer))
         await this.#compareNamespace({ peer, counts, options }, id, mayRecheck);
     } catch (error) {
       throw error instanceof MeridianError ? error : noResponseError(peer);
@@ -205,7 +205,7 @@ export class StoreComparison implements ComparisonService {
    * Filters out the namespaces in which the peer and this store share no partition. `#compareNamespace` would skip them
    * too, but its check is slow enough to block the node if there are many.
    */
-  #sharedAmong(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
+  #filterSharedNamespaces(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
     const { catalog, self } = this.#context;
     const shared = withSomePartition(catalog.held(), (namespace, partition) =>
       [self.store, storeName].every((store) => catalog.isPartitionHeldBy(store, namespace, partition)),
@@ -218,7 +218,7 @@ export class StoreComparison implements ComparisonService {
     const { peer, counts, options } = run;
     // Skip the namespace if none of its partitions has both stores as replicas, because a store that is
     // not a replica must not see its keys.
-    if (this.#countShared(run, id) === 0) return;
+    if (this.#countSharedPartitions(run, id) === 0) return;
     const whole = { after: recordKey(id, ''), upTo: endOfNamespace(id) };
     const differing = mayRecheck
       ? differingForLonger(this.#context, peer, whole, options)
@@ -237,6 +237,7 @@ export class StoreComparison implements ComparisonService {
     // The range excludes the key `after` and includes `upTo`. `above` returns the smallest key above a given one.
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : above(range.upTo);
     for (let from: RecordKey | undefined = above(range.after); from !== undefined; ) {
+      // Ask the peer for a page of keys with their fingerprints.
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
       const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
       const localRows = await store.scan(from, to, PAGE).catch(asMeridianError);
@@ -254,7 +255,7 @@ export class StoreComparison implements ComparisonService {
   }
 
   /** Counts the partitions of the namespace that both stores hold. */
-  #countShared({ peer, counts }: Run, id: NamespaceId): number {
+  #countSharedPartitions({ peer, counts }: Run, id: NamespaceId): number {
     const { catalog, self } = this.#context;
     const namespace = catalog.byId(id);
     let shared = 0;
@@ -280,7 +281,7 @@ export class StoreComparison implements ComparisonService {
     const { catalog, calls, localStore, hashes } = this.#context;
     const toSend: RecordKey[] = [];
     const toFetch: RecordKey[] = [];
-    const missingThere: RecordKey[] = [];
+    const missingAtPeer: RecordKey[] = [];
     for (const { key, record } of localRows) {
       const fingerprint = peerFingerprints.get(key);
       peerFingerprints.delete(key);
@@ -289,13 +290,14 @@ export class StoreComparison implements ComparisonService {
       // Skip a corrupt record. `CorruptRecords` replaces it, and it must not block the comparison of other keys.
       if (!isReadable(record)) continue;
       if (fingerprint) toFetch.push(key);
-      (fingerprint ? toSend : missingThere).push(key);
+      (fingerprint ? toSend : missingAtPeer).push(key);
     }
     for (const key of peerFingerprints.keys()) if (catalog.isHeldHere(key)) toFetch.push(key);
-    const checked = await this.#missingRows.onMissingAt(peer, missingThere, options);
+    // A key that the peer lacks may be new to it, or deleted and garbage-collected there. `MissingRows` decides.
+    const checked = await this.#missingRows.onMissingAt(peer, missingAtPeer, options);
     toSend.push(...checked.toSend);
     if (!checked.isConclusive) counts.inconclusive += 1;
-    counts.keys += missingThere.length + toSend.length + toFetch.length;
+    counts.keys += missingAtPeer.length + toSend.length + toFetch.length;
     for (const key of [...toSend, ...toFetch]) {
       const namespace = catalog.byId(namespaceIdOf(key));
       counts.different.add(partitionOf(hashes.text, key, namespace === 'dropped' ? undefined : namespace?.partitionBy));
@@ -308,6 +310,8 @@ export class StoreComparison implements ComparisonService {
       counts.received += changed.length;
       fetched = new Map(rows);
       const changedKeys = new Set(changed.map(({ key }) => key));
+      // Only keys that this store lacked remain in `peerFingerprints`. If the merge dropped such a row as already seen,
+      // either the key was deleted, or this store has lost the row.
       await this.#missingRows.onMissingHere(
         peer,
         rows.filter(([key]) => peerFingerprints.has(key) && !changedKeys.has(key)),
@@ -328,7 +332,7 @@ export class StoreComparison implements ComparisonService {
 }
 
 /** The timeout of each call that `compareInBootstrap` makes. */
-const BEFORE_BOOTSTRAP_END_MS = 10_000;
+const BOOTSTRAP_CALL_TIMEOUT_MS = 10_000;
 /**
  * How many peers are compared concurrently. These comparisons mostly wait for round trips, and the
  * store cannot vote until all have finished.
@@ -346,7 +350,7 @@ export async function compareInBootstrap(
 ): Promise<void> {
   const { appliedSequences, missedDeletes, peers } = context;
   const unchecked: StoreName[] = [];
-  const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_BOOTSTRAP_END_MS } as const;
+  const options = { requestId: 'fill', level: 'eventual', timeoutMs: BOOTSTRAP_CALL_TIMEOUT_MS } as const;
   await inParallel(peers.otherStores(), CONCURRENT_PEERS, async ([store]) => {
     const peer = peers.ofStore(store);
     const isChecked =
@@ -377,7 +381,7 @@ function hasAcceptedLess(localRow: Uint8Array | undefined, peerRow: Uint8Array):
   return peerBallot !== undefined && (!localBallot || compareBallots(localBallot, peerBallot) < 0);
 }
 
-function noCounts(): Counts {
+function emptyCounts(): Counts {
   return { different: new Set(), compared: new Set(), keys: 0, sent: 0, received: 0, refused: 0, inconclusive: 0 };
 }
 
@@ -385,7 +389,7 @@ function isUnreachable(error: unknown): boolean {
   return error instanceof MeridianError && (error.code === 'REPLICA_UNAVAILABLE' || error.code === 'SHUTTING_DOWN');
 }
 
-function notReached(stores: readonly StoreName[]): MeridianError {
+function unreachableStoresError(stores: readonly StoreName[]): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     `These stores cannot be reached: ${stores.join(', ')}. The other stores were compared and repaired. Try again later.`,

@@ -30,7 +30,7 @@ export class CorruptRecords {
   readonly #context: Dependencies;
   /** When each corrupt key was found, in monotonic time. */
   readonly #foundAtMs = new Map<RecordKey, number>();
-  #unrepairedAtMs = 0;
+  #lastUnrepairedAtMs = 0;
 
   constructor(context: Dependencies, reportForMs: number) {
     this.#context = context;
@@ -38,7 +38,7 @@ export class CorruptRecords {
       name: 'damaged-records',
       everyMs: () => REPLACE_EVERY_MS,
       retryMs: { min: REPLACE_EVERY_MS, max: 2 * REPLACE_EVERY_MS },
-      onCheck: () => this.#expireReport(reportForMs),
+      onCheck: () => this.#resetMetricIfRepaired(reportForMs),
       isDue: () => this.#foundAtMs.size > 0,
       pass: () => this.#replaceEach(),
       backlog: () => this.#foundAtMs.size,
@@ -60,10 +60,10 @@ export class CorruptRecords {
   }
 
   /** Resets the metric of recent corruption once all records have been repaired for `reportForMs`. */
-  #expireReport(reportForMs: number): void {
+  #resetMetricIfRepaired(reportForMs: number): void {
     const { clock, metrics } = this.#context;
-    if (this.#foundAtMs.size > 0) this.#unrepairedAtMs = clock.monotonicMs();
-    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportForMs) metrics.recordsCorruptRecently = 0;
+    if (this.#foundAtMs.size > 0) this.#lastUnrepairedAtMs = clock.monotonicMs();
+    else if (clock.monotonicMs() - this.#lastUnrepairedAtMs > reportForMs) metrics.recordsCorruptRecently = 0;
   }
 
   /**
@@ -88,7 +88,7 @@ export class CorruptRecords {
     const isRegister = rows.some(({ bytes }) => isRegisterBytes(bytes));
     const waitedMs = clock.monotonicMs() - (this.#foundAtMs.get(key) as number);
     if (isRegister && waitedMs < REGISTER_WAIT_MS) return false;
-    const isReplaced = await store.update([key], (view) => decide(view, key, rows, clusterClock.wallMs()));
+    const isReplaced = await store.update([key], (view) => decideReplacement(view, key, rows, clusterClock.wallMs()));
     if (isReplaced) metrics.recordsReplaced += 1;
     return true;
   }
@@ -118,7 +118,7 @@ function isCorrupt(record: Uint8Array | undefined): boolean {
 }
 
 /** Replaces the corrupt record with the merge of `rows`, unless it was overwritten meanwhile. If no replica has the key, it is deleted. */
-function decide(
+function decideReplacement(
   view: UpdateView,
   key: RecordKey,
   rows: readonly RowToMerge[],

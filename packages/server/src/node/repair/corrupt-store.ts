@@ -19,7 +19,7 @@ export class CorruptStore {
   readonly #context: Dependencies;
   readonly #restart: () => void;
   #isReported = false;
-  #unrepairedAtMs = 0;
+  #lastUnrepairedAtMs = 0;
 
   /** `restart` restarts the node with a salvaged store. See `NodeOptions.onStoreCorrupt`. */
   constructor(context: Dependencies, restart: () => void, reportForMs: number) {
@@ -28,7 +28,8 @@ export class CorruptStore {
     const { store, lostKeys, bootstrap } = context;
     this.job = new Job(context, {
       name: 'damaged-files',
-      onCheck: () => (store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#expireReport(reportForMs)),
+      onCheck: () =>
+        store.corruptFiles ? this.#onCorruption(store.corruptFiles) : this.#resetMetricIfRepaired(reportForMs),
       isDue: () => !store.corruptFiles && lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped(),
       pass: () => this.#finishRecovery(),
     });
@@ -42,7 +43,7 @@ export class CorruptStore {
   async beginBootstrap(): Promise<void> {
     const { lostKeys, bootstrap, metrics } = this.#context;
     const { salvage } = lostKeys;
-    if (salvage && this.#isUnrepaired) metrics.filesCorrupt = countOf(salvage.files);
+    if (salvage && this.#isUnrepaired) metrics.filesCorrupt = corruptFileCount(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
     await bootstrap.begin('some files of this store were corrupt');
     await this.#recordSalvage({ ...salvage, stage: 'filling' });
@@ -56,16 +57,16 @@ export class CorruptStore {
   }
 
   /** Resets the metric of corrupt files once the store has been repaired for `reportForMs`. */
-  #expireReport(reportForMs: number): void {
+  #resetMetricIfRepaired(reportForMs: number): void {
     const { clock, metrics } = this.#context;
     if (metrics.filesCorrupt === 0) return;
-    if (this.#isUnrepaired) this.#unrepairedAtMs = clock.monotonicMs();
-    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportForMs) metrics.filesCorrupt = 0;
+    if (this.#isUnrepaired) this.#lastUnrepairedAtMs = clock.monotonicMs();
+    else if (clock.monotonicMs() - this.#lastUnrepairedAtMs > reportForMs) metrics.filesCorrupt = 0;
   }
 
   #onCorruption(files: readonly string[]): void {
     const { metrics, peers, log } = this.#context;
-    metrics.filesCorrupt = countOf(files);
+    metrics.filesCorrupt = corruptFileCount(files);
     if (this.#isReported) return;
     this.#isReported = true;
     if (peers.otherStores().length === 0) {
@@ -106,6 +107,6 @@ export class CorruptStore {
 }
 
 /** The number of corrupt files, for the metrics. It is at least 1, because a store may detect corruption before it knows in which file. */
-function countOf(files: readonly string[]): number {
+function corruptFileCount(files: readonly string[]): number {
   return Math.max(1, files.length);
 }

@@ -87,6 +87,7 @@ export async function* differingForLonger(
   for (const differing of ranges) yield* compare(context, peer, differing, 1, options);
 }
 
+/** Yields the parts of a range whose digests differ from the peer's. `firstExtras` go with the first call only. */
 async function* compare(
   context: Dependencies,
   peer: Peer,
@@ -97,10 +98,10 @@ async function* compare(
 ): AsyncGenerator<DigestRange> {
   const { store, storeChunks } = context;
   const keys = chunksPerDigest * storeChunks.chunkKeys;
-  const pair = pairWith(context, peer.storeName);
+  const pair = storePairWith(context, peer.storeName);
   for (let rangeStart = after; rangeStart !== upTo; ) {
     const call = [DIGESTS, rangeStart, upTo, keys] as const;
-    const [, coveredUpTo, bytes] = await askDigests(
+    const [, coveredUpTo, bytes] = await requestDigests(
       context,
       peer,
       call,
@@ -120,7 +121,7 @@ async function* compare(
 }
 
 /** Requests digests, with retries. The peer continues to compute them after a call has timed out, so a later call finds them ready. */
-async function askDigests(
+async function requestDigests(
   { calls, clock, peers }: Dependencies,
   peer: Peer,
   call: DigestsCall,
@@ -153,7 +154,7 @@ export async function handleDigestsCall(
   spotCheckAgeMs?: number,
 ): Promise<DigestsResult> {
   const { store, placement } = context;
-  const pair = pairWith(context, placement.node(from)?.store as StoreName);
+  const pair = storePairWith(context, placement.node(from)?.store as StoreName);
   await store.shared?.refresh().catch(asMeridianError);
   if (spotCheckAgeMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(after), spotCheckAgeMs);
   const read = await readChunks(context, { after, upTo }, RECOMPUTE_MS_MAX, pair);
@@ -161,7 +162,7 @@ export async function handleDigestsCall(
 }
 
 /** Restricts digests to the keys that both this store and `other` hold. */
-function pairWith(context: Dependencies, other: StoreName): StorePair {
+function storePairWith(context: Dependencies, other: StoreName): StorePair {
   const { storeChunks, catalog, hashes } = context;
   return {
     digestOf: (chunk) => storeChunks.digests.sharedWith(other, chunk),

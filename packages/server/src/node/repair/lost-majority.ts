@@ -1,7 +1,9 @@
 // Detects, during a bootstrap, that a majority of some keys' replicas has lost its data, and records the loss.
-// A store can lack data in three ways. It is *empty* if its disk was replaced or was corrupt, *older* if its disk was
-// rolled back to an earlier copy, and *incomplete* if single rows have vanished from it. A *refill* is a bootstrap that
-// an operator starts to repair an incomplete store. A *report* is the state that a peer sends in its pings.
+// A *loss* is a stored record that names the stores and the namespaces concerned. A store can lack data in three ways:
+// - It is *empty* if its disk was replaced or was corrupt.
+// - It is *rolled back*, or *older*, if its disk was restored from an earlier copy.
+// - It is *incomplete* if single rows have vanished from it. An operator repairs that with a bootstrap, the *refill*.
+// A *report* is the state that a peer sends in its pings.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
@@ -32,12 +34,13 @@ const FRESH_PINGS_MS_MAX = 10_000;
 export async function recordLostMajority(context: Dependencies): Promise<void> {
   const { peers, losses, bootstrap } = context;
   // The store is empty, and once had data. The stores of a new cluster are empty too, but have lost nothing.
-  const isEmptied =
+  const isEmptyAfterLoss =
     lacksFormerData(context) &&
     (!bootstrap.isNeverBootstrapped || hadAnotherDisk(context) || (await haveVotedBefore(context)));
-  if (isEmptied) {
+  if (isEmptyAfterLoss) {
+    // A peer's `layout` is `undefined` until its first report.
     const peerWithoutReport = [...peers.all()].find((peer) => peers.isLive(peer) && peer.layout === undefined);
-    if (peerWithoutReport) throw notKnownYet();
+    if (peerWithoutReport) throw reportsMissingError();
     const stores = emptyStores(context);
     // A corrupt store already knows which of its keys without another replica it has lost: see `LostKeys`.
     const namespaces = namespacesWhere(
@@ -46,7 +49,7 @@ export async function recordLostMajority(context: Dependencies): Promise<void> {
     );
     if (namespaces.length > 0) await losses.add(stores, namespaces);
   }
-  if (isEmptied || bootstrap.rollback) await recordOlderMajority(context, isEmptied);
+  if (isEmptyAfterLoss || bootstrap.rollback) await recordRolledBackMajority(context, isEmptyAfterLoss);
   // `currentUpTo` is set only during a refill.
   if (lacksFormerData(context) || bootstrap.currentUpTo !== undefined) await recordLastCopyLost(context);
   await losses.save();
@@ -86,13 +89,13 @@ async function recordLastCopyLost(context: Dependencies): Promise<void> {
 }
 
 /** Records a loss for the keys whose majority is lost only if the rolled-back (older) disks are counted too. */
-async function recordOlderMajority(context: Dependencies, isEmptied: boolean): Promise<void> {
+async function recordRolledBackMajority(context: Dependencies, isEmptyAfterLoss: boolean): Promise<void> {
   const { peers, losses, self } = context;
   const highestSeenSequences = seenByAny(context);
-  if (!isEmptied && !olderStores(context, highestSeenSequences).includes(self.store)) return;
-  // The loss that there would be if the peers `suspects` had older disks too.
-  const lossWith = (suspects: readonly Peer[]) => {
-    const empty = emptyStores(context).filter((name) => isEmptied || name !== self.store);
+  if (!isEmptyAfterLoss && !olderStores(context, highestSeenSequences).includes(self.store)) return;
+  // The loss that there would be if the peers `suspects` were rolled back too.
+  const lossIfRolledBack = (suspects: readonly Peer[]) => {
+    const empty = emptyStores(context).filter((name) => isEmptyAfterLoss || name !== self.store);
     const stores = [
       ...new Set([...empty, ...olderStores(context, highestSeenSequences), ...suspects.map((peer) => peer.storeName)]),
     ];
@@ -104,13 +107,13 @@ async function recordOlderMajority(context: Dependencies, isEmptied: boolean): P
   };
   const live = otherStores(context).filter((peer) => peers.isLive(peer));
   const suspects = live.filter((peer) => !peer.isBootstrapped || seemsOlder(peer, highestSeenSequences));
-  if (lossWith(suspects).namespaces.length === 0) return;
-  await untilReported(context, () => suspects);
+  if (lossIfRolledBack(suspects).namespaces.length === 0) return;
+  await waitForFreshReports(context, () => suspects);
   // Wait for peers that seem older but have not detected it yet. They will, once a report shows them the writes that
   // they lack. Without the wait, each store would check in turn, and take itself for the only rolled-back one.
   const unaware = suspects.filter((peer) => seemsOlder(peer, highestSeenSequences));
-  if (unaware.length > 0 && lossWith(unaware).namespaces.length > 0) throw notKnownYet();
-  const lost = lossWith([]);
+  if (unaware.length > 0 && lossIfRolledBack(unaware).namespaces.length > 0) throw reportsMissingError();
+  const lost = lossIfRolledBack([]);
   if (lost.namespaces.length > 0) await losses.add(lost.stores, lost.namespaces, /* isRollback */ true);
 }
 
@@ -128,8 +131,9 @@ function emptyStores(context: Dependencies): readonly StoreName[] {
 
 /**
  * Whether the empty stores are a majority of the agreed layout. One of them must then have voted for that layout, and
- * so once had data. This detects a loss even if the survivors have lost their claims because they were bootstrapped
- * again. It needs fresh pings, because the stores of a new cluster may have been bootstrapped a moment ago.
+ * so once had data. Unlike `hadAnotherDisk`, this works even if the surviving stores were bootstrapped again, and have
+ * lost their claims about the old disks. It waits for fresh reports, because a store of a new cluster may have
+ * finished its first bootstrap since it last reported itself as empty.
  */
 async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   const { catalog } = context;
@@ -137,18 +141,18 @@ async function haveVotedBefore(context: Dependencies): Promise<boolean> {
   const areEmptyStoresMajority = (): boolean =>
     2 * emptyStores(context).filter((name) => agreedStores.includes(name)).length > agreedStores.length;
   if (!areEmptyStoresMajority()) return false;
-  await untilReported(context, () => emptyPeers(context));
+  await waitForFreshReports(context, () => emptyPeers(context));
   return areEmptyStoresMajority();
 }
 
 /** Waits until each of these peers has sent a report after this call. */
-async function untilReported({ clock }: Dependencies, awaitedPeers: () => readonly Peer[]): Promise<void> {
+async function waitForFreshReports({ clock }: Dependencies, awaitedPeers: () => readonly Peer[]): Promise<void> {
   const sinceMs = clock.monotonicMs();
   const areFresh = (): boolean => awaitedPeers().every(({ reportedAtMs }) => reportedAtMs > sinceMs);
-  if (!(await isDoneWithin(clock, FRESH_PINGS_MS_MAX, areFresh))) throw notKnownYet();
+  if (!(await isDoneWithin(clock, FRESH_PINGS_MS_MAX, areFresh))) throw reportsMissingError();
 }
 
-function notKnownYet(): MeridianError {
+function reportsMissingError(): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'Some stores have not reported yet whether they have lost their data. Try again in a moment.',

@@ -16,7 +16,7 @@ type Dependencies = ClusterView &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'incompleteStores' | 'missedDeletes' | 'status'> &
   Pick<NodeContext, 'calls' | 'clusterClock' | 'localStore' | 'log'>;
 
-interface Checked {
+interface MissingKeysResult {
   /** The keys with writes that the peer has not merged. */
   readonly toSend: readonly RecordKey[];
   /** False if the peer could not confirm that its data is complete. */
@@ -41,17 +41,17 @@ export class MissingRows {
   }
 
   /**
-   * Handles local rows that the peer seems to lack.
+   * Handles local rows that the peer seems to lack. This store is A, and the peer is B.
    * @throws CallFailed, MeridianError
    */
-  async onMissingAt(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<Checked> {
+  async onMissingAt(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<MissingKeysResult> {
     if (keys.length === 0) return { toSend: keys, isConclusive: true };
     const absence = await this.#absentRecords.ask(peer, keys, options);
     // A peer sends no claims if it cannot confirm that its data is complete.
     if (absence.claims.size === 0) return { toSend: keys, isConclusive: false };
     const isKnownIncomplete = this.#context.incompleteStores.has(absence.id);
     const removed = isKnownIncomplete ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
-    const merged = await this.#mergedYetAbsentAtPeer(absence);
+    const merged = await this.#recordsClaimedButAbsent(absence);
     await this.#removeCopiedInRefill([...merged.keys()], options);
     if (!isKnownIncomplete && this.#keysLostByPeer(merged, peer).length > 0)
       await this.#reportIfLost(peer, absence, options);
@@ -59,8 +59,9 @@ export class MissingRows {
   }
 
   /**
-   * Handles rows of the peer that this store lacks, and has dropped as already merged. Only the peer
-   * knows whether it has always been current, so it is asked to check.
+   * The reverse case, in which this store is B: it lacks these rows of the peer, although it claims to have merged
+   * them. Only the peer knows whether it has always been current, so it is asked to run `onMissingAt`. That is needless
+   * if this store is already known to be incomplete (`hasOwn`).
    * @throws CallFailed, MeridianError
    */
   async onMissingHere(
@@ -102,8 +103,7 @@ export class MissingRows {
 
   /**
    * During a refill (a bootstrap that restores lost rows), removes the newly copied records that no other replica still
-   * has.
-   * A refill ignores the store's claims, so a late message can resurrect a deleted value.
+   * has. A refill ignores the store's claims, so a late message can resurrect a deleted value.
    */
   async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { bootstrap, peers, store } = this.#context;
@@ -117,9 +117,9 @@ export class MissingRows {
   }
 
   /**
-   * Whether a retired store may have extended this value's TTL. Garbage collection did not wait for that
-   * store, so the peer may have removed the value as expired just before the extension arrived here.
-   * That concerns only values from before the retirement.
+   * Whether the peer may have removed this value as expired, although it is still live here. Say store C extends the
+   * value's TTL, and is then retired. Garbage collection no longer waits for C, so the peer may remove the value just
+   * before the extension arrives here. That concerns only values from before the retirement.
    */
   #mayHaveExpired(bytes: Uint8Array | undefined): boolean {
     const retired = this.#context.catalog.layout.latest?.retired ?? [];
@@ -136,7 +136,7 @@ export class MissingRows {
   }
 
   /** The local records that the peer lacks although it has merged all their writes. */
-  async #mergedYetAbsentAtPeer({ keys, claims }: Absence): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
+  async #recordsClaimedButAbsent({ keys, claims }: Absence): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
     const localRecords = await this.#context.localStore.readAllBytes(keys);
     const isMerged = (bytes: Uint8Array): boolean =>
       !isRegisterBytes(bytes) && isReadable(bytes) && descends(claims, decodeVector(bytes));
@@ -153,6 +153,7 @@ export class MissingRows {
     // A store that does not count in quorums, as during a bootstrap, cannot judge its peers.
     if (!status.isCounted) return [];
     // The witnesses are the stores that may have removed tombstones which this store never saw.
+    // A key `isArriving` while a layout change is still copying it to this store.
     const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isRetiredAndAway(name));
     const isCurrent = (key: RecordKey): boolean =>
       catalog.isReplicaHere(key) && !catalog.isArriving(key) && !witnesses.some((name) => catalog.isHeldBy(name, key));
@@ -184,7 +185,7 @@ export class MissingRows {
     const isCaughtUp = (): boolean => descends(appliedSequences.allClaims(), ofBoth);
     if (!(await appliedSequences.wait(isCaughtUp, timeoutMs / 2))) return;
     const { id } = store;
-    const merged = await this.#mergedYetAbsentAtPeer(absence);
+    const merged = await this.#recordsClaimedButAbsent(absence);
     await store.shared?.refresh().catch(asMeridianError);
     const [lost] = this.#keysLostByPeer(merged, peer);
     if (lost === undefined || store.id !== id || !isCaughtUp()) return;

@@ -15,8 +15,8 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses
  * accepted as lost.
  */
 export function seenByAny({ appliedSequences, losses, peers }: Dependencies): VersionVector {
-  const witnesses = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isFenced);
-  const highestSeen = witnesses.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
+  const trustedPeers = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isFenced);
+  const highestSeen = trustedPeers.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
   return new Map([...highestSeen].filter(([id]) => !losses.isStoreFenced(id)));
 }
 
@@ -25,12 +25,13 @@ export function olderStores(
   { bootstrap, peers, store }: Dependencies,
   highestSeen: VersionVector,
 ): readonly StoreName[] {
-  const nameIfOlder = (
+  const nameIfRolledBack = (
     id: StoreId | undefined,
     rollbackReport: AnnouncedRollback | undefined,
   ): readonly StoreName[] => {
     if (!id || !rollbackReport) return [];
-    // A store that suspects a rollback reports whether that is proven, and how many writes of its former ids it has.
+    // A store that suspects a rollback takes a new id. It reports whether the rollback is proven, and how many writes
+    // of its former ids it has. If it has 90 writes of a former id, and a peer has merged 100, it was rolled back.
     // Only the former ids are checked: for the current id, the store is assumed to have all writes that were seen.
     const [isProven, presentWrites] = rollbackReport;
     return isProven || lacksOwnWrites(id, vectorOf([...presentWrites, [id, sequenceIn(highestSeen, id)]]), highestSeen)
@@ -39,8 +40,8 @@ export function olderStores(
   };
   const others = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
   return [
-    ...nameIfOlder(store.id, bootstrap.rollback),
-    ...others.flatMap((peer) => (peer.isBootstrapped ? [] : nameIfOlder(peer.storeId, peer.rollback))),
+    ...nameIfRolledBack(store.id, bootstrap.rollback),
+    ...others.flatMap((peer) => (peer.isBootstrapped ? [] : nameIfRolledBack(peer.storeId, peer.rollback))),
   ];
 }
 

@@ -26,7 +26,7 @@ const COMPARE_AFTER_MS = 5_000;
  * After a store has been down for this long, the remaining stores are compared with each other. The store may be lost, and then no
  * replication stream would bring its last writes to the stores that missed them.
  */
-const AWAY_MS = 60_000;
+const DOWN_STORE_QUIET_MS = 60_000;
 /** How often the node checks whether an anti-entropy comparison is due. */
 const CHECK_EVERY_MS = 15_000;
 /** The timeout of each call of a comparison. It doubles after a failure, because the link may be slow. */
@@ -37,7 +37,7 @@ const COMPARE_TIMEOUT_MS_MAX = 80_000;
 interface WritesFromDownStore {
   /** The names of the two stores. */
   readonly pair: string;
-  /** A string that changes whenever the absent store sends a message, or the live store receives more of its writes. */
+  /** A string that changes whenever the down store sends a message, or the live store receives more of its writes. */
   readonly state: string;
 }
 
@@ -55,13 +55,13 @@ export class PendingComparisons {
   readonly #context: Dependencies;
   readonly #comparison: StoreComparison;
   readonly #lostClaims: ClaimsOfLostStores;
-  readonly #regular: RegularComparisons;
+  readonly #regularComparisons: RegularComparisons;
   readonly #retirements: RetirementComparisons;
   /**
    * The stores with which an anti-entropy comparison is pending. They are kept in memory as well as on disk (`PENDING_ENTRY`), in case the
    * write to the disk fails.
    */
-  readonly #pending = new Set<StoreName>();
+  readonly #pendingInMemory = new Set<StoreName>();
   /**
    * The peers that need a second anti-entropy comparison after a disk was replaced. All stores run their first
    * comparisons at the same time, and these can leave new differences. Say A is compared with B, and then with C, which
@@ -91,7 +91,7 @@ export class PendingComparisons {
     this.#context = context;
     this.#comparison = comparison;
     this.#lostClaims = lostClaims;
-    this.#regular = regular;
+    this.#regularComparisons = regular;
     this.#retirements = retirements;
     this.#startedAtMs = context.clock.monotonicMs();
     this.job = new Job(context, {
@@ -122,7 +122,7 @@ export class PendingComparisons {
       );
     const others = this.#otherStores().map(({ name }) => name);
     for (const other of others) {
-      this.#pending.add(other);
+      this.#pendingInMemory.add(other);
       this.#needSecondComparison.add(other);
     }
     inBackground(log, 'comparing', scheduleComparisons(store, others));
@@ -149,9 +149,10 @@ export class PendingComparisons {
 
   /** The stores with which an anti-entropy comparison is scheduled but not done yet. */
   pendingStores(): readonly StoreName[] {
+    // The stored entry may name a whole region, which stands for all its stores.
     const { pending } = pendingIn(this.#context.store.metadataEntry(PENDING_ENTRY));
     return this.#otherStores()
-      .filter(({ name, region }) => pending.has(name) || pending.has(region) || this.#pending.has(name))
+      .filter(({ name, region }) => pending.has(name) || pending.has(region) || this.#pendingInMemory.has(name))
       .map(({ name }) => name);
   }
 
@@ -170,7 +171,7 @@ export class PendingComparisons {
       ...this.#retirements.due(),
     ];
     const urgent = new Set([...this.pendingStores(), ...dueAgain, ...dueForLostStores]);
-    const due = new Set([...urgent, ...this.#regular.due()]);
+    const due = new Set([...urgent, ...this.#regularComparisons.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const problems = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
     return { problem: problems.find((problem) => problem !== undefined) };
@@ -178,7 +179,7 @@ export class PendingComparisons {
 
   #forgetFormerStores(): void {
     const currentStores = new Set(this.#otherStores().map(({ name }) => name));
-    for (const stores of [this.#pending, this.#needSecondComparison, this.#timeoutsMs])
+    for (const stores of [this.#pendingInMemory, this.#needSecondComparison, this.#timeoutsMs])
       for (const name of stores.keys()) if (!currentStores.has(name)) stores.delete(name);
   }
 
@@ -196,7 +197,7 @@ export class PendingComparisons {
 
   /**
    * Describes which writes the peer `other` has received from each store that is down. Such a store is listed only once things have been
-   * quiet for `AWAY_MS`: it has sent no message, and `other` has received no more of its writes.
+   * quiet for `DOWN_STORE_QUIET_MS`: it has sent no message, and `other` has received no more of its writes.
    */
   #writesFromDownStores(other: StoreName): readonly WritesFromDownStore[] {
     const { peers, clock } = this.#context;
@@ -210,7 +211,8 @@ export class PendingComparisons {
       const state = `${lastMessageAtMs} ${claims.join(' ')}`;
       const last = this.#lastStates.get(pair);
       if (last?.state !== state) this.#lastStates.set(pair, { state, sinceMs: nowMs });
-      else if (nowMs - Math.max(lastMessageAtMs, last.sinceMs) >= AWAY_MS) downStoreWrites.push({ pair, state });
+      else if (nowMs - Math.max(lastMessageAtMs, last.sinceMs) >= DOWN_STORE_QUIET_MS)
+        downStoreWrites.push({ pair, state });
     }
     return downStoreWrites;
   }
@@ -223,7 +225,7 @@ export class PendingComparisons {
   async #compare(other: StoreName, mayRecheck: boolean): Promise<string | undefined> {
     const { log, store } = this.#context;
     const isFirstComparison = this.pendingStores().includes(other);
-    const wasPending = this.#pending.delete(other);
+    const wasPending = this.#pendingInMemory.delete(other);
     const wasBootstrapped = this.#context.peers.ofStore(other)?.isBootstrapped;
     // `added` is a counter that increases whenever comparisons are scheduled.
     const { added } = pendingIn(store.metadataEntry(PENDING_ENTRY));
@@ -235,7 +237,7 @@ export class PendingComparisons {
       const options = { requestId: 'compare', level: 'eventual', timeoutMs } as const;
       await this.#comparison.compareWith(other, options, mayRecheck);
       this.#timeoutsMs.delete(other);
-      this.#regular.onCompared(other);
+      this.#regularComparisons.onCompared(other);
       if (!wasBootstrapped) this.#needSecondComparison.add(other);
       else if (!isFirstComparison) this.#needSecondComparison.delete(other);
       for (const { pair, state } of downStoreWrites) this.#comparedStates.set(pair, state);
@@ -244,7 +246,7 @@ export class PendingComparisons {
       if (!this.job.isStopped) await this.#lostClaims.onCompared(other, peerClaimsBefore);
       return undefined;
     } catch (error) {
-      if (wasPending) this.#pending.add(other);
+      if (wasPending) this.#pendingInMemory.add(other);
       this.#timeoutsMs.set(other, Math.min(2 * timeoutMs, COMPARE_TIMEOUT_MS_MAX));
       log.warn(
         { event: 'repair.comparison_failed', peerStore: other, reason: (error as Error).message },

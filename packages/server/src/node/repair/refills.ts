@@ -52,7 +52,7 @@ export class Refills implements RefillService {
     if (!peers.isLive(peer)) throw conflict(`The store ${store} cannot be reached. Start its node first.`);
     const { storeId: idBefore, isBootstrapped } = peer;
     // A refill gives the store a new id. Nodes of 0.9.0 and earlier ignore the request, and respond with the old id.
-    if ((await this.#call(peer, true, options)) === idBefore && isBootstrapped)
+    if ((await this.#sendRefillCall(peer, true, options)) === idBefore && isBootstrapped)
       throw conflict(`${peer.node} has not begun a refill. If it runs 0.9.0 or earlier, upgrade it first.`);
   }
 
@@ -71,7 +71,7 @@ export class Refills implements RefillService {
     const halfTimeout = { ...options, timeoutMs: Math.ceil(options.timeoutMs / 2) };
     this.#ensurePossible();
     const others = [...peers.all()].filter((peer) => peers.isLive(peer) && peer.isServing && !peers.sharesStore(peer));
-    await Promise.all(others.map((peer) => this.#call(peer, false, halfTimeout)));
+    await Promise.all(others.map((peer) => this.#sendRefillCall(peer, false, halfTimeout)));
     // Record the current id as incomplete, because the operator may know of lost rows that anti-entropy has not found
     // yet.
     // That also tells a later restore not to trust the backups that were made under this id.
@@ -109,7 +109,7 @@ export class Refills implements RefillService {
    * the peer checks with `ensureVoting`. Both requests are an extra field on an ABSENT call (which asks what keys a
    * peer lacks) with no keys. Returns the peer's store id.
    */
-  async #call({ node }: Peer, isStart: boolean, { requestId, timeoutMs }: RequestOptions): Promise<StoreId> {
+  async #sendRefillCall({ node }: Peer, isStart: boolean, { requestId, timeoutMs }: RequestOptions): Promise<StoreId> {
     try {
       const [id] = await this.#context.calls.call(node, requestId, timeoutMs, [ABSENT, []], absentResult, [
         [EXTRA.refill, isStart],

@@ -27,7 +27,7 @@ interface ComparisonStart {
 export class RetirementComparisons {
   readonly #context: Dependencies;
   /** The result of `due` at the last call of `hasNewlyDue`, each name with the retirement's version. */
-  #known = new Set<string>();
+  #previouslyDue = new Set<string>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -46,17 +46,17 @@ export class RetirementComparisons {
     return !this.#storesNotComparedSince(retired.since).some(isRelevantStore);
   }
 
-  /** The stores with which a comparison is required, and would count if it began now. */
+  /** The stores with which a comparison is required, and would be final if it began now (see `#wouldBeFinal`). */
   due(): readonly StoreName[] {
     const version = this.#latestRetirementVersion();
-    return version === 0 ? [] : this.#storesNotComparedSince(version).filter((name) => this.#wouldCount(name));
+    return version === 0 ? [] : this.#storesNotComparedSince(version).filter((name) => this.#wouldBeFinal(name));
   }
 
   /** Whether `due` has gained a store since the last call. */
   hasNewlyDue(): boolean {
-    const before = this.#known;
-    this.#known = new Set(this.due().map((name) => `${name} ${this.#latestRetirementVersion()}`));
-    return [...this.#known].some((entry) => !before.has(entry));
+    const before = this.#previouslyDue;
+    this.#previouslyDue = new Set(this.due().map((name) => `${name} ${this.#latestRetirementVersion()}`));
+    return [...this.#previouslyDue].some((entry) => !before.has(entry));
   }
 
   /** Call it just before a comparison with `other`, and pass the result to `onCompared`. */
@@ -66,6 +66,10 @@ export class RetirementComparisons {
     return { version: this.#latestRetirementVersion(), id: store.id, bootstrapCount: bootstrap.count };
   }
 
+  /**
+   * Records on disk that the comparison with `other` is done, unless this store has taken a new id or begun a bootstrap
+   * since it started. Retries if the metadata entry was changed concurrently.
+   */
   async onCompared(other: StoreName, comparisonStart: ComparisonStart | undefined): Promise<void> {
     const { appliedSequences, bootstrap, store } = this.#context;
     while (comparisonStart?.id === store.id && comparisonStart.bootstrapCount === bootstrap.count) {
@@ -101,7 +105,7 @@ export class RetirementComparisons {
    * Whether a comparison with `other` that began now would be final. It is not if that peer can still reach a retired
    * store, because the peer may then receive more of that store's writes afterwards.
    */
-  #wouldCount(other: StoreName): boolean {
+  #wouldBeFinal(other: StoreName): boolean {
     const { bootstrap, catalog, peers } = this.#context;
     const unreachable = peers.ofStore(other)?.layout?.unreachable;
     if (!unreachable || !peers.isStoreLive(other) || !bootstrap.isBootstrapped()) return false;

@@ -60,7 +60,7 @@ interface Row {
   readonly upTo: Sequence;
   /** The bytes as they arrived: a delta, or the whole row. */
   readonly sent: Uint8Array;
-  /** The previous row with the same key. */
+  /** The previous row with the same key, among the batches that are expanded together. */
   readonly earlier: Row | undefined;
   /** Whether the origin has sent the row to a neighbour, from which this store should fetch it. */
   readonly isAtNeighbour: boolean;
@@ -83,12 +83,12 @@ export function hasDeltas(batch: ReplicationBatch): boolean {
 export class RowExpander {
   readonly #context: ExpandDependencies;
   /** The last row that each stream has delivered for a key. The next delta for the key may be based on it. */
-  readonly #received: StreamBases;
+  readonly #streamBases: StreamBases;
   readonly #distrustedUntilMs = new WeakMap<Peer, number>();
 
   constructor(context: ExpandDependencies) {
     this.#context = context;
-    this.#received = new StreamBases(context.cacheLimits.streamBaseBytesMax);
+    this.#streamBases = new StreamBases(context.cacheLimits.streamBaseBytesMax);
   }
 
   /**
@@ -98,9 +98,9 @@ export class RowExpander {
    */
   async expand(source: SourceStream, batches: readonly ReplicationBatch[]): Promise<ReplicationBatch[] | undefined> {
     const latest = new Map<RecordKey, Row>();
-    const byBatch = batches.map((batch) => rowsIn(batch, latest));
+    const byBatch = batches.map((batch) => parseBatchRows(batch, latest));
     const rows = byBatch.flat();
-    await this.#findNearby(source, rows.filter(isUnresolved));
+    await this.#resolveFromNearbyBases(source, rows.filter(isUnresolved));
     if (!source.isCurrent()) return undefined;
     await this.#fetchAsDifferences(source, rows.filter(isUnresolved).filter(isBasedOnStream));
     const unresolved = rows.filter(isUnresolved);
@@ -113,7 +113,8 @@ export class RowExpander {
     });
   }
 
-  async #findNearby(source: SourceStream, all: readonly Row[]): Promise<void> {
+  /** Retries `#tryBases` while some base may still arrive. Gives up after `WAIT_MS_MAX` without progress. */
+  async #resolveFromNearbyBases(source: SourceStream, all: readonly Row[]): Promise<void> {
     const { clock } = this.#context;
     let progressAtMs = clock.monotonicMs();
     for (let [unresolved, attempts] = [all, 0]; unresolved.length > 0 && source.isCurrent(); attempts++) {
@@ -139,9 +140,10 @@ export class RowExpander {
     const localRows = await localStore.readAllBytes(unresolved.map(({ key }) => key));
     for (const [at, row] of unresolved.entries()) {
       if (isBasedOnStream(row)) this.#expandFromStreamBase(source, row, localRows[at]);
-      else this.#apply(row, row.earlier?.whole, localRows[at]);
-      this.#applyTo(row, localStore.recent.get(row.key)?.bytes);
-      this.#apply(row, ...localStore.recent.earlierRows(row.key));
+      else this.#tryRowsAsBase(row, row.earlier?.whole, localRows[at]);
+      // `recent` is the local store's cache of recent values, which may serve as bases too.
+      this.#tryBase(row, localStore.recent.get(row.key)?.bytes);
+      this.#tryRowsAsBase(row, ...localStore.recent.earlierRows(row.key));
     }
     const stillUnresolved = unresolved.filter(isUnresolved);
     const byNeighbour = Map.groupBy(stillUnresolved, (row) => this.#neighbourFor(row));
@@ -157,7 +159,7 @@ export class RowExpander {
       const rowsOnWayToNeighbour = rows.filter((row) => this.#mayStillReceive(peer, source, row));
       const neighbourRows = await this.#fetch(peer.node, rows).catch(() => undefined);
       if (!neighbourRows) continue;
-      for (const row of rows) this.#apply(row, row.earlier?.whole, neighbourRows.get(row.key));
+      for (const row of rows) this.#tryRowsAsBase(row, row.earlier?.whole, neighbourRows.get(row.key));
       const lateRows = rowsOnWayToNeighbour.filter(
         (row) => isUnresolved(row) && isNeighbourRowOlder(neighbourRows.get(row.key), source.storeId, row),
       );
@@ -166,7 +168,7 @@ export class RowExpander {
     }
     // A row may be based on the previous row, which a neighbour has only just supplied, or which is still awaited.
     for (const row of stillUnresolved) {
-      this.#apply(row, row.earlier?.whole);
+      this.#tryRowsAsBase(row, row.earlier?.whole);
       if (row.earlier && awaited.has(row.earlier)) awaited.add(row);
     }
     return { rows: stillUnresolved.filter((row) => isUnresolved(row) && awaited.has(row)), neighbours };
@@ -174,27 +176,30 @@ export class RowExpander {
 
   #expandFromStreamBase(source: SourceStream, row: Row, localRow: Uint8Array | undefined): void {
     const { key, sequence } = row;
-    const last = this.#received.get(source, key);
+    const last = this.#streamBases.get(source, key);
     // A record that was fetched already includes the writes of the rows that were in flight meanwhile.
     if (last && last.sequence >= sequence) row.whole = last.row;
-    this.#apply(row, last?.row, row.earlier?.whole, localRow);
-    if (row.whole) this.#received.keepIfNewer(source, key, { row: row.whole, sequence });
+    this.#tryRowsAsBase(row, last?.row, row.earlier?.whole, localRow);
+    if (row.whole) this.#streamBases.keepIfNewer(source, key, { row: row.whole, sequence });
   }
 
+  /** Fetches rows from the origin as deltas against this store's own records, and caches them as the next bases. */
   async #fetchAsDifferences(source: SourceStream, rows: readonly Row[]): Promise<void> {
-    const calls = [...chunksOf(rows)].map((keys) => fetchDifferences(this.#context, source.node, keys, source.stream));
+    const calls = [...groupKeysForFetch(rows)].map((keys) =>
+      fetchDifferences(this.#context, source.node, keys, source.stream),
+    );
     const fetched = new Map((await Promise.all(calls)).flat());
     for (const [key, row] of fetched)
-      this.#received.keep(source, key, { row, sequence: lastWriteIn(row, source.storeId) });
+      this.#streamBases.keep(source, key, { row, sequence: lastWriteIn(row, source.storeId) });
     for (const row of rows) row.whole = fetched.get(row.key);
   }
 
   /** Tries each candidate as the delta's base, and sets `row.whole` if one matches. */
-  #apply(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
-    for (const candidate of candidates) if (candidate && isUnresolved(row)) this.#applyTo(row, baseIn(candidate));
+  #tryRowsAsBase(row: Row, ...candidates: readonly (Uint8Array | undefined)[]): void {
+    for (const candidate of candidates) if (candidate && isUnresolved(row)) this.#tryBase(row, baseIn(candidate));
   }
 
-  #applyTo(row: Row, base: Uint8Array | undefined): void {
+  #tryBase(row: Row, base: Uint8Array | undefined): void {
     if (base && isUnresolved(row))
       row.whole = applyDelta(base, row.sent, this.#context.hashes.bytes, MESSAGE_BYTES_MAX);
   }
@@ -219,7 +224,7 @@ export class RowExpander {
 
   async #fetch(node: NodeName, rows: readonly Row[]): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
     const timeout = { timeoutMs: STREAM_STALL_MS + (this.#context.peers.get(node)?.rttMs ?? 0) };
-    const calls = [...chunksOf(rows)].map((keys) =>
+    const calls = [...groupKeysForFetch(rows)].map((keys) =>
       this.#context.calls.call(node, 'stream', timeout, [FETCH, keys], fetchResult),
     );
     return new Map((await Promise.all(calls)).flat());
@@ -240,7 +245,7 @@ function isUnresolved({ whole }: Row): boolean {
   return whole === undefined;
 }
 
-function rowsIn(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
+function parseBatchRows(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
   const deltas = new Map(
     (extraOf(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[deltaRow.field.rowIndex], delta]),
   );
@@ -267,7 +272,7 @@ function isNeighbourRowOlder(neighbourRow: Uint8Array | undefined, origin: Store
 }
 
 /** Splits the rows' distinct keys into groups, one per fetch call. */
-function chunksOf(rows: readonly Row[]): Generator<readonly RecordKey[]> {
+function groupKeysForFetch(rows: readonly Row[]): Generator<readonly RecordKey[]> {
   const deltas = new Map(rows.map(({ key, sent }) => [key, sent]));
   return groupsOf(deltas.keys(), FETCH_MAX.keys, FETCH_MAX.bytes, (key) => lengthAfter(deltas.get(key) as Uint8Array));
 }

@@ -84,7 +84,7 @@ export class LinkOwner {
     if (applied >= peer.sequence) this.#behindSinceMs.delete(origin);
     else if (lastPosition?.cursor !== cursor || lastPosition.applied !== applied)
       this.#behindSinceMs.set(origin, { cursor, applied, atMs: clock.monotonicMs() });
-    else return this.#isTooLong(origin, clock.monotonicMs() - lastPosition.atMs);
+    else return this.#isStallTooLong(origin, clock.monotonicMs() - lastPosition.atMs);
     return false;
   }
 
@@ -93,10 +93,11 @@ export class LinkOwner {
    * node of this store has been saturated for the whole stall. A shorter saturation does not count: a broken link also
    * fills up, but it is soon reconnected.
    */
-  #isTooLong(origin: StoreName, stalledMs: number): boolean {
+  #isStallTooLong(origin: StoreName, stalledMs: number): boolean {
     if (stalledMs <= STALL_MS) return false;
     const { peers } = this.#context;
     const serving = peers.sharingStore().filter((peer) => peer.isServing && peers.isLive(peer));
+    // Each entry of `troubledLinks` names a node, and says for how many seconds the link to it has been saturated.
     const isLinkFull = peers
       .nodesOf(origin)
       .flatMap(({ troubledLinks }) => troubledLinks)

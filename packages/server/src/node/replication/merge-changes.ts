@@ -13,6 +13,7 @@ import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
 import { type MergeView, type MissingRecords, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
+// Computes the commit in which `receiver.ts` merges batches of a replication stream. It does no I/O.
 // The *origin* is the store that sends a replication stream. This store keeps a *position* for each origin: `cursor` is
 // how far it has read the origin's changes, `applied` is its claim, and `isFilled` says that its bootstrap from that
 // origin is done. A batch covers the origin's sequences above `from` and up to `upTo`. It `isWhole` if it reaches the
@@ -79,7 +80,7 @@ export function mergeChanges(
   const isBootstrap = !positionBefore.isFilled && !receiver.isBootstrapped;
   const rowsToMerge: RowToMerge[] = [];
   const viewIndexes: number[] = [];
-  let offset = 0;
+  let firstViewIndex = 0;
   for (const [, _origin, _follower, from, upTo, isWhole, rows] of batches) {
     const batch = { from, upTo, isWhole };
     // A bootstrapping store needs all of the origin's records. Stop if this stream carries only the origin's own writes, because it was
@@ -94,10 +95,10 @@ export function mergeChanges(
       rows.forEach(([key, bytes], index) => {
         if (!receiver.isHeldHere(key)) return;
         rowsToMerge.push({ key, bytes });
-        viewIndexes.push(offset + index);
+        viewIndexes.push(firstViewIndex + index);
       });
     }
-    offset += rows.length;
+    firstViewIndex += rows.length;
   }
   if (position === positionBefore)
     return {
@@ -109,7 +110,8 @@ export function mergeChanges(
     'a stream never moves backwards',
   );
   const viewOfMergedRows = viewOfRows(view, viewIndexes);
-  // `takesAll` keeps even those Paxos registers that may be older than a tombstone which this store has removed.
+  // A merge normally skips a Paxos register that may be older than a tombstone which this store has removed. With
+  // `takesAll`, it keeps such registers too.
   const takesAll = isBootstrap && !isBootstrapEnding;
   const rules = {
     wallMs,

@@ -17,15 +17,16 @@ const ROUND_MAX = { pages: 64, readBytes: 16 * 1024 * 1024, smallBytes: 4 * LARG
 /**
  * Avoids head-of-line blocking: sends a follower (a node that replicates from this store) the small writes that are
  * queued behind a large row of its stream. `SendAhead` does the same for new commits, but skips those over its budget.
- * This class reads the store's index of changes separately from the stream, so it misses no write. For a large
- * record it sends only the key, and the follower fetches the difference from its own record if that is small.
+ * This class misses no write: it reads the store's *index of changes* (its rows in write order) separately from the
+ * stream. For a large record it sends only the key. The follower then fetches a delta against its own record, if that
+ * delta is small.
  * The stream still delivers all these writes, so failures here are not retried.
  */
 export class Overtaker {
   readonly #context: Dependencies;
   readonly #node: NodeName;
   readonly #isWanted: (row: StoredRow) => boolean;
-  #heldUpAt: Sequence | undefined;
+  #blockedCursorAtLastTick: Sequence | undefined;
   /** The sequence up to which this class has read the index of changes. */
   #readTo = NO_SEQUENCE;
   #isBusy = false;
@@ -42,14 +43,14 @@ export class Overtaker {
   }
 
   /**
-   * Sends a round of writes if the follower has been stuck at the same cursor since the last tick. `heldUpAt` is that
-   * cursor while a large row is in flight, and otherwise `undefined`.
+   * Sends a round of writes if the follower has been stuck at the same cursor since the last tick. `blockedCursor` is
+   * that cursor while a large row is in flight, and otherwise `undefined`.
    */
-  onTick(heldUpAt: Sequence | undefined): void {
-    const isStuck = heldUpAt !== undefined && heldUpAt === this.#heldUpAt;
-    this.#heldUpAt = heldUpAt;
+  onTick(blockedCursor: Sequence | undefined): void {
+    const isStuck = blockedCursor !== undefined && blockedCursor === this.#blockedCursorAtLastTick;
+    this.#blockedCursorAtLastTick = blockedCursor;
     if (!isStuck || this.#isBusy) return;
-    this.#readTo = Math.max(this.#readTo, heldUpAt) as Sequence;
+    this.#readTo = Math.max(this.#readTo, blockedCursor) as Sequence;
     this.#isBusy = true;
     const onEnd = (): void => {
       this.#isBusy = false;

@@ -52,9 +52,9 @@ interface Origin {
   /** The number of the last request for a stream. Batches of earlier requests are dropped. */
   stream: number;
   /**
-   * The sequence up to which this node has merged the current stream. The cursor on disk may be further ahead, moved by another node that
-   * shares the store and has its own stream. Jumping to that cursor could skip a row that neither stream has delivered, because rows move
-   * in the sender's index when their keys are written again.
+   * The sequence up to which this node has merged the current stream. The cursor on disk may be further ahead, moved by
+   * another node that shares the store and has its own stream. Jumping to that cursor could skip a row that neither
+   * stream has delivered: the sender lists its rows by their last write, so a row moves when its key is written again.
    */
   mergedTo: Sequence;
   /** Whether the current stream carries all records that the origin holds, and not only the origin's own writes. */
@@ -98,21 +98,21 @@ export class StreamReceiver {
   readonly #expander: RowExpander;
   readonly #deferral: ClaimDeferral;
   #wasBootstrapped = false;
-  #lastStream: number;
+  #lastStreamNumber: number;
   #isStopped = false;
   #rowsMerged = 0;
   #gaps = 0;
 
   /**
-   * `firstStream` is where the numbering of stream requests starts. It is random, so that late batches for a request from before a restart
-   * match no new request.
+   * `firstStreamNumber` is where the numbering of stream requests starts. It is random, so that late batches for a
+   * request from before a restart match no new request.
    */
-  constructor(context: Dependencies, firstStream: number, collaborators: Collaborators) {
+  constructor(context: Dependencies, firstStreamNumber: number, collaborators: Collaborators) {
     this.#context = context;
     this.#collaborators = collaborators;
     this.#expander = new RowExpander(context);
     this.#deferral = new ClaimDeferral(context);
-    this.#lastStream = firstStream;
+    this.#lastStreamNumber = firstStreamNumber;
   }
 
   stop(): void {
@@ -190,9 +190,9 @@ export class StreamReceiver {
   #updateOrigins(): void {
     // If the store's bootstrap was complete at the last tick and no longer is, another node that shares the store has begun a new
     // bootstrap.
-    const isBootstrappedAgain = this.#wasBootstrapped && !this.#context.bootstrap.isBootstrapped();
+    const hasNewBootstrapBegun = this.#wasBootstrapped && !this.#context.bootstrap.isBootstrapped();
     this.#wasBootstrapped = this.#context.bootstrap.isBootstrapped();
-    if (isBootstrappedAgain) this.followAllAgain();
+    if (hasNewBootstrapBegun) this.followAllAgain();
     for (const [store, nodes] of this.#context.peers.otherStores()) {
       if (this.#collaborators.linkOwner.isFollowedHere(store)) {
         const peer = this.#context.peers.ofStore(store);
@@ -222,13 +222,15 @@ export class StreamReceiver {
   #requestStream(origin: Origin): void {
     const { clock, store, bootstrap, catalog, peers, log } = this.#context;
     // Each request gets a new number, so that late batches of the previous stream can be recognized and dropped.
-    const stream = ++this.#lastStream;
+    const stream = ++this.#lastStreamNumber;
     origin.stream = stream;
     origin.inbox = [];
     origin.inboxBytes = 0;
     origin.movedAtMs = clock.monotonicMs();
     const { node, storeId } = origin;
     const { cursor, applied, isFilled } = store.positions.get(storeId) ?? START_POSITION;
+    // `isBootstrap` asks for all of the origin's records, and not only its own writes. A bootstrapped store needs that
+    // too if it lacks writes that the origin made under a former id.
     const isBootstrap = !isFilled && (!bootstrap.isBootstrapped() || this.#missingOfFormerIds(origin).length > 0);
     const from = isBootstrap && bootstrap.isBootstrapped() ? resumePointOfFullStream(origin) : cursor;
     origin.mergedTo = from;
@@ -428,10 +430,10 @@ export class StreamReceiver {
   }
 
   /**
-   * Whether to skip a streamed record because it could resurrect a deleted value. That risk exists if a layout
-   * change is moving the key to this store, and the sender is still bootstrapping. Such a sender may hold values
-   * that the other stores have garbage-collected. This store cannot recognize them as old, because its claims do
-   * not cover a key that is new to it. `Arrivals` copies the key later.
+   * Whether to skip a streamed record because it could resurrect a deleted value. That risk exists if a layout change
+   * is moving the key to this store (`isArriving`), and the sender is still bootstrapping. The sender may then hold
+   * values that the other stores have garbage-collected. This store cannot recognize them as old, because its claims do
+   * not cover a key that is new to it. The layout change copies the key later (`Arrivals`).
    * Nothing is skipped while this store is bootstrapping too. Two such stores may each finish without
    * reading the other again, so a skipped record might never arrive.
    */

@@ -1,3 +1,6 @@
+// The entry file of replication/. Each store sends its writes to every other store in a *stream* of batches. The
+// receiving node requests the stream, and is then said to *follow* the sending store, the *origin*.
+
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { APPLIED, COMMITTED, FOLLOW, REPLICATION_BATCH, UNFOLLOW } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';

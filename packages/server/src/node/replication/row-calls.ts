@@ -53,6 +53,7 @@ async function merge({ catalog, localStore, store }: Dependencies, rows: RowEntr
       'This node holds no replica of one of the keys, or does not know its namespace yet. Try again in a moment.',
     );
   const { changed } = await localStore.merge(replicatedRows.map(([key, bytes]) => ({ key, bytes })));
+  // The response: this store's id, how many rows changed, and how many of those had a conflict.
   return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
 }
 

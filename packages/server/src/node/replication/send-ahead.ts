@@ -23,7 +23,7 @@ const WINDOW_SHARE_MAX = 0.5;
 export class SendAhead {
   readonly #context: Dependencies;
   /** What was sent to each follower in this tick. */
-  #spent = new Map<NodeName, { bytes: number; readonly byNamespace: Map<NamespaceId, number> }>();
+  #sentInTick = new Map<NodeName, { bytes: number; readonly byNamespace: Map<NamespaceId, number> }>();
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -35,26 +35,26 @@ export class SendAhead {
    */
   offer(node: NodeName, rows: readonly StoredRow[]): boolean {
     const { calls, links } = this.#context;
-    const spent = this.#spent.get(node) ?? { bytes: 0, byNamespace: new Map<NamespaceId, number>() };
-    this.#spent.set(node, spent);
+    const spent = this.#sentInTick.get(node) ?? { bytes: 0, byNamespace: new Map<NamespaceId, number>() };
+    this.#sentInTick.set(node, spent);
     // Skip registers, because consensus itself delivers them to their replicas.
     const records = rows.filter(({ record }) => !isRegisterBytes(record));
-    let unsent = records.length;
-    for (const [namespace, ofNamespace] of Map.groupBy(records, ({ key }) => namespaceIdOf(key))) {
-      const bytes = ofNamespace.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
+    let unsentCount = records.length;
+    for (const [namespace, namespaceRows] of Map.groupBy(records, ({ key }) => namespaceIdOf(key))) {
+      const bytes = namespaceRows.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
       const namespaceBytes = (spent.byNamespace.get(namespace) ?? 0) + bytes;
       if (namespaceBytes > NAMESPACE_BYTES_MAX || spent.bytes + bytes > WINDOW_SHARE_MAX * links.measuredBytes(node))
         continue;
       spent.byNamespace.set(namespace, namespaceBytes);
       spent.bytes += bytes;
-      unsent -= ofNamespace.length;
-      const entries = ofNamespace.map(({ key, record }) => [key, record] as const);
+      unsentCount -= namespaceRows.length;
+      const entries = namespaceRows.map(({ key, record }) => [key, record] as const);
       calls.call(node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, entries], mergeResult).catch(() => undefined);
     }
-    return unsent === 0;
+    return unsentCount === 0;
   }
 
   onTick(): void {
-    if (this.#spent.size > 0) this.#spent = new Map();
+    if (this.#sentInTick.size > 0) this.#sentInTick = new Map();
   }
 }

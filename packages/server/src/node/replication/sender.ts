@@ -119,6 +119,7 @@ interface Follower {
   largeRowsTo: Sequence;
   /** Sends small writes past a large row that holds up the stream. */
   readonly overtaker: Overtaker;
+  /** Whether a page of the index is being read for the follower, or its id is being saved before the first read. */
   isReading: boolean;
   /** The monotonic time at which the last batch was sent to the follower. */
   sentAtMs: number;
@@ -347,7 +348,7 @@ export class StreamSender {
       );
     }
     if (isBootstrap) {
-      this.#storeIdThenPump(follower);
+      this.#saveFollowerIdThenPump(follower);
       return;
     }
     this.#pump(follower);
@@ -386,7 +387,7 @@ export class StreamSender {
    * in quorums once it has bootstrapped. From then on this store must ignore the lost disk's Paxos promises, even after a restart, so it
    * must remember the new id.
    */
-  #storeIdThenPump(follower: Follower): void {
+  #saveFollowerIdThenPump(follower: Follower): void {
     follower.isReading = true;
     this.#collaborators.learn(follower.storeId).then(
       () => {
@@ -443,7 +444,7 @@ export class StreamSender {
     for (const follower of this.#followers.values()) {
       const candidateRows = rowsByStore && !follower.isBootstrap ? rowsByStore.get(follower.storeName) : commit.rows;
       // No candidate rows: the commit has nothing for this follower, so only its read position advances.
-      if (!candidateRows && !follower.isReading && follower.readTo === commit.from && this.#knowsEnd(follower)) {
+      if (!candidateRows && !follower.isReading && follower.readTo === commit.from && this.#knowsIndexEnd(follower)) {
         follower.readTo = commit.upTo;
         follower.isWhole = commit.isWhole;
         continue;
@@ -453,7 +454,7 @@ export class StreamSender {
         if (this.#sendAhead.offer(follower.node, rows)) follower.overtaker.onSentAhead(commit);
       }
       if (follower.isReading) continue;
-      if (follower.readTo === commit.from && this.#knowsEnd(follower) && this.#hasRoom(follower)) {
+      if (follower.readTo === commit.from && this.#knowsIndexEnd(follower) && this.#hasRoom(follower)) {
         this.#bufferRows(follower, candidateRows ?? [], commit.upTo, commit.isWhole);
         this.#sendPaced(follower);
       } else {
@@ -471,7 +472,7 @@ export class StreamSender {
     const byStore = new Map<StoreName, StoredRow[]>();
     for (const row of rows) {
       const mayBeOwn = isRegisterBytes(row.record)
-        ? this.#isOwnChoice(row.record)
+        ? this.#isChosenOwnProposal(row.record)
         : mustSend(store.id, row.record, NO_SEQUENCE, false);
       if (!mayBeOwn) continue;
       for (const { store: name } of catalog.holders(row.key)) byStore.set(name, appended(byStore.get(name) ?? [], row));
@@ -498,6 +499,7 @@ export class StreamSender {
   #heldUpAt(follower: Follower): Sequence | undefined {
     const cursor = follower.inFlight[0]?.from;
     if (cursor === undefined || cursor >= follower.largeRowsTo) return undefined;
+    // Only links to other regions are measured.
     return this.#context.links.measuredBytes(follower.node) > 0 && this.#maySendAhead(follower) ? cursor : undefined;
   }
 
@@ -521,14 +523,16 @@ export class StreamSender {
     }
   }
 
+  /** Sends a batch, even an empty one, if that would advance the follower's cursor or claim. */
   #sendProgress(follower: Follower): void {
-    const isAtEnd = follower.readTo === this.#context.store.sequence && this.#knowsEnd(follower);
+    const isAtEnd = follower.readTo === this.#context.store.sequence && this.#knowsIndexEnd(follower);
     const mustAdvanceClaim = isAtEnd && (follower.wholeTo < follower.readTo || follower.isBootstrap);
     if (follower.isReading || !this.#hasRoom(follower) || !(mustAdvanceClaim || follower.sentTo < follower.readTo))
       return;
     this.#send(follower, isAtEnd);
   }
 
+  /** Whether flow control allows another batch. `measuredBytes` is the link's bandwidth-delay product. */
   #hasRoom({ node, inFlightBytes }: Follower): boolean {
     const { links } = this.#context;
     const { windowBytes, windowBytesMax, batchBytesMax } = this.#collaborators.limits;
@@ -547,18 +551,20 @@ export class StreamSender {
    * store's sequence. In a shared store, other nodes may have committed writes that this node has not seen. There the end is known only
    * after a read has reached it, or after a commit that directly follows such a read.
    */
-  #knowsEnd(follower: Follower): boolean {
+  #knowsIndexEnd(follower: Follower): boolean {
     return follower.isWhole || !this.#context.store.shared;
   }
 
+  /** Records, for the lag measurement, that the sequences from `from` to `upTo` hold a row that the follower needs. */
   #recordWanted(follower: Follower, from: Sequence, upTo: Sequence): void {
     if (upTo <= follower.wantedTo) return;
     if (follower.claim >= follower.wantedTo) follower.wantedFrom = from;
     follower.wantedTo = upTo;
   }
 
+  /** Starts to read and send the next page of the index, unless the follower has been sent all, or has no room. */
   #pump(follower: Follower): void {
-    const isAtEnd = follower.readTo >= this.#context.store.sequence && this.#knowsEnd(follower);
+    const isAtEnd = follower.readTo >= this.#context.store.sequence && this.#knowsIndexEnd(follower);
     if (follower.isReading || isAtEnd || !this.#hasRoom(follower)) return;
     follower.isReading = true;
     // Read one batch per turn of the event loop, so that client requests run in between.
@@ -615,7 +621,7 @@ export class StreamSender {
       .map((row) => [row.key, row.record] as const);
     const [from, bytes] = [follower.readTo, bytesOfRows(wanted)];
     if (wanted.length > 0) this.#recordWanted(follower, from, upTo);
-    const exceedsBatch = this.#isFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
+    const exceedsBatch = this.#isBatchFull(follower.held.length + wanted.length, follower.heldBytes + bytes);
     if (exceedsBatch && follower.held.length > 0) this.#send(follower, follower.isWhole);
     // If the transport has rejected that batch, these rows are read from the index later.
     if (follower.readTo !== from) return;
@@ -625,7 +631,7 @@ export class StreamSender {
     follower.heldBytes += bytes;
   }
 
-  #isFull(rows: number, bytes: number): boolean {
+  #isBatchFull(rows: number, bytes: number): boolean {
     return rows >= this.#collaborators.limits.batchRowsMax || bytes >= this.#collaborators.limits.batchBytesMax;
   }
 
@@ -634,7 +640,8 @@ export class StreamSender {
     if (follower.held.length === 0) return;
     const { clock } = this.#context;
     const waitMs = follower.sentAtMs + follower.paceMs - clock.monotonicMs();
-    if (waitMs <= 0 || this.#isFull(follower.held.length, follower.heldBytes)) this.#send(follower, follower.isWhole);
+    if (waitMs <= 0 || this.#isBatchFull(follower.held.length, follower.heldBytes))
+      this.#send(follower, follower.isWhole);
     else if (!follower.isPaced) {
       follower.isPaced = true;
       clock.timer(waitMs, () => {
@@ -647,7 +654,7 @@ export class StreamSender {
   #isWantedBy(follower: Follower, row: StoredRow): boolean {
     const { claim } = follower;
     const isNew = isRegisterBytes(row.record)
-      ? follower.isBootstrap || (row.sequence > claim && this.#isOwnChoice(row.record))
+      ? follower.isBootstrap || (row.sequence > claim && this.#isChosenOwnProposal(row.record))
       : mustSend(this.#context.store.id, row.record, claim, follower.isBootstrap);
     return isNew && this.#context.catalog.isHeldBy(follower.storeName, row.key);
   }
@@ -668,7 +675,7 @@ export class StreamSender {
    *
    * The caller need not check rows at or below the follower's claim, because every change of a register gives its row a new sequence.
    */
-  #isOwnChoice(record: Uint8Array): boolean {
+  #isChosenOwnProposal(record: Uint8Array): boolean {
     if (!isSettledRegister(record)) return false;
     const { committed } = decodeBallots(record);
     return committed !== undefined && proposerStoreOf(committed.proposer) === this.#context.store.id;

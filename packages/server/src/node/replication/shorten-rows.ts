@@ -51,14 +51,15 @@ export class RowShortener {
         this.#sent.forget(key);
         return entry;
       }
-      const directDelta = stream.isBootstrap ? undefined : this.#deltaOnFollowersBase(stream, key, row);
+      const directDelta = stream.isBootstrap ? undefined : this.#deltaAgainstFollowersBase(stream, key, row);
       if (!stream.isBootstrap && (directDelta || row.length >= SMALL_BYTES))
         this.#sent.keepIfNewer(stream, key, {
           row,
           sequence: lastWriteIn(row, store.id),
           isOnlyAtOrigin: !directDelta,
         });
-      const delta = directDelta ?? (this.#isAtNeighbour(peer, key) ? this.#deltaOn(row, row) : undefined);
+      // A row's delta against itself is only a short reference, which the follower resolves with the neighbour's row.
+      const delta = directDelta ?? (this.#isAtNeighbour(peer, key) ? this.#deltaAgainst(row, row) : undefined);
       if (!delta) return entry;
       // The row's index in the batch, whether its base is at a neighbour, and this store's last write to the row.
       deltas.push([at, !directDelta, lastWriteIn(row, store.id)]);
@@ -79,23 +80,23 @@ export class RowShortener {
   }
 
   /** Returns a delta against a base that the follower itself should have, or `undefined` if there is no such delta. */
-  #deltaOnFollowersBase(stream: Stream, key: RecordKey, row: Uint8Array): Uint8Array | undefined {
-    if (isRegisterBytes(row)) return this.#deltaOn(row, row);
+  #deltaAgainstFollowersBase(stream: Stream, key: RecordKey, row: Uint8Array): Uint8Array | undefined {
+    if (isRegisterBytes(row)) return this.#deltaAgainst(row, row);
     const { localStore, clusterClock } = this.#context;
     const sent = this.#sent.get(stream, key);
     const replaced = localStore.replaced.baseOf(row);
     // `isOnlyAtOrigin` means that the record was sent in full, so the follower has not cached it as a base.
     if (!sent || sent.isOnlyAtOrigin) {
-      if (replaced || !sent) return this.#deltaOn(replaced, row);
+      if (replaced || !sent) return this.#deltaAgainst(replaced, row);
       // The follower has this base only in its store, which may have garbage-collected it if it is deleted or expired.
       const mayBeRemoved = (deadFromMs(sent.row) ?? Number.POSITIVE_INFINITY) <= clusterClock.wallMs();
-      return mayBeRemoved ? undefined : this.#deltaOn(sent.row, row);
+      return mayBeRemoved ? undefined : this.#deltaAgainst(sent.row, row);
     }
-    const delta = this.#deltaOn(sent.row, row);
+    const delta = this.#deltaAgainst(sent.row, row);
     if (delta && delta.length < SMALL_BYTES) return delta;
     // A large delta may repeat what other stores have written since, which the follower receives from them anyway.
     // So also try a delta against the record that this write replaced, and use it if it is less than half the size.
-    const deltaOfWrite = this.#deltaOn(replaced, row);
+    const deltaOfWrite = this.#deltaAgainst(replaced, row);
     return deltaOfWrite && 2 * deltaOfWrite.length < (delta ?? row).length ? deltaOfWrite : (delta ?? deltaOfWrite);
   }
 
@@ -105,7 +106,7 @@ export class RowShortener {
   }
 
   /** The delta that turns `earlier`, the base row, into `row`. `undefined` if there is no such delta. */
-  #deltaOn(earlier: Uint8Array | undefined, row: Uint8Array): Uint8Array | undefined {
+  #deltaAgainst(earlier: Uint8Array | undefined, row: Uint8Array): Uint8Array | undefined {
     if (!earlier) return undefined;
     const cachedDelta = this.#deltas.get(row);
     if (cachedDelta?.earlier === earlier) return cachedDelta.delta;
