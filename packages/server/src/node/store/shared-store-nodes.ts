@@ -17,8 +17,8 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | '
  * The timeout and the number of attempts for asking another node of this shared store for the latest
  * transaction that it knows. Both are small, because writes wait for the response.
  */
-const ASK_MS = 100;
-const ASKS_MAX = 3;
+const LATEST_CALL_TIMEOUT_MS = 100;
+const LATEST_CALL_ATTEMPTS_MAX = 3;
 
 /**
  * Makes the nodes that share a store send each other their commits. Each node thus learns of a commit
@@ -37,17 +37,20 @@ export function shareCommits(context: Dependencies): void {
  */
 function askForLatest(context: Dependencies): Promise<readonly (TransactionRef | undefined)[]> {
   const everConnected = context.peers.sharingStore().filter(({ upAtMs }) => Number.isFinite(upAtMs));
-  return Promise.all(everConnected.map((peer) => latestOf(context, peer)));
+  return Promise.all(everConnected.map((peer) => fetchLatestTransaction(context, peer)));
 }
 
-async function latestOf(context: Dependencies, { node, isUp }: Peer): Promise<TransactionRef | undefined> {
+async function fetchLatestTransaction(
+  context: Dependencies,
+  { node, isUp }: Peer,
+): Promise<TransactionRef | undefined> {
   const { calls } = context;
-  for (let attempts = 0; isUp && attempts < ASKS_MAX; attempts++) {
+  for (let attempts = 0; isUp && attempts < LATEST_CALL_ATTEMPTS_MAX; attempts++) {
     try {
       const [id, version, transaction] = await calls.call(
         node,
         'latest',
-        ASK_MS,
+        LATEST_CALL_TIMEOUT_MS,
         [LATEST],
         latestResult,
         timelineFields(context),
@@ -82,7 +85,8 @@ function sendCommit(context: Dependencies, { store, from, upTo, rows, changesSta
 }
 
 /**
- * Handles a commit that another node of this store has sent. `entries` is `null` if there were too many rows to send.
+ * Handles a commit that another node of this store has sent. `from` and `upTo` delimit the commit's sequences.
+ * `entries` has its rows, or is `null` if there were too many to send.
  * `changesState` is set if the commit also changed the store's replication positions, metadata entries or id.
  */
 export function onCommitted(

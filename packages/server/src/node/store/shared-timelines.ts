@@ -1,7 +1,8 @@
 // Keeps the nodes that share a PostgreSQL store on the same primary. PostgreSQL starts a new *timeline* whenever a
-// standby is promoted, so nodes report their timeline to each other, and *follow* (switch to) a newer one. A promotion
-// can also be a mistake. If the promoted server is gone, a node that has acknowledged nothing on it reports that
-// timeline as *unused*. If all nodes do so, they return to the previous primary.
+// standby is promoted, so nodes report their timeline to each other, and *follow* (switch to) a newer one.
+// A promotion can also be a mistake. Suppose that a standby is promoted to timeline 2 and then disappears, while the
+// old primary still runs on timeline 1. Each node that has acknowledged nothing on timeline 2 reports it as *unused*.
+// If all nodes do so, they return to the old primary.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import {
@@ -34,11 +35,11 @@ export function timelineFields({ clock, store }: Dependencies): Extras {
 /** Follows the timeline reported in a message. `from` must be another node of this store. */
 export function followTimelineIn(context: Dependencies, from: NodeName, message: Message): void {
   const peer = context.peers.get(from);
-  if (peer) peer.unusedTimeline = unusedTimelineIn(message, context.clock.monotonicMs());
+  if (peer) peer.unusedTimeline = decodeUnusedTimeline(message, context.clock.monotonicMs());
   const received = extraOf(message, EXTRA.timeline, announcedTimeline);
   // Ignore the timeline of a peer that is about to return to the previous primary. This node may have returned already,
   // and would otherwise switch to the promoted server again.
-  if (!received || (peer && confirmationOf(context, peer))) return;
+  if (!received || (peer && matchingUnusedReport(context, peer))) return;
   const [system, number, seenAtMs] = received;
   context.store.shared?.followTimeline({ system, number, seenAtMs });
 }
@@ -53,7 +54,7 @@ export function abandonUnusedTimeline(context: Dependencies): void {
   if (!ownReport) return;
   const reports = [
     ownReport,
-    ...peers.sharingStore().map((peer) => (peers.isLive(peer) ? confirmationOf(context, peer) : undefined)),
+    ...peers.sharingStore().map((peer) => (peers.isLive(peer) ? matchingUnusedReport(context, peer) : undefined)),
   ];
   if (!reports.every((report) => report !== undefined)) return;
   // `learnedAtMs` is when a node learned of the newer timeline, so the earliest stands for the time of the promotion.
@@ -61,7 +62,7 @@ export function abandonUnusedTimeline(context: Dependencies): void {
   if (reports.every(({ connectedAtMs }) => connectedAtMs < promotedAtMs)) ownReport.abandon();
 }
 
-function unusedTimelineIn(message: Message, nowMs: number): Peer['unusedTimeline'] {
+function decodeUnusedTimeline(message: Message, nowMs: number): Peer['unusedTimeline'] {
   const received = extraOf(message, EXTRA.unusedTimeline, announcedUnusedTimeline);
   if (!received) return undefined;
   const [system, number, connectedAgoMs, learnedAgoMs] = received;
@@ -69,7 +70,7 @@ function unusedTimelineIn(message: Message, nowMs: number): Peer['unusedTimeline
 }
 
 /** The peer's report, if it is about the timeline that this node has not used either. */
-function confirmationOf({ store }: Dependencies, { unusedTimeline: peerReport }: Peer): Peer['unusedTimeline'] {
+function matchingUnusedReport({ store }: Dependencies, { unusedTimeline: peerReport }: Peer): Peer['unusedTimeline'] {
   const unusedHere = store.shared?.unusedTimeline?.timeline;
   return peerReport?.system === unusedHere?.system && peerReport?.number === unusedHere?.number
     ? peerReport

@@ -7,12 +7,12 @@ const STALLED_TICKS = 5;
  * The disk has recovered after this many consecutive ticks with fast commits. A single fast write may
  * just have joined the end of a slow sync.
  */
-const QUICK_TICKS = 2;
-const QUICK_MS = 750;
+const RECOVERY_TICKS = 2;
+const FAST_COMMIT_MS_MAX = 750;
 
 /**
- * Measures the commit latency of this node's store, and detects a disk that stalls while its node still responds to pings. Stall
- * detection counts ticks instead of time, so that a pause of the process is not mistaken for a stalled disk.
+ * Measures the commit latency of this node's store, and detects a disk that stalls while its node still responds to
+ * pings. Stall detection counts ticks instead of time, so that a pause of the process is not mistaken for a stall.
  */
 export class CommitMonitor {
   /**
@@ -30,14 +30,14 @@ export class CommitMonitor {
   #hasWritten = false;
   #ticksWithoutProgress = 0;
   /** How many more ticks with fast commits end the current stall. 0 if the disk is not stalled. */
-  #quickTicksLeft = 0;
+  #recoveryTicksLeft = 0;
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
   get isStalled(): boolean {
-    return this.#quickTicksLeft > 0;
+    return this.#recoveryTicksLeft > 0;
   }
 
   onBegin(): void {
@@ -58,7 +58,7 @@ export class CommitMonitor {
   /** Ends a stall at once. Used when the cause was an unreachable database, and not slow commits. */
   clearStall(): void {
     this.#ticksWithoutProgress = 0;
-    this.#quickTicksLeft = 0;
+    this.#recoveryTicksLeft = 0;
   }
 
   /** Returns whether this tick produced a measurement of the disk. */
@@ -69,8 +69,9 @@ export class CommitMonitor {
     this.commitMs = hasWritten ? meanMs : Math.max(this.commitMs, runningMs);
     [this.#sumMs, this.#squaresMs, this.#hasWritten] = [0, 0, false];
     if (this.isStalled && hasWritten)
-      this.#quickTicksLeft = meanMs <= QUICK_MS ? this.#quickTicksLeft - 1 : QUICK_TICKS;
-    if (this.#pendingUpdates > 0 && ++this.#ticksWithoutProgress >= STALLED_TICKS) this.#quickTicksLeft = QUICK_TICKS;
+      this.#recoveryTicksLeft = meanMs <= FAST_COMMIT_MS_MAX ? this.#recoveryTicksLeft - 1 : RECOVERY_TICKS;
+    if (this.#pendingUpdates > 0 && ++this.#ticksWithoutProgress >= STALLED_TICKS)
+      this.#recoveryTicksLeft = RECOVERY_TICKS;
     return hasWritten || this.#pendingUpdates > 0;
   }
 }

@@ -29,9 +29,9 @@ type Sources = Pick<
 const BOOTSTRAP_WAIT_MS_MAX = 5_000;
 
 /**
- * Implements `NodeFacts` by reading each fact from the component that owns it.
- * `packages/core/src/cluster/node-status.ts` documents each fact, and derives the node's status from them.
- * `gate` blocks writes (is *held*) until the store is known to have lost none of its writes, or has taken a new id.
+ * Supplies the facts from which `packages/core/src/cluster/node-status.ts` decides whether this node may read, write,
+ * vote or be ready. Each getter reads the current value from the component that owns it.
+ * `gate` blocks writes until the store is known to have lost none of its writes, or has taken a new id.
  */
 export class LiveFacts implements NodeFacts {
   readonly #from: Sources;
@@ -88,6 +88,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.bootstrap.isNeverBootstrapped && this.#from.rejections.ofEmptyStore !== undefined;
   }
 
+  /** The store started empty, and is waiting for a peer with data, or for a majority. */
   get isEmptyAndAlone(): boolean {
     return this.#from.emptyStart.isWaiting;
   }
@@ -104,6 +105,7 @@ export class LiveFacts implements NodeFacts {
     return this.#from.catchUp.isCatchingUp;
   }
 
+  /** The store is known to have lost none of its writes, or has taken a new id. */
   get isVerified(): boolean {
     return !this.#from.gate.isHeld;
   }

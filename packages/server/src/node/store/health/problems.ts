@@ -37,7 +37,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   );
   return [
     // `troubles` lists the abnormal states that the node is in.
-    ...status.troubles.map((state) => reasonOf(state, context)),
+    ...status.troubles.map((state) => describeState(state, context)),
     ...incompletePeers(context),
     ...(context.splitStore.problem ? [context.splitStore.problem] : []),
     ...(otherPrimary ? [otherPrimary] : []),
@@ -47,7 +47,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     ...linkProblems(context),
     ...(aheadMs === 0
       ? []
-      : [`its clock is ${durationText(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
+      : [`its clock is ${formatDuration(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
     ...(metrics.recordsCorruptRecently + metrics.filesCorrupt === 0
       ? []
       : ['its disk returns other bytes than were written: replace it soon']),
@@ -56,10 +56,10 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   ];
 }
 
-function reasonOf(state: AbnormalState, context: ProblemSources): string {
+function describeState(state: AbnormalState, context: ProblemSources): string {
   if (state === 'incomplete') return reasonFor(state).replace('STORE', storeNameOf(context.store.id));
   const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
-  return rejection ?? reasonFor(state, shortList(namesIn(state, context)));
+  return rejection ?? reasonFor(state, shortList(namesMentionedBy(state, context)));
 }
 
 /**
@@ -70,10 +70,12 @@ function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly 
   if (incompleteStores.ids().length === 0) return [];
   // A peer reports only one state, so a peer in `majority-lost` (a majority of some keys' replicas lost their data)
   // may know that it is incomplete too. That peer is skipped, because this store may then lack the rows as well.
-  const mayKnow = (state: string | undefined): boolean => state === 'incomplete' || state === 'majority-lost';
+  const mayKnowItIsIncomplete = (state: string | undefined): boolean =>
+    state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
     const peer = peers.ofStore(name);
-    const isUnaware = peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && !mayKnow(peer.state);
+    const isUnaware =
+      peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && !mayKnowItIsIncomplete(peer.state);
     return isUnaware ? `it has rows that ${name} has lost; copy them back with: meridian layout refill ${name}` : [];
   });
 }
@@ -84,13 +86,13 @@ function linkProblems({ links, peers }: ProblemSources): readonly string[] {
 }
 
 /** Formats a duration in the largest unit (s, min or h) that gives a value of at least two. */
-function durationText(ms: number): string {
+function formatDuration(ms: number): string {
   const seconds = Math.round(Math.abs(ms) / 1_000);
   if (seconds < 120) return `${seconds} s`;
   return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
 }
 
-/** How many file names a problem lists. The limit is low because problems are sent with every ping. */
+/** How many names one problem lists. The limit is low because problems are sent with every ping. */
 const NAMES_MAX = 3;
 
 function shortList(names: readonly string[]): string {
@@ -99,7 +101,10 @@ function shortList(names: readonly string[]): string {
 }
 
 /** The names that the text for a state mentions: of clusters, of corrupt files, or of stores that lost their data. */
-function namesIn(state: AbnormalState, { store, lostKeys, losses, membership }: ProblemSources): readonly string[] {
+function namesMentionedBy(
+  state: AbnormalState,
+  { store, lostKeys, losses, membership }: ProblemSources,
+): readonly string[] {
   if (state === 'other-cluster') return [membership.bothClusters()];
   if (state === 'damaged') return store.corruptFiles ?? [];
   if (state === 'keys-lost') return lostKeys.salvage?.files ?? [];

@@ -8,7 +8,10 @@ import { notInLayout, storeTooSlow } from '../../runtime/errors.ts';
 import { within } from '../../runtime/timing.ts';
 import type { NodeContext } from '../context.ts';
 
-/** Whether this store is being bootstrapped onto an empty disk, or after corruption. Other bootstraps keep the store's existing data. */
+/**
+ * Whether this store is being bootstrapped onto an empty disk, or after corruption. Other bootstraps keep the store's
+ * existing data.
+ */
 export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
   if (bootstrap.isBootstrapped()) return false;
   // `salvage` records a recovery from corrupt files. Its stage is `filled` once the bootstrap after it has finished.
@@ -40,7 +43,7 @@ export function isReachable(
 
 /**
  * Waits until this store is known not to have lost writes, so that it may write. Checks in a loop,
- * because writes can be blocked again meanwhile.
+ * because writes can be blocked again meanwhile. `askToWrite` returns a promise only while writes are blocked.
  * @throws the error from `timeoutError` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
  */
 export async function untilWritable(

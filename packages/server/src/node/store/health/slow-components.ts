@@ -1,7 +1,8 @@
 // Grades this node's disk and links, reports the grades to peers, and lists the components that are slow.
 // A *grade* rates a component's recent performance: `WELL` is healthy, and requests avoid components with worse grades.
 // A bad grade is *lasting* once it has persisted long enough to be reported to operators.
-// `peers.own` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent.
+// `peers.own` holds the grades of this node itself, and `peer.reportedGrades` those that a peer has sent. In both,
+// `links` is one grade for the whole node: that of most of its links, or of its CPU, which delays all links.
 
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -13,7 +14,7 @@ import type { NodeContext } from '../context.ts';
 type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
 
 /** Pings omit commit latencies below this threshold. */
-const REPORTED_FROM_MS = 5;
+const REPORTED_COMMIT_MS_MIN = 5;
 
 /** Grades this node's disk and links. Called on every tick, before the pings are sent. */
 export function gradeComponents(
@@ -28,7 +29,7 @@ export function gradeComponents(
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
     // A peer that has announced its shutdown must not lower the grade of its link, so its disconnect is excused.
     if (peer.isLeaving) peer.link.excuse();
-    // `via` is the node that relays the link, if any.
+    // `via` is the third node through which messages to this peer are relayed, if any.
     if (peer.isUp) peer.link.onRoute(links.troubleOf(peer.node).via);
     peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
@@ -57,7 +58,7 @@ export function gradeComponents(
 /** The grades to send to this peer in a ping. */
 export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commits.commitMs);
-  const isWell = commitMs < REPORTED_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
+  const isWell = commitMs < REPORTED_COMMIT_MS_MIN && own.grade === WELL && link.grading.grade === WELL;
   const extrasForEveryPeer: Extras = [
     ...(own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true] as const] : []),
     ...(own.slowLinks.length > 0 ? [[EXTRA.slowLinks, own.slowLinks] as const] : []),

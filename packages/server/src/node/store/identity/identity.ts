@@ -28,10 +28,10 @@ type Dependencies = Pick<
 >;
 
 /** The delay before a retry, after the disk failed to store a new id or the database did not respond. */
-const RENEW_AGAIN_MS = 500;
+const RETRY_DELAY_MS = 500;
 /**
- * How often the store records which file it runs on, so that it can later recognize a copy of that file. 120 ticks are one minute. A failed
- * attempt is not retried sooner.
+ * How often the store records which file it runs on, so that it can later recognize a copy of that file. 120 ticks are
+ * one minute. A failed attempt is not retried sooner.
  */
 const TICKS_PER_FILE_RECORDING = 120;
 
@@ -40,6 +40,7 @@ interface Renewal {
   /** The highest sequence of this store that a peer has seen, for the log. */
   readonly seen?: Sequence;
   readonly onRenewed?: () => Promise<void>;
+  /** Whether a rollback of the disk is `proven` or only `suspected`. */
   readonly rollback?: Rollback;
   /** Set for a refill (a bootstrap that restores lost rows): the store keeps its own rows up to this sequence. */
   readonly currentUpTo?: Sequence | undefined;
@@ -57,7 +58,7 @@ export interface IdentityEvents {
  * A write is identified by (store id, sequence), and no such pair may be used twice. Suppose that a disk is rolled back
  * to sequence 70, and peers have seen its writes up to 90. The store would use 71 again, and the peers would drop that
  * write as a duplicate. So the store takes a new id before its next write, and is bootstrapped from its peers again.
- * `WriteGate` blocks all writes (is *held*) until this is decided.
+ * Taking a new id is called a *renewal*. `WriteGate` blocks all writes until this class has decided whether to renew.
  * Peers report what they have seen in their *hello*, the first message on a connection. The store is *verified* once
  * those reports show no loss, or it has a new id.
  */
@@ -68,8 +69,9 @@ export class StoreIdentity {
   #tickCount = 0;
   #waitingSinceMs: number;
   /**
-   * The sequence up to which this disk certainly holds all of the store's own writes. The store's current sequence may be higher, but can
-   * hide a loss: records merged from peers get sequences too, and may have reused those of lost writes. `undefined` for a shared store.
+   * The sequence up to which this disk certainly holds all of the store's own writes: 70 in the example above. The
+   * current sequence can hide the loss, because records merged from peers get sequences too, and may raise it past 90.
+   * `undefined` for a shared store (one database with several nodes), and after a renewal.
    */
   #ownWritesIntactUpTo: Sequence | undefined;
   /**
@@ -80,12 +82,12 @@ export class StoreIdentity {
   /** Whether the store is known to be up to date, or has a new id. Until then it sends no changes to its peers. */
   #isVerified = false;
   #cancelTimer: CancelTimer = () => {};
-  #isRenewing = false;
+  #isSavingNewId = false;
   /**
    * True from the decision to take a new store id until that id is on disk. Writes stay blocked meanwhile, because the next sequences of
    * the old id may already belong to lost writes.
    */
-  #mustRenew = false;
+  #isNewIdPending = false;
   #isStopped = false;
 
   constructor(context: Dependencies, gate: WriteGate, events: IdentityEvents) {
@@ -121,18 +123,19 @@ export class StoreIdentity {
     this.#tickCount += 1;
     this.#recordHeldAtStart();
     if (this.#tickCount % TICKS_PER_FILE_RECORDING === 1) this.#recordFile();
-    // A gate that is both held and ready waits for the first write, which would make the store take a new id.
+    // The closed gate is waiting for a first write to trigger a renewal. Renew now if no peer can verify the store.
     if (this.#gate.isHeld && this.#gate.isReady && this.#isWaitFutile) this.#renewAsPrecaution();
   }
 
   /**
-   * Whether the wait for peers cannot succeed. Nodes that share a database send each other a hello only once
-   * they are verified. If they start together, only another store can verify them.
+   * Whether the wait for peers cannot succeed. Nodes that share a database send each other a hello only once they are
+   * verified. If they start together, and no other store is left to verify them, each would wait for the other.
    */
   get #isWaitFutile(): boolean {
     const { peers, catalog, clock } = this.#context;
     const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_HELLO_MS;
-    if (this.#mustRenew || this.#isStopped || peers.hasAnyHello || !peers.sharingStore().some(isSilent)) return false;
+    if (this.#isNewIdPending || this.#isStopped || peers.hasAnyHello || !peers.sharingStore().some(isSilent))
+      return false;
     return peers.otherStores().every(([name]) => catalog.layout.isRetiredAndAway(name));
   }
 
@@ -164,16 +167,16 @@ export class StoreIdentity {
   /** Called on the first hello from a peer. `isFirst` is true if no other peer has sent a hello before. */
   onMet(isFirst: boolean): void {
     // Restart the wait at the first hello: the network may have been down until now, and the other peers need time to connect too.
-    if (isFirst && this.#mustAskAll && this.#gate.isHeld && !this.#mustRenew) this.#waitForPeers();
+    if (isFirst && this.#needsAllStoresReports && this.#gate.isHeld && !this.#isNewIdPending) this.#waitForPeers();
     if (this.hasMetOthers) this.#stopWaiting();
   }
 
   #stopWaiting(): void {
     const { peers, clock } = this.#context;
     // If a new id is pending, there is nothing to decide: a failed attempt to store it has already scheduled its retry.
-    if (!this.#gate.isHeld || this.#mustRenew) return;
+    if (!this.#gate.isHeld || this.#isNewIdPending) return;
     const leftMs = this.#waitingSinceMs + OLD_COPY_HELLOS_MS - clock.monotonicMs();
-    if (!this.#mustAskAll || peers.hasHelloFromAllStores) this.#openIfCurrent();
+    if (!this.#needsAllStoresReports || peers.hasHelloFromAllStores) this.#openGateUnlessWritesLost();
     else if (this.#mayBeCopy) this.#renewPossibleCopy();
     else if (leftMs > 0) this.#stopWaitingIn(leftMs);
     // A store has not responded, so take a new id as a precaution. Skip the bootstrap, because probably
@@ -194,7 +197,7 @@ export class StoreIdentity {
    * - Copies cannot be detected, as in a shared database or on a file system without creation times, and
    * no other node uses the store yet.
    */
-  get #mustAskAll(): boolean {
+  get #needsAllStoresReports(): boolean {
     const { store, peers } = this.#context;
     const isInUse = peers.sharingStore().some(({ storeId }) => storeId !== undefined);
     // `birth` is a value that differs for each copy of the store's files. It is `undefined` if there is no such value.
@@ -206,7 +209,7 @@ export class StoreIdentity {
    * its sequence from the database, because this node's cached sequence may be stale. Writes stay blocked
    * meanwhile, because they could reuse the sequences of lost writes.
    */
-  #openIfCurrent(): void {
+  #openGateUnlessWritesLost(): void {
     const { store, peers } = this.#context;
     if (!store.shared) {
       this.#openGate();
@@ -219,18 +222,18 @@ export class StoreIdentity {
     );
     store.shared.refresh().then(
       () => {
-        if (!this.#gate.isHeld || this.#mustRenew) return;
+        if (!this.#gate.isHeld || this.#isNewIdPending) return;
         if (seen > store.sequence) this.#renewAfterLostWrites(seen as Sequence);
         else this.#openGate();
       },
       () => {
-        if (!this.#mustRenew) this.#stopWaitingIn(RENEW_AGAIN_MS);
+        if (!this.#isNewIdPending) this.#stopWaitingIn(RETRY_DELAY_MS);
       },
     );
   }
 
   #openGate(): void {
-    if (this.#isRenewing || this.#mustRenew || !this.#gate.isHeld) return;
+    if (this.#isSavingNewId || this.#isNewIdPending || !this.#gate.isHeld) return;
     this.#isVerified = true;
     this.#mayBeCopy = false;
     // Start writing the metadata that marks the store as up to date before unblocking writes, so that it reaches the disk ahead of them.
@@ -283,9 +286,10 @@ export class StoreIdentity {
     const isSurelyBehind =
       !this.#isVerified && this.#ownWritesIntactUpTo !== undefined && seen > this.#ownWritesIntactUpTo;
     this.takeNewIdIfBehind(seen, isSurelyBehind);
-    if (!bootstrap.isBootstrapped() || this.#isRenewing) return;
-    // `skipped` lists the stores that the last bootstrap could not reach. If they share no key with this store
-    // (`areUnrelated`), another bootstrap would copy nothing from them, so the peer's claims are only inherited.
+    if (!bootstrap.isBootstrapped() || this.#isSavingNewId) return;
+    // If the peer has seen writes of an earlier id that this store lacks, the store is normally bootstrapped again.
+    // That would copy nothing if the stores that the last bootstrap could not reach (`skipped`) share no key with this
+    // store (`areUnrelated`). The store then only adopts the peer's claims (`peer.applied`).
     const { skipped } = bootstrap;
     if (!this.#lacksWritesSeenBy(peer)) skipped.forget(peer.storeName);
     else if (skipped.areUnrelated) inBackground(log, 'inheriting claims', skipped.inherit(peer.applied));
@@ -318,7 +322,7 @@ export class StoreIdentity {
 
   #bootstrapAgainIfLacking(peer: Peer): void {
     const { bootstrap, log } = this.#context;
-    if (!bootstrap.isBootstrapped() || this.#isRenewing || !this.#lacksWritesSeenBy(peer)) return;
+    if (!bootstrap.isBootstrapped() || this.#isSavingNewId || !this.#lacksWritesSeenBy(peer)) return;
     const bootstrapStarted = bootstrap.begin(
       'this store is missing writes that it made under an earlier id and that its peers have seen',
       'suspected',
@@ -339,12 +343,12 @@ export class StoreIdentity {
    */
   takeNewIdIfBehind(seen: Sequence, isSurelyBehind = false): void {
     const { store } = this.#context;
-    if (this.#isRenewing || (seen <= store.sequence && !isSurelyBehind)) return;
+    if (this.#isSavingNewId || (seen <= store.sequence && !isSurelyBehind)) return;
     if (!store.shared || isSurelyBehind) this.#renewAfterLostWrites(seen);
     else {
       const { id } = store;
       this.#afterRefresh(() => {
-        if (!this.#isRenewing && store.id === id && seen > store.sequence) this.#renewAfterLostWrites(seen);
+        if (!this.#isSavingNewId && store.id === id && seen > store.sequence) this.#renewAfterLostWrites(seen);
       });
     }
   }
@@ -362,7 +366,7 @@ export class StoreIdentity {
    * positions can be trusted. `onRenewed` is called once the store has the new id.
    */
   renewRetired(onRenewed: () => Promise<void>): void {
-    if (this.#isRenewing) return;
+    if (this.#isSavingNewId) return;
     // Taking a new id normally lowers the store's claim to the writes of its old id, in case some were lost. Skip that if the disk is known
     // to have lost nothing, because it may be the only disk that has all of those writes.
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
@@ -376,7 +380,7 @@ export class StoreIdentity {
    * superseded when the peers send them back. `onRenewed` is called once the store has the new id.
    */
   renewRejoined(onRenewed: () => Promise<void>): void {
-    if (this.#isRenewing) return;
+    if (this.#isSavingNewId) return;
     this.#ownWritesIntactUpTo = NO_SEQUENCE;
     const reason = 'it comes back after it had left the layout';
     this.#renew('it is rejoining the layout', reason, () => this.renewRejoined(onRenewed), { onRenewed });
@@ -384,7 +388,7 @@ export class StoreIdentity {
 
   /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
   renewIncomplete(): void {
-    if (this.#isRenewing) return;
+    if (this.#isSavingNewId) return;
     if (this.#isVerified) this.#ownWritesIntactUpTo = undefined;
     const { bootstrap, store } = this.#context;
     const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.currentUpTo;
@@ -397,13 +401,14 @@ export class StoreIdentity {
    * only costs an entry in version vectors, while a reused sequence loses a write.
    */
   #renewAsPrecaution(): void {
-    if (this.#isRenewing) return;
+    if (this.#isSavingNewId) return;
     const warning = 'not all peers could confirm that it is up to date';
     this.#renew(warning, undefined, (wasFull) => {
       const { bootstrap, peers } = this.#context;
       // Every other reason for a new id starts a bootstrap.
       const isOnlyPrecaution = bootstrap.isBootstrapped();
-      if (wasFull && isOnlyPrecaution && peers.hasAnyHello && peers.hasHelloFromAllStores) this.#dropPrecaution();
+      if (wasFull && isOnlyPrecaution && peers.hasAnyHello && peers.hasHelloFromAllStores)
+        this.#cancelPrecautionaryRenewal();
       else this.#renewAsPrecaution();
     });
   }
@@ -412,9 +417,9 @@ export class StoreIdentity {
    * Abandons the precautionary new id and relies on the peers' reports, because they have responded while the disk had no
    * space for a new id. Otherwise the store could not even garbage-collect dead keys to free that space.
    */
-  #dropPrecaution(): void {
-    if (this.#isRenewing) return;
-    this.#mustRenew = false;
+  #cancelPrecautionaryRenewal(): void {
+    if (this.#isSavingNewId) return;
+    this.#isNewIdPending = false;
     // Reports that arrived during an attempt to store the new id were ignored, so check them now.
     for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isFenced) this.compareWith(peer);
     this.#stopWaiting();
@@ -425,7 +430,7 @@ export class StoreIdentity {
    * that did not respond may have seen writes that the copy lacks.
    */
   #renewPossibleCopy(): void {
-    if (this.#isRenewing || !this.#gate.isHeld) return;
+    if (this.#isSavingNewId || !this.#gate.isHeld) return;
     const warning = 'its files may be an older copy, and not all peers were reachable';
     this.#renew(warning, 'it may be an older copy', () => this.#renewPossibleCopy(), { rollback: 'suspected' });
   }
@@ -443,8 +448,8 @@ export class StoreIdentity {
     const { store, log, losses } = this.#context;
     // Under a new id, the peers would readmit a disk that was fenced as lost.
     if (losses.isOwnDiskFenced) return;
-    this.#isRenewing = true;
-    this.#mustRenew = true;
+    this.#isSavingNewId = true;
+    this.#isNewIdPending = true;
     this.#gate.hold(cause.currentUpTo !== undefined);
     log.warn(
       { event: 'store.new_id', store: store.id, sequence: store.sequence, seen },
@@ -456,12 +461,12 @@ export class StoreIdentity {
     // replication is blocked too.
     newIdStored.then(onRenewed).then(
       () => {
-        this.#isRenewing = false;
-        this.#mustRenew = false;
+        this.#isSavingNewId = false;
+        this.#isNewIdPending = false;
         this.#openGate();
       },
       (error: unknown) => {
-        this.#isRenewing = false;
+        this.#isSavingNewId = false;
         this.#context.log.error(
           { event: 'store.new_id_failed', reason: (error as Error).message },
           'failed to save a new id for this store; check its disk or database',
@@ -474,7 +479,7 @@ export class StoreIdentity {
           this.#gate.failWaiting(storeFull());
         }
         this.#cancelTimer();
-        this.#cancelTimer = this.#context.clock.timer(RENEW_AGAIN_MS, () => retry(isFull));
+        this.#cancelTimer = this.#context.clock.timer(RETRY_DELAY_MS, () => retry(isFull));
       },
     );
   }

@@ -5,9 +5,9 @@ import { MeridianError } from '@meridian/core/base/errors';
  * sequence), and replicas would drop the second as a duplicate. `StoreIdentity` closes and opens the gate.
  */
 export class WriteGate {
-  /** What blocked writes await. Set while the gate is closed (*held*). */
+  /** What blocked writes await. Set while the gate is closed. */
   #opening: PromiseWithResolvers<void> | undefined;
-  #onFirstWait: (() => void) | undefined;
+  #onFirstWrite: (() => void) | undefined;
   /** Whether a write has arrived since the gate was closed. */
   #hasWriteArrived = false;
   /** Set once the node is stopping. */
@@ -22,8 +22,8 @@ export class WriteGate {
     const opening = this.#opening;
     if (opening === undefined) return undefined;
     this.#hasWriteArrived = true;
-    const onFirstWait = this.#onFirstWait;
-    this.#onFirstWait = undefined;
+    const onFirstWait = this.#onFirstWrite;
+    this.#onFirstWrite = undefined;
     onFirstWait?.();
     return opening.promise;
   };
@@ -33,7 +33,7 @@ export class WriteGate {
    * write will make the store take a new id, which opens the gate.
    */
   get isReady(): boolean {
-    return this.#opening === undefined || this.#onFirstWait !== undefined;
+    return this.#opening === undefined || this.#onFirstWrite !== undefined;
   }
 
   get isHeld(): boolean {
@@ -51,7 +51,7 @@ export class WriteGate {
   /** Closes the gate. */
   hold(isForRefill = false): void {
     this.#isForRefill = isForRefill && !this.isHeld;
-    this.#opening ??= newHold();
+    this.#opening ??= newOpeningPromise();
     if (this.#isStopping) this.refuse();
   }
 
@@ -61,26 +61,26 @@ export class WriteGate {
   holdUntilWanted(onFirstWrite: () => void): void {
     if (this.#opening === undefined) return;
     if (this.#hasWriteArrived) onFirstWrite();
-    else this.#onFirstWait = onFirstWrite;
+    else this.#onFirstWrite = onFirstWrite;
   }
 
-  /** Keeps a write that waits at the closed gate from making the store take a new id. This undoes `holdUntilWanted`. */
+  /** Undoes `holdUntilWanted`: a write that waits at the closed gate no longer makes the store take a new id. */
   holdUnconditionally(): void {
-    this.#onFirstWait = undefined;
+    this.#onFirstWrite = undefined;
   }
 
   /** Fails the writes that are currently waiting. The gate stays closed, and later writes wait again. */
   failWaiting(error: Error): void {
     if (this.#opening === undefined || this.#isStopping) return;
     this.#opening.reject(error);
-    this.#opening = newHold();
+    this.#opening = newOpeningPromise();
   }
 
   open(): void {
     if (this.#isStopping) return;
     const opening = this.#opening;
     this.#opening = undefined;
-    this.#onFirstWait = undefined;
+    this.#onFirstWrite = undefined;
     this.#hasWriteArrived = false;
     opening?.resolve();
   }
@@ -91,14 +91,14 @@ export class WriteGate {
    */
   refuse(): void {
     this.#isStopping = true;
-    this.#onFirstWait = undefined;
+    this.#onFirstWrite = undefined;
     this.#opening?.reject(
       new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was written. Try another node.'),
     );
   }
 }
 
-function newHold(): PromiseWithResolvers<void> {
+function newOpeningPromise(): PromiseWithResolvers<void> {
   const hold = Promise.withResolvers<void>();
   // Without a handler, rejecting the promise while no write is waiting would cause an unhandled rejection.
   hold.promise.catch(() => undefined);

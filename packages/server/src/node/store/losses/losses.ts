@@ -23,10 +23,12 @@ interface Dependencies {
 /**
  * The majority losses that this node knows of: cases where a majority of some keys' replicas lost
  * their data. Pings spread the losses, and each store keeps them on disk.
- * A loss is *open* until an operator *accepts* it. Accepting raises each affected namespace's *version base*, the
- * number that new key versions must exceed. The base therefore shows whether a loss was accepted: when a loss is
- * detected, it gets a `mark` at or above the current bases, say 500. It is open in a namespace until the base
- * exceeds 500.
+ *
+ * A loss is *open* until an operator *accepts* it, and requests for its strong keys are rejected meanwhile. Acceptance
+ * is recorded in each namespace's *version base*, the number that new key versions must exceed. For example, a loss is
+ * detected and gets the `mark` 500, which is at or above all current bases. Accepting the loss raises the bases above
+ * 500. So the loss is open in every affected namespace whose base is still 500 or lower.
+ *
  * Invariant: a store that came back empty or rolled back has the loss on disk before it votes, and votes
  * on no lost key until the loss is accepted. Every majority for such a key includes one of these stores,
  * so it does not matter how late the other nodes learn of the loss.
@@ -38,7 +40,7 @@ export class Losses {
   #open: readonly Loss[] = [];
   /** The inputs from which `#open` was computed. `#open` is cached because every strong request needs it. */
   #openInputs: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
-  #sent = { known: this.#known, pings: 0 };
+  #announcement = { known: this.#known, pings: 0 };
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
@@ -72,8 +74,8 @@ export class Losses {
   /** The losses to send in the next pings: the open ones, and for a while the accepted ones too. Call this once per tick. */
   lossesToSend(): readonly Loss[] {
     const { known } = this;
-    if (this.#sent.known !== known) this.#sent = { known, pings: 0 };
-    return this.#sent.pings++ < ANNOUNCEMENT_PINGS ? known : this.open;
+    if (this.#announcement.known !== known) this.#announcement = { known, pings: 0 };
+    return this.#announcement.pings++ < ANNOUNCEMENT_PINGS ? known : this.open;
   }
 
   /** The namespace's version base: losses with a lower mark are accepted. Infinite if it is dropped or unknown. */
@@ -120,13 +122,13 @@ export class Losses {
   /** @throws QUORUM_UNAVAILABLE if the register may have lost writes */
   rejectIfLost(key: RecordKey): void {
     const loss = this.of(key);
-    if (loss) throw notAccepted(loss);
+    if (loss) throw lossNotAcceptedError(loss);
   }
 
   /** @throws QUORUM_UNAVAILABLE if any key of the namespace may have lost writes */
   rejectIfNamespaceLost(id: NamespaceId): void {
     const loss = this.open.find(({ namespaces }) => namespaces.includes(id));
-    if (loss) throw notAccepted(loss);
+    if (loss) throw lossNotAcceptedError(loss);
   }
 
   /** Records a loss that this node has detected. It is durable when the promise resolves. */
@@ -149,7 +151,7 @@ export class Losses {
     return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placementId, isRollback };
   }
 
-  /** The losses take effect immediately, and are durable when the promise resolves. */
+  /** Adds losses to the known ones. They take effect immediately, and are durable when the promise resolves. */
   learn(losses: readonly Loss[]): Promise<void> {
     this.#known = withLosses(this.known, losses);
     return this.save();
@@ -179,7 +181,7 @@ function lossesIn(entry: string | undefined): readonly Loss[] {
   return entry ? (JSON.parse(entry) as Loss[]) : [];
 }
 
-function notAccepted({ stores }: Loss): MeridianError {
+function lossNotAcceptedError({ stores }: Loss): MeridianError {
   return new MeridianError(
     'QUORUM_UNAVAILABLE',
     `Acknowledged writes may be lost, because these stores lost their data: ${stores.join(', ')}. Nothing was done. To continue, an operator has to run "meridian layout accept-loss".`,

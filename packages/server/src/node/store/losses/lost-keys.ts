@@ -47,8 +47,8 @@ export class LostKeys {
     if (lost.length === 0) return [];
     const isOnlyHere = (namespace: Namespace): boolean =>
       placement.layout.regions.every(({ name }) => replicasPerRegion(namespace, name) === (name === region ? 1 : 0));
-    // After a repeated bootstrap has finished, the list has only the keys that could not be recovered. They stay lost even if their namespace has
-    // gained replicas since.
+    // At stage `filled`, `lost` has only the keys that the bootstrap could not recover. They stay lost even if their
+    // namespace has gained replicas since.
     return (namespaces ?? catalog.all())
       .filter((namespace) => stage === 'filled' || isOnlyHere(namespace))
       .flatMap(({ id }) =>
@@ -70,7 +70,7 @@ export class LostKeys {
 
   /** Whether any key from `from` up to `to` may be lost. Without `to`, it checks only the key `from`. */
   has(from: RecordKey, to?: RecordKey): boolean {
-    return isAmong(this.#unavailableSpans(), from, to);
+    return overlapsAny(this.#unavailableSpans(), from, to);
   }
 
   /**
@@ -83,7 +83,7 @@ export class LostKeys {
 
   /** Whether any of these keys is lost and has no other replica. The store rejects reads and updates of such keys. */
   isWithoutReplica(from: RecordKey, to?: RecordKey): boolean {
-    return isAmong(this.salvage?.lost ?? [], from, to) && isAmong(this.withoutReplica(), from, to);
+    return overlapsAny(this.salvage?.lost ?? [], from, to) && overlapsAny(this.withoutReplica(), from, to);
   }
 
   /**
@@ -118,7 +118,7 @@ export class LostKeys {
   }
 }
 
-function isAmong(spans: readonly KeySpan[], from: RecordKey, to?: RecordKey): boolean {
+function overlapsAny(spans: readonly KeySpan[], from: RecordKey, to?: RecordKey): boolean {
   return spans.some((span) => intersection(span, { from, to: to ?? (`${from}\0` as RecordKey) }) !== undefined);
 }
 

@@ -33,12 +33,13 @@ export const HELD_RETRY_MS = 40;
 const HOLDS_ENTRY = 'backup-holds';
 const NO_HOLDS = '[]';
 
+/** The id of the snapshot (cut) that placed the hold, and when it did so. */
 type Hold = readonly [cut: string, sinceMs: number];
 
-const holdsIn = (view: UpdateView): readonly Hold[] => JSON.parse(view.metadataEntry(HOLDS_ENTRY) ?? NO_HOLDS);
-const entryOf = (holds: readonly Hold[]): readonly [string, string] => [HOLDS_ENTRY, JSON.stringify(holds)];
+const readHolds = (view: UpdateView): readonly Hold[] => JSON.parse(view.metadataEntry(HOLDS_ENTRY) ?? NO_HOLDS);
+const encodeHoldsEntry = (holds: readonly Hold[]): readonly [string, string] => [HOLDS_ENTRY, JSON.stringify(holds)];
 /** Whether a hold has not expired. Uses the absolute difference, so that a clock that jumps back cannot prolong it. */
-const isRecent = ([, sinceMs]: Hold, nowMs: number): boolean => Math.abs(nowMs - sinceMs) < HOLD_MS_MAX;
+const isUnexpired = ([, sinceMs]: Hold, nowMs: number): boolean => Math.abs(nowMs - sinceMs) < HOLD_MS_MAX;
 
 export function wasEverHeld(store: Store): boolean {
   return store.metadataEntry(HOLDS_ENTRY) !== undefined;
@@ -49,23 +50,27 @@ export function wasEverHeld(store: Store): boolean {
  * @throws StoreFullError, StoreFailedError
  */
 export function expectHolds(store: Store): Promise<void> {
-  return store.update([], (view) => ({ writes: [], notes: new Map([entryOf(holdsIn(view))]), result: undefined }));
+  return store.update([], (view) => ({
+    writes: [],
+    notes: new Map([encodeHoldsEntry(readHolds(view))]),
+    result: undefined,
+  }));
 }
 
-/** @throws StoreFullError, StoreFailedError */
+/** Places a hold for the snapshot `cut`, and removes expired holds. @throws StoreFullError, StoreFailedError */
 export function hold(store: Store, cut: string, nowMs: number): Promise<void> {
   return store.update([], (view) => {
-    const others = holdsIn(view).filter((one) => isRecent(one, nowMs));
-    return { writes: [], notes: new Map([entryOf([...others, [cut, nowMs]])]), result: undefined };
+    const others = readHolds(view).filter((one) => isUnexpired(one, nowMs));
+    return { writes: [], notes: new Map([encodeHoldsEntry([...others, [cut, nowMs]])]), result: undefined };
   });
 }
 
 /** Ends a hold. Returns `false` if the hold had already been removed as expired. @throws StoreFullError, StoreFailedError */
 export function release(store: Store, cut: string): Promise<boolean> {
   return store.update([], (view) => {
-    const holds = holdsIn(view);
+    const holds = readHolds(view);
     const others = holds.filter(([id]) => id !== cut);
-    return { writes: [], notes: new Map([entryOf(others)]), result: others.length < holds.length };
+    return { writes: [], notes: new Map([encodeHoldsEntry(others)]), result: others.length < holds.length };
   });
 }
 
@@ -81,17 +86,21 @@ export function unlessHeld<Result>(
   clock: WallClock,
 ): UpdateDecision<Result> | undefined {
   if (decision.writes.length === 0 || (view.metadataEntry(HOLDS_ENTRY) ?? NO_HOLDS) === NO_HOLDS) return decision;
-  if (!decision.writes.some(({ key, record }) => mustWait(key, record, () => view.record(keys.indexOf(key)))))
+  if (!decision.writes.some(({ key, record }) => isBlockedByHold(key, record, () => view.record(keys.indexOf(key)))))
     return decision;
-  if (holdsIn(view).some((one) => isRecent(one, clock.wallMs()))) return undefined;
-  return { ...decision, notes: new Map([...(decision.notes ?? []), entryOf([])]) };
+  if (readHolds(view).some((one) => isUnexpired(one, clock.wallMs()))) return undefined;
+  return { ...decision, notes: new Map([...(decision.notes ?? []), encodeHoldsEntry([])]) };
 }
 
 /**
  * Whether a hold blocks this write: it removes a register (`record` is `null`), or newly accepts a value that may
  * resolve an intent. `readStoredRow` returns the key's row from before the write.
  */
-function mustWait(key: RecordKey, record: Uint8Array | null, readStoredRow: () => Uint8Array | undefined): boolean {
+function isBlockedByHold(
+  key: RecordKey,
+  record: Uint8Array | null,
+  readStoredRow: () => Uint8Array | undefined,
+): boolean {
   if (record && !(isRegisterBytes(record) && (hasMarkersInRegister(record) || isIdempotencyRecordKey(key))))
     return false;
   // `before` is the row that this write replaces.

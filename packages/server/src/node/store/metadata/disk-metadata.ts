@@ -1,7 +1,8 @@
+// The metadata entries by which a store detects, at its next start, that its disk is a copy or was rolled back.
+// Such a disk may lack writes that peers have seen. `StoreIdentity` checks for those lost writes after each start.
+
 import type { Sequence } from '@meridian/core/base/ids';
 import type { Store } from '../../../ports/store.ts';
-
-/** The metadata entries by which a store detects, at its next start, that its disk is a copy or was rolled back. */
 
 /**
  * The name of the metadata entry that identifies the file that the store runs on, so that a copy of the

@@ -3,8 +3,9 @@ import { type ExpiryPromise, NO_PROMISE } from '@meridian/core/replication/expir
 import type { UpdateView } from '../../../ports/store.ts';
 
 /**
- * The metadata entry with the store's `ExpiryPromise`: its promise not to extend the TTL of values that expired before some time. It is
- * stored so that it survives restarts and binds all nodes of a shared store.
+ * The metadata entry with the store's `ExpiryPromise`: its promise not to extend the TTL of values that expired before
+ * some time. Peers rely on that promise to garbage-collect those values. It is stored so that it survives restarts and
+ * binds all nodes of a shared store.
  */
 const EXPIRY_PROMISE_ENTRY = 'expiry-promise';
 

@@ -1,10 +1,13 @@
+// The two metadata entries that a store keeps per strong namespace about the deleted registers that it has
+// garbage-collected: a *floor*, which keeps late Paxos messages from resurrecting them, and a count of removals.
+
 import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { type Floor, highestFloor, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { UpdateView } from '../../../ports/store.ts';
 
 type MetadataView = Pick<UpdateView, 'metadataEntry'>;
 
-const PREFIX = 'register-floor/';
+const FLOOR_PREFIX = 'register-floor/';
 
 /**
  * Reads the *floor* of a namespace, which is all that this store keeps of the deleted registers that it has
@@ -12,7 +15,7 @@ const PREFIX = 'register-floor/';
  * that round. The floor is raised in the transaction that removes the registers.
  */
 export function floorOfNamespace(metadata: MetadataView, id: NamespaceId): Floor {
-  const entry = metadata.metadataEntry(PREFIX + id);
+  const entry = metadata.metadataEntry(FLOOR_PREFIX + id);
   if (entry === undefined) return NO_FLOOR;
   const [round, version] = entry.split(' ').map(Number);
   return round === undefined || version === undefined ? NO_FLOOR : { round, version };
@@ -33,7 +36,7 @@ export function raisedFloor(
 ): readonly (readonly [string, string])[] {
   const before = floorOfNamespace(metadata, id);
   const { round, version } = highestFloor([before, floor]);
-  return round > before.round || version > before.version ? [[PREFIX + id, `${round} ${version}`]] : [];
+  return round > before.round || version > before.version ? [[FLOOR_PREFIX + id, `${round} ${version}`]] : [];
 }
 
 const COUNT_PREFIX = 'register-removals/';

@@ -47,7 +47,10 @@ export class RemovedRegisters {
     this.#unlistedRounds.delete(id);
   }
 
-  /** Every removed tombstone with a round above `aboveRound` belongs to one of `keys`. Returns `undefined` if only the floor is known. */
+  /**
+   * Returns a namespace's listed keys. The list is complete for tombstones with a round above `aboveRound`.
+   * `undefined` if the namespace has no valid list, so that only its floor is known.
+   */
   of(id: NamespaceId): { readonly aboveRound: number; readonly keys: readonly RecordKey[] } | undefined {
     const aboveRound = this.#unlistedRounds.get(id);
     if (aboveRound === undefined) return undefined;

@@ -23,8 +23,8 @@ export interface Removed extends RemovedWrites {
   /** The latest time at which a removed row had expired. */
   readonly expiredUpToMs?: number | undefined;
   /**
-   * When the store last removed a register whose row did not show its deletion. The row still had a value, and the node
-   * knew only in memory that the key was deleted.
+   * When the store last removed a register whose deletion was *unshown*: its row still had a value, and the node knew
+   * only in memory that the key was deleted.
    */
   readonly unshownAtMs?: number | undefined;
 }
@@ -95,9 +95,9 @@ export class RemovedSummaries {
       const upTo = Math.max(newRemovals.upTo, oldSummary?.upTo ?? 0);
       const { seen, scope } = joinRemoved(oldSummary ? [oldSummary, newRemovals] : [newRemovals]);
       // Discard a stored time that is in the future. It came from a clock that was ahead, and would hide all new times.
-      const earlierMs =
+      const oldExpiredUpToMs =
         newRemovals.expiredUpToMs && (oldSummary?.expiredUpToMs ?? 0) > nowMs ? 0 : oldSummary?.expiredUpToMs;
-      const expiredUpToMs = Math.max(earlierMs ?? 0, newRemovals.expiredUpToMs ?? 0) || undefined;
+      const expiredUpToMs = Math.max(oldExpiredUpToMs ?? 0, newRemovals.expiredUpToMs ?? 0) || undefined;
       const unshownAtMs = newRemovals.unshownAtMs ?? oldSummary?.unshownAtMs;
       const text = JSON.stringify({
         upTo,
@@ -113,7 +113,7 @@ export class RemovedSummaries {
 }
 
 /** The metadata entry with the time of the last *untraced* removal: that of a value without a tombstone. */
-const UNTRACED = 'removed-untraced';
+const UNTRACED_REMOVAL_ENTRY = 'removed-untraced';
 
 /**
  * Returns the metadata entry that makes the next backup a full one. Store it when this store removes values that were
@@ -121,12 +121,12 @@ const UNTRACED = 'removed-untraced';
  * get tombstones for them.
  */
 export function untracedRemoval(nowMs: number): readonly [string, string] {
-  return [UNTRACED, String(nowMs)];
+  return [UNTRACED_REMOVAL_ENTRY, String(nowMs)];
 }
 
 /** When this store last removed values without having held their tombstones, by the cluster's clock. 0 if it never did. */
 export function untracedRemovalMs(store: Pick<UpdateView, 'metadataEntry'>): number {
-  return Number(store.metadataEntry(UNTRACED) ?? 0);
+  return Number(store.metadataEntry(UNTRACED_REMOVAL_ENTRY) ?? 0);
 }
 
 interface RemovedRow {

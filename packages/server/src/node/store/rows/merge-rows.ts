@@ -97,11 +97,12 @@ export function mergeRows(
   const mergedByKey = new Map<RecordKey, MergedRow>();
   let missingOwnSequence: Sequence | undefined;
   let newConflicts = 0;
-  // Look up claims one by one, because `view.applied` would copy the claims about all stores.
+  // `applied` is this store's claims. They are looked up one by one, because `view.applied` would copy all of them.
   const applied: VectorLookup = {
     get: (id) => (id === view.store ? ((view.nextSequence - 1) as Sequence) : view.position(id)?.applied),
   };
   const isCopying = missingRecords.isCopying();
+  // The writes of a key that this store has both merged and possibly garbage-collected since.
   const removedOf = (key: RecordKey): VectorLookup => {
     const removed = missingRecords.removedWrites(view, key);
     return { get: (id) => Math.min(applied.get(id) ?? 0, removed?.get(id) ?? 0) as Sequence };
@@ -121,6 +122,7 @@ export function mergeRows(
     const storedBytes = view.record(at);
     const local = mergedByKey.get(row.key)?.record ?? (storedBytes && decodeRecord(storedBytes));
     const claims = isArriving(row.key) || (isCopying && !local) ? EMPTY_VECTOR : applied;
+    // The merge drops an incoming write that `claims` covers and the local record lacks, as already superseded.
     // In the outcome, `isIncoming` means that the merged record equals the incoming one, and `hasRivals` that
     // concurrent partial updates of a field conflict.
     let outcome = mergeRecords(local, incoming, claims);

@@ -32,7 +32,7 @@ export interface ValueBytes {
  */
 export class RecentValues {
   /** The minimum size at which stored values are cached. */
-  readonly #storedFromBytes: number;
+  readonly #storedValueBytesMin: number;
   readonly #values = new AgedMap<RecordKey, ValueBytes>();
   #bytes = 0;
   /**
@@ -41,8 +41,8 @@ export class RecentValues {
    */
   readonly #rows: Pick<StoredRow, 'key' | 'record'>[] = [];
 
-  constructor(storedFromBytes: number) {
-    this.#storedFromBytes = storedFromBytes;
+  constructor(storedValueBytesMin: number) {
+    this.#storedValueBytesMin = storedValueBytesMin;
   }
 
   get(key: RecordKey): ValueBytes | undefined {
@@ -53,7 +53,7 @@ export class RecentValues {
     return this.#rows.filter((row) => row.key === key).map(({ record }) => record);
   }
 
-  #keepRow(key: RecordKey, record: Uint8Array): void {
+  #cacheRow(key: RecordKey, record: Uint8Array): void {
     const rows = this.#rows;
     if (!rows.some((row) => row.record === record)) rows.push({ key, record });
     while (rows.length > ROWS_MAX || rows.reduce((sum, row) => sum + row.record.length, 0) > BYTES_MAX) rows.shift();
@@ -61,7 +61,7 @@ export class RecentValues {
 
   onReceived(key: RecordKey, proposal: Proposal | undefined): void {
     const value = valueBytesOf(proposal);
-    if (value && value.bytes.length >= LARGE_BYTES) this.#keep(key, value);
+    if (value && value.bytes.length >= LARGE_BYTES) this.#cacheValue(key, value);
   }
 
   onReceivedRows(rows: readonly RowToMerge[]): void {
@@ -71,30 +71,30 @@ export class RecentValues {
 
   /** Called with a register that was read from the store, or committed to it. */
   onStored({ key, record }: Pick<StoredRow, 'key' | 'record'>): void {
-    if (record.length >= LARGE_BYTES) this.#keepRow(key, record);
+    if (record.length >= LARGE_BYTES) this.#cacheRow(key, record);
     const cachedValue = this.#values.get(key);
-    if (!cachedValue && record.length < this.#storedFromBytes) return;
+    if (!cachedValue && record.length < this.#storedValueBytesMin) return;
     const { accepted } = decodeBallots(record);
     if (!accepted || (cachedValue && compareBallots(accepted, cachedValue.ballot) < 0)) return;
-    this.#forget(key);
-    const value = record.length >= this.#storedFromBytes && valueBytesOf(decodeRegister(record).accepted);
-    if (value) this.#keep(key, value);
+    this.#evictValue(key);
+    const value = record.length >= this.#storedValueBytesMin && valueBytesOf(decodeRegister(record).accepted);
+    if (value) this.#cacheValue(key, value);
   }
 
-  #keep(key: RecordKey, { ballot, bytes }: ValueBytes): void {
+  #cacheValue(key: RecordKey, { ballot, bytes }: ValueBytes): void {
     const cachedValue = this.#values.get(key);
     if (cachedValue && compareBallots(ballot, cachedValue.ballot) < 0) return;
-    this.#forget(key);
+    this.#evictValue(key);
     // Copy a small view of a large buffer, because the view would keep its whole message in memory.
     this.#values.put(key, {
       ballot,
       bytes: bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes,
     });
     this.#bytes += bytes.length;
-    while (this.#bytes > BYTES_MAX) this.#forget(this.#values.oldest as RecordKey);
+    while (this.#bytes > BYTES_MAX) this.#evictValue(this.#values.oldest as RecordKey);
   }
 
-  #forget(key: RecordKey): void {
+  #evictValue(key: RecordKey): void {
     this.#bytes -= this.#values.take(key)?.bytes.length ?? 0;
   }
 }

@@ -36,7 +36,7 @@ export class ReplacedRows {
     if (!before || before.length < this.#recordBytesMin) return;
     const tracked = this.#committed.get(key);
     if (tracked) tracked.writes += 1;
-    else this.#keep(key, before, 1);
+    else this.#track(key, before, 1);
   }
 
   onCommit(rows: readonly StoredRow[]): void {
@@ -49,7 +49,7 @@ export class ReplacedRows {
       this.#bases.delete(tracked.record);
       this.#committed.delete(key);
       this.#bytes -= tracked.record.length;
-      if (tracked.writes > 1) this.#keep(key, record, tracked.writes - 1);
+      if (tracked.writes > 1) this.#track(key, record, tracked.writes - 1);
     }
   }
 
@@ -58,7 +58,7 @@ export class ReplacedRows {
     return this.#bases.get(record);
   }
 
-  #keep(key: RecordKey, record: Uint8Array, writes: number): void {
+  #track(key: RecordKey, record: Uint8Array, writes: number): void {
     if (this.#bytes + record.length > BYTES_MAX) {
       this.#committed = new KeyMap();
       this.#bytes = 0;

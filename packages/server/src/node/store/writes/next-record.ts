@@ -101,7 +101,7 @@ export interface StoredKey {
 }
 
 /** A field update must decompress and scan the value. That costs about this many times as much as reading it. */
-const FIELDS_COST = 8;
+const FIELD_UPDATE_COST_FACTOR = 8;
 /** An update normally writes within this time after reading its key. */
 const READ_AGE_MS_MAX = 1_000;
 
@@ -131,23 +131,24 @@ export function nextRecord(
     parameters.wallMs > clockMs &&
     new RecordWriter(current, { ...parameters, wallMs: clockMs }).hasValue
   )
-    throw expiredBeforeClockWentBack(key);
+    throw clockWentBackError(key);
   if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
 
   if (context && typeof rejectsOverlap === 'string' && writer.hasInterveningWrite(context, rejectsOverlap))
     throw changedSinceRead(key);
-  // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
+  // Whether the client has read writes that have not reached this replica. A delete must then store a tombstone even
+  // if there is no value here, or those writes would survive the delete.
   const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, coveringVector(context));
   // A delete also replaces an expired value, so that its bytes are removed from all replicas. The result
   // still reports that there was no value.
-  const isNeeded =
+  const mustApplyMutation =
     mutation?.kind === 'delete'
       ? deletesUnseen || holdsValue(current) || (stored.bytes !== undefined && !held)
       : mutation !== undefined && appliesTo(mutation, hadValue);
   let writtenValue: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
-  if (isNeeded && mutation?.kind === 'edit')
+  if (mustApplyMutation && mutation?.kind === 'edit')
     writtenValue = applyEdit(writer, mutation.edit, write, held, parameters.wallMs);
-  else if (isNeeded && mutation) {
+  else if (mustApplyMutation && mutation) {
     const value = newValue(valueIn(mutation), session, clockMs);
     const rejection = writer.overwrite(context, value, Boolean(rejectsOverlap));
     if (rejection) throw rejection === 'overtaken' ? changedSinceRead(key) : tooManyCountersError(key);
@@ -155,9 +156,9 @@ export function nextRecord(
     writtenValue = value;
   }
   if (update) for (const edit of update.edits) writtenValue = applyEdit(writer, edit, write, held, parameters.wallMs);
-  else if (!isNeeded && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
+  else if (!mustApplyMutation && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
 
-  // Each step that the writer has applied uses one sequence number.
+  // Each step (an overwrite or an edit) that the writer has applied uses one sequence number.
   const { steps } = writer;
   let { record } = writer;
   if (
@@ -172,7 +173,7 @@ export function nextRecord(
     // Keep the field changes that the client had not read. Reject the merge if the client has read writes that have not
     // arrived here, because a merge cannot replace fields that this store lacks.
     record = deletesUnseen ? undefined : keepUnseenChanges(held, record, context);
-    if (!record) throw needsWholeWrite(key);
+    if (!record) throw needsWholeWriteError(key);
   }
   if (!record || !mutation || steps === 0) {
     const result = {
@@ -193,7 +194,7 @@ export function nextRecord(
     mutation.kind === 'edit' && mutation.edit.kind !== 'increment' && mutation.edit.kind !== 'touch';
   return {
     writes: [{ key, record: bytes, sequences: steps }],
-    workBytes: changesFields ? FIELDS_COST * plainBytesIn(record) : 0,
+    workBytes: changesFields ? FIELD_UPDATE_COST_FACTOR * plainBytesIn(record) : 0,
     result: {
       store,
       record,
@@ -298,7 +299,7 @@ export function changedSinceRead(key: RecordKey): MeridianError {
   });
 }
 
-function expiredBeforeClockWentBack(key: RecordKey): MeridianError {
+function clockWentBackError(key: RecordKey): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',
     'A clock was set back after the value of this key had expired. Reads return the value again, but it cannot be updated. Nothing was written. Delete the key, overwrite it with a put, or wait until it expires again.',
@@ -306,7 +307,7 @@ function expiredBeforeClockWentBack(key: RecordKey): MeridianError {
   );
 }
 
-function needsWholeWrite(key: RecordKey): MeridianError {
+function needsWholeWriteError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
     'This merge would replace an increment or a whole value that was not read, or this replica has not received the writes that were read. Nothing was written. Read the key again, or write the whole value.',

@@ -1,6 +1,7 @@
 // A strong key is *hot* for a few seconds after requests have conflicted on it. Its writes are then routed to one node,
 // the *meeting node*, which orders them so that they stop preempting each other. If only one region uses the key, that
-// node is in this region. If several do, the key is *shared*, and that node is the one nearest to the replicas.
+// node is in that region. If several do, the key is *shared*, and that node is the one nearest to the replicas. Each
+// node reports its *distance* to a namespace's replicas, in milliseconds.
 // A *grade* rates the health of a node's disk and links: `WELL` is the lowest and best, and `AWAY` the worst.
 
 import { BoundedMap } from '@meridian/core/base/bounded-map';
@@ -38,8 +39,8 @@ const KEYS_MAX = 10_000;
 /** Round-trip times are compared in buckets of this width, so that jitter rarely changes which node is the meeting node. */
 const DISTANCE_STEP_MS = 20;
 /**
- * A node with a bad link adds a penalty to the distance that it reports. This bucket width is larger than any real
- * distance and smaller than that penalty, so it separates only nodes with a bad link from the others.
+ * The bucket width for nodes in the only region that uses a key. All real distances fall into the first bucket. A node
+ * with a bad link adds a penalty to the distance that it reports, which puts that node into a later bucket.
  */
 const BAD_STEP_MS = 5_000;
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -54,6 +55,7 @@ export interface HotNotices {
   announceUsed(key: RecordKey, sharedMs: number): void;
 }
 
+/** What this node knows about one hot key. Variables of this type are named `heat`. */
 interface HotKeyState {
   /** When the key was last marked as hot, last written, and last announced to the other nodes. */
   hotAtMs: number;
@@ -84,7 +86,10 @@ export class HotKeys {
     this.#reservations = reservations;
   }
 
-  /** Records a conflict, and notifies the other nodes. `isChanging` is false if transactions conflict on a key that they only read. */
+  /**
+   * Makes a key hot after a conflict, and notifies the other nodes. `isChanging` says whether the key is being written.
+   * It is false if transactions conflict on a key that they only read.
+   */
   mark(key: RecordKey, isChanging = false): void {
     if (isIdempotencyRecordKey(key) || isInCatalog(key)) return;
     const isNewlyChanging = isChanging && !this.isChanging(key);
@@ -118,9 +123,9 @@ export class HotKeys {
   }
 
   /**
-   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes. If
-   * one key is shared by several regions, the whole request runs at that key's meeting node. So all its hot keys
-   * count as shared for the same time, and for at least `sharedMsMin`.
+   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes.
+   * Suppose that a transaction uses x, which is shared, and y, which is not. The whole transaction runs at x's meeting
+   * node, so y becomes shared for as long as x is. All the hot keys stay shared for at least `sharedMsMin`.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
     const { catalog, clock, self, upgrade } = this.#context;
@@ -155,7 +160,10 @@ export class HotKeys {
     this.onUsed([key], USED_MS);
   }
 
-  /** Records that a node in `region` uses a key. If that node is unaware of another user, the two would compete, so it is notified. */
+  /**
+   * Records a notice that `region` uses a key, and considers it shared for another `sharedMs`. If the sender does not
+   * know that another region uses the key too, the two regions would compete, so this node sends a correcting notice.
+   */
   onUsedNotice(key: RecordKey, region: RegionName, sharedMs: number): void {
     const [heat, nowMs] = [this.#stateIfHot(key), this.#context.clock.monotonicMs()];
     if (!heat) return;
@@ -262,20 +270,20 @@ export class HotKeys {
   #bestPeer(namespace: NamespaceId, preferred: RegionName | undefined, key?: RecordKey): Peer | undefined {
     const { catalog, peers, self, status } = this.#context;
     // The other nodes skip a node whose disk is failing, so that node must skip itself too.
-    const isUnfit = !status.isStoreFit || !catalog.isPlacedIn(namespace, self.region);
+    const isSelfIneligible = !status.isStoreFit || !catalog.isPlacedIn(namespace, self.region);
     const distanceOf = (node: NodeName): number | undefined => this.#notices.distanceMs(namespace, node);
     const rankOf = ({ node, region }: Pick<Peer, 'node' | 'region'>): number =>
       distanceRank(distanceOf(node) ?? Number.POSITIVE_INFINITY, region === preferred);
     let best: Peer | undefined;
-    let bestGrade = isUnfit ? AWAY : peers.own.grade;
+    let bestGrade = isSelfIneligible ? AWAY : peers.own.grade;
     for (const peer of peers.all()) {
       const grade = this.#gradeOf(peer);
       if (grade === AWAY || distanceOf(peer.node) === undefined) continue;
       if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
       const other = best ?? self;
-      const order = grade - bestGrade || rankOf(peer) - rankOf(other);
-      if (order < 0 || (order === 0 && peer.node < other.node)) [best, bestGrade] = [peer, grade];
+      const comparison = grade - bestGrade || rankOf(peer) - rankOf(other);
+      if (comparison < 0 || (comparison === 0 && peer.node < other.node)) [best, bestGrade] = [peer, grade];
     }
     return best;
   }

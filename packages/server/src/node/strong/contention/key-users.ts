@@ -24,13 +24,13 @@ export class KeyUsers {
 
   /**
    * Records that a node in `region` uses the key, and considers it shared for another `sharedMs`. Returns
-   * whether that node must be corrected, because it is unaware of another user.
+   * whether that node must be corrected, because it does not know that another region uses the key too.
    */
   onUsedNotice(region: RegionName, sharedMs: number, nowMs: number): boolean {
     this.onUse(region, nowMs);
     if (this.sharedMs(nowMs) > sharedMs + DISAGREEMENT_MS_MAX) return true;
-    // The sender no longer considers the key shared, and now runs the key's writes in its own region. Stop considering
-    // it shared here too, because no further requests will come from that region.
+    // With 0, the sender no longer considers the key shared, and now runs the key's writes in its own region. Stop
+    // considering it shared here too, because no further requests will come from that region.
     if (sharedMs === 0) this.#sharedUntilMs = nowMs;
     else this.shareUntil(nowMs + sharedMs);
     return false;

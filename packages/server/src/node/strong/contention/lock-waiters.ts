@@ -12,7 +12,7 @@ const REQUEST_GAP_MS_MAX = 2_000;
 /**
  * The time that a waiter has to take the lock, in addition to the round trip to its node. A dead waiter delays the next one by this long.
  */
-const TAKE_MS = 500;
+const ACQUIRE_MS = 500;
 
 interface Dependencies {
   readonly clock: Clock;
@@ -25,7 +25,7 @@ interface Dependencies {
 
 interface QueueEntry {
   readonly reservationMs: number;
-  /** When the waiter's latest request times out or, if its create was rejected since, when that happened. */
+  /** Until when the waiter counts as present: its latest request's timeout, or the time its create was rejected. */
   seenUntilMs: number;
   readonly wake: () => void;
   /** Whether the waiter was given a reservation, and has not used it yet. */
@@ -34,7 +34,8 @@ interface QueueEntry {
 
 /**
  * Queues the callers that wait until a key has no value in order to create it, as for a lock. A delete
- * wakes only the caller that has waited longest, and gives it a reservation.
+ * wakes only the caller that has waited longest, and gives it a reservation. A caller waits by long polling: it may
+ * send several requests in a row, under the same `name`, and keeps its queue position between them.
  */
 export class LockWaiters {
   readonly #dependencies: Dependencies;
@@ -59,7 +60,7 @@ export class LockWaiters {
       };
       queue.get(name)?.wake();
       queue.set(name, {
-        reservationMs: TAKE_MS + rttMs,
+        reservationMs: ACQUIRE_MS + rttMs,
         seenUntilMs: clock.monotonicMs() + waitMs,
         wake,
         isCalled: false,
@@ -91,8 +92,8 @@ export class LockWaiters {
     for (const [name, waiter] of this.#queues.get(key) ?? []) {
       if (waiter.isCalled) continue;
       waiter.isCalled = true;
-      // For a waiter that is between two requests, the reservation time counts from when it left. So several
-      // departed waiters delay the queue no longer than one does.
+      // A waiter with no open request may be gone, so its reservation time counts from the end of its last request.
+      // Several departed waiters thus delay the queue no longer than one does.
       const reservationMs = waiter.reservationMs - Math.max(0, clock.monotonicMs() - waiter.seenUntilMs);
       if (reservationMs <= 0) continue;
       reservations.give(name, [key], reservationMs, () => this.callNext(key));

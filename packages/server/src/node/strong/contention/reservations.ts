@@ -38,7 +38,10 @@ interface Caller {
   readonly place: number;
   /** For how long in total the caller may hold reservations before it attempts a write. */
   reservationMs: number;
-  /** How much of `reservationMs` the caller has used since its last write. So a caller that only reads delays the others only once. */
+  /**
+   * How much of `reservationMs` the caller has used since its last write. Once all is used, the caller gets no further
+   * reservation until it attempts a write. So a caller that only reads delays the others only once.
+   */
   usedMs: number;
   /** When the caller's first reservation since its last write started. */
   beganAtMs: number | undefined;
@@ -59,7 +62,7 @@ interface Waiter {
    * Ends the wait: the keys are `free`, the wait timed out or was canceled (`late`), or another write changed a key
    * (`overtaken`).
    */
-  readonly end: (why: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
+  readonly end: (reason: 'free' | 'late' | 'overtaken', values?: ValuesAfter) => void;
 }
 
 interface Reservation {
@@ -117,7 +120,7 @@ export class Reservations {
    * The result may contain the values left by the preceding write. They were current during the wait, so they can serve a read.
    */
   take({ name, from, keys, waitMs }: ReservationRequest & { readonly name: string }): Promise<ValuesAfter | undefined> {
-    this.#drop(name);
+    this.#endReservationAndWait(name);
     const caller = this.#callers.get(name) ?? {
       place: ++this.#arrivals,
       reservationMs: RESERVATION_LIMITS.firstMs,
@@ -126,27 +129,27 @@ export class Reservations {
     };
     this.#callers.set(name, caller);
     if (caller.usedMs >= caller.reservationMs) {
-      this.#admit();
+      this.#admitWaiters();
       return Promise.resolve(undefined);
     }
     return new Promise((resolve) => {
-      const end: Waiter['end'] = (why, values) => {
-        if (why === 'free') {
+      const end: Waiter['end'] = (reason, values) => {
+        if (reason === 'free') {
           caller.beganAtMs ??= this.#clock.monotonicMs();
-          this.#begin(name, from, keys, caller.reservationMs - caller.usedMs);
+          this.#startReservation(name, from, keys, caller.reservationMs - caller.usedMs);
         }
         resolve(values);
       };
-      this.#wait({ from, keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
+      this.#enqueue({ from, keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
     });
   }
 
   /** Starts a reservation immediately. No other reservation may hold one of the keys. If it expires, `onUnused` can pass it on. */
   give(name: string, keys: readonly RecordKey[], reservationMs: number, onUnused?: () => void): void {
-    this.#begin(name, undefined, keys, reservationMs, onUnused);
+    this.#startReservation(name, undefined, keys, reservationMs, onUnused);
   }
 
-  #begin(
+  #startReservation(
     name: string,
     from: NodeName | undefined,
     keys: readonly RecordKey[],
@@ -156,7 +159,7 @@ export class Reservations {
     const cancelTimer = this.#clock.timer(Math.ceil(reservationMs), () => {
       this.#release(name);
       onUnused?.();
-      this.#admit();
+      this.#admitWaiters();
     });
     this.#reservations.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
     for (const key of keys) this.#reservedKeys.add(key);
@@ -172,15 +175,15 @@ export class Reservations {
   vacate(key: RecordKey): void {
     for (const waiter of this.#queue.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
     for (const [name, { keys }] of this.#reservations) if (keys.includes(key)) this.#release(name);
-    this.#admit();
+    this.#admitWaiters();
   }
 
   /** Cancels the reservation of a caller that will not write after all. */
   cancel(name: string | undefined): void {
     if (name === undefined) return;
-    this.#drop(name);
+    this.#endReservationAndWait(name);
     this.#callers.delete(name);
-    this.#admit();
+    this.#admitWaiters();
   }
 
   /**
@@ -190,11 +193,11 @@ export class Reservations {
   write<Result>(write: ReservedWrite<Result>): Promise<Result> {
     const { name, keys, waitMs, ifOvertaken } = write;
     if (this.has(name)) return this.#run(write);
-    const place = this.#afterWrite(name)?.place ?? ++this.#arrivals;
+    const place = this.#resetReservationTime(name)?.place ?? ++this.#arrivals;
     return new Promise((resolve) => {
-      const end: Waiter['end'] = (why) =>
-        resolve(ifOvertaken && why === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
-      this.#wait(
+      const end: Waiter['end'] = (reason) =>
+        resolve(ifOvertaken && reason === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
+      this.#enqueue(
         { from: write.from, keys, place, wants: undefined, leavesIfOvertaken: ifOvertaken !== undefined, end },
         waitMs,
       );
@@ -217,22 +220,22 @@ export class Reservations {
     } finally {
       this.#countWrites(keys, -1);
       if (name !== undefined && this.#reservations.get(name) === reservation) this.#release(name);
-      this.#afterWrite(name);
+      this.#resetReservationTime(name);
       if (name !== undefined && values) this.#callers.delete(name);
-      this.#admit(values, arrivedBefore);
+      this.#admitWaiters(values, arrivedBefore);
     }
   }
 
   /** Called if a write was rejected before it reached this queue. */
   onRejected(name: string): void {
-    this.#afterWrite(name);
+    this.#resetReservationTime(name);
   }
 
   /**
    * A caller that has attempted a write gets a full reservation for its next attempt. If its reservation had expired
    * before the write, the next one lasts twice as long as the caller needed.
    */
-  #afterWrite(name: string | undefined): Caller | undefined {
+  #resetReservationTime(name: string | undefined): Caller | undefined {
     const caller = name === undefined ? undefined : this.#callers.get(name);
     if (caller?.beganAtMs === undefined) return caller;
     if (caller.usedMs >= caller.reservationMs)
@@ -249,19 +252,19 @@ export class Reservations {
     }
   }
 
-  #wait(request: Omit<Waiter, 'arrival'>, waitMs: number): void {
+  #enqueue(request: Omit<Waiter, 'arrival'>, waitMs: number): void {
     const isFull = this.#queue.waiters.length >= RESERVATION_LIMITS.waitingMax;
     const cancelTimer = this.#clock.timer(isFull ? 0 : waitMs, () => {
       this.#dismiss(waiter);
-      this.#admit();
+      this.#admitWaiters();
     });
-    const end: Waiter['end'] = (why, values) => {
+    const end: Waiter['end'] = (reason, values) => {
       cancelTimer();
-      request.end(why, values);
+      request.end(reason, values);
     };
     const waiter = { ...request, arrival: ++this.#arrivals, end };
     this.#queue.add(waiter, this.#queue.waiters.findLastIndex(({ place }) => place <= request.place) + 1);
-    this.#admit();
+    this.#admitWaiters();
   }
 
   #dismiss(waiter: Waiter): void {
@@ -273,7 +276,7 @@ export class Reservations {
    * Admits the waiters whose keys are free. `values` come from a write that has just finished. Only the waiters that
    * arrived before that write started (up to number `arrivedBefore`) get them, as they may be stale for later ones.
    */
-  #admit(values?: ValuesAfter, arrivedBefore = 0): void {
+  #admitWaiters(values?: ValuesAfter, arrivedBefore = 0): void {
     this.#queue.advance(({ keys, wants, arrival, leavesIfOvertaken, end }, isFirst) => {
       const isBlocked = (key: RecordKey): boolean =>
         this.#reservedKeys.has(key) || (wants !== undefined && this.#writesInFlight.has(key));
@@ -285,7 +288,7 @@ export class Reservations {
   }
 
   /** Ends the caller's reservation, and its wait for one. */
-  #drop(name: string): void {
+  #endReservationAndWait(name: string): void {
     this.#release(name);
     const earlierRequest = this.#queue.waiters.find(({ wants }) => wants === name);
     if (earlierRequest) this.#dismiss(earlierRequest);

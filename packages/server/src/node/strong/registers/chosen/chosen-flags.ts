@@ -27,7 +27,7 @@ const KEYS_MAX = 32_768;
  * no writes. Reads at level `eventual` may then return older values, which that level allows.
  */
 const KEYS_HARD_MAX = 2 * KEYS_MAX;
-const WRITTEN_AT_ONCE = 512;
+const WRITE_BATCH_SIZE = 512;
 
 /** The in-memory record that a ballot of a register is chosen, kept until the register's row records that too. */
 export interface ChosenFlag {
@@ -63,7 +63,7 @@ export class ChosenFlags {
   readonly #acceptor: DurableAcceptor;
   readonly #clock: Clock;
   readonly #onChosenByProposer: (key: RecordKey, ballot: Ballot) => boolean;
-  readonly #onMissed: (key: RecordKey, ballot: Ballot) => void;
+  readonly #onValueMissing: (key: RecordKey, ballot: Ballot) => void;
   readonly #onUnwritten: (key: RecordKey) => void;
   /** The flags that are not yet in their rows, oldest first. */
   readonly #flags = new AgedMap<RecordKey, ChosenFlag>();
@@ -80,23 +80,23 @@ export class ChosenFlags {
   /**
    * `onChosenByProposer` is called when the store that proposed a ballot reports it as chosen, and returns whether
    * this store had accepted it.
-   * `onMissed` is called when a chosen value must be read from other replicas. That happens if this store never accepted the value, or if
-   * its flag was dropped from memory before it was written. `onUnwritten` is called when a flag is ready to be written
-   * to its row, so that the callee can write it early.
+   * `onValueMissing` is called when a chosen value must be read from other replicas. That happens if this store never
+   * accepted the value, or if its flag was dropped from memory before it was written.
+   * `onUnwritten` is called when a flag is ready to be written to its row, so that the callee can write it early.
    */
   constructor(
     acceptor: DurableAcceptor,
     clock: Clock,
     log: Log,
     onChosenByProposer: (key: RecordKey, ballot: Ballot) => boolean,
-    onMissed: (key: RecordKey, ballot: Ballot) => void,
+    onValueMissing: (key: RecordKey, ballot: Ballot) => void,
     onUnwritten: (key: RecordKey) => void,
   ) {
     this.#onUnwritten = onUnwritten;
     this.#acceptor = acceptor;
     this.#clock = clock;
     this.#onChosenByProposer = onChosenByProposer;
-    this.#onMissed = onMissed;
+    this.#onValueMissing = onValueMissing;
     this.job = new Job(
       { clock, log },
       {
@@ -126,12 +126,12 @@ export class ChosenFlags {
   }
 
   /**
-   * Takes note of the flags that are in memory now. The returned function checks whether each of them has since been
-   * written to its row, or superseded by a later flag.
+   * Takes a snapshot of the flags that are in memory now. The returned function checks whether each of them has since
+   * been written to its row, or superseded by a later flag.
    */
   watchPresent(): () => boolean {
     const currentFlags = [...this.#flags].map(([key, { ballot }]) => ({ key, ballot }));
-    return () => !currentFlags.some(({ key, ballot }) => this.#isLatest(key, ballot));
+    return () => !currentFlags.some(({ key, ballot }) => this.#isCurrentFlag(key, ballot));
   }
 
   *keys(): Generator<RecordKey> {
@@ -148,12 +148,12 @@ export class ChosenFlags {
   }
 
   /**
-   * Flags a ballot as chosen. `isOfProposer` is true if the store that proposed the ballot reported this itself. That store will then
-   * replicate the value to all replicas.
+   * Flags a ballot as chosen. `isReportedByProposer` is true if the store that proposed the ballot reported this
+   * itself. That store will then replicate the value to all replicas.
    */
-  add(key: RecordKey, ballot: Ballot, isOfProposer = true): void {
+  add(key: RecordKey, ballot: Ballot, isReportedByProposer = true): void {
     if (this.job.isStopped) return;
-    const isAcceptedHere = isOfProposer && this.#onChosenByProposer(key, ballot);
+    const isAcceptedHere = isReportedByProposer && this.#onChosenByProposer(key, ballot);
     const previousFlag = this.#flags.get(key);
     // Notices can arrive late or twice. An old one must not replace the flag of a later ballot, or delay its write.
     if (previousFlag && compareBallots(previousFlag.ballot, ballot) >= 0) return;
@@ -175,10 +175,10 @@ export class ChosenFlags {
   }
 
   #evictOldest(): void {
-    for (let left = WRITTEN_AT_ONCE; left > 0; left--) {
+    for (let left = WRITE_BATCH_SIZE; left > 0; left--) {
       const key = this.#flags.oldest as RecordKey;
       const { ballot } = this.#flags.take(key) as ChosenFlag;
-      this.#onMissed(key, ballot);
+      this.#onValueMissing(key, ballot);
     }
   }
 
@@ -272,7 +272,7 @@ export class ChosenFlags {
     const dueBallots = new Map<RecordKey, Ballot>();
     for (const [key, { ballot, queuedAtMs }] of this.#flags) {
       const isDue = queuedAtMs <= dueMs || this.#flags.size - dueBallots.size > KEYS_MAX;
-      if (!isDue || dueBallots.size >= WRITTEN_AT_ONCE) break;
+      if (!isDue || dueBallots.size >= WRITE_BATCH_SIZE) break;
       dueBallots.set(key, ballot);
     }
     if (dueBallots.size > 0) this.#write(dueBallots);
@@ -292,23 +292,24 @@ export class ChosenFlags {
     }
     try {
       const missed = await this.#acceptor.flagAsChosen(dueBallots);
-      for (const [key, ballot] of dueBallots) if (this.#isLatest(key, ballot)) this.#flags.take(key);
-      // Report the chosen values that this store lacks, except those that it had accepted. Such a value was a
-      // tombstone, whose row another node of this store has removed since. Proposing the tombstone again would restart
-      // its removal at the other replicas, in an endless cycle.
-      for (const key of missed) if (!acceptedHere.has(key)) this.#onMissed(key, dueBallots.get(key) as Ballot);
+      for (const [key, ballot] of dueBallots) if (this.#isCurrentFlag(key, ballot)) this.#flags.take(key);
+      // Report the chosen values that this store lacks. But if it had accepted a value that is now gone, the value was
+      // a tombstone, and another node of this store has garbage-collected its row. Proposing that tombstone again would
+      // restart its removal at the other replicas, in an endless cycle.
+      for (const key of missed) if (!acceptedHere.has(key)) this.#onValueMissing(key, dueBallots.get(key) as Ballot);
     } catch (error) {
       this.#failedAtMs = this.#clock.monotonicMs();
       const queuedAtMs = this.#clock.monotonicMs();
       for (const [key, ballot] of dueBallots)
-        if (this.#isLatest(key, ballot)) this.#flags.put(key, { ...(this.#flags.get(key) as ChosenFlag), queuedAtMs });
+        if (this.#isCurrentFlag(key, ballot))
+          this.#flags.put(key, { ...(this.#flags.get(key) as ChosenFlag), queuedAtMs });
       throw error;
     } finally {
       this.#skippableRows.clear();
     }
   }
 
-  #isLatest(key: RecordKey, ballot: Ballot): boolean {
+  #isCurrentFlag(key: RecordKey, ballot: Ballot): boolean {
     return sameBallot(this.#flags.get(key)?.ballot, ballot);
   }
 }

@@ -85,13 +85,13 @@ export class ChosenNotices {
   onChosen(peer: Peer, notice: ChosenBallots, listener: ChosenListener): void {
     const [, proposer, keys, rounds] = notice;
     peer.notices.onNotice(extraOf(notice, EXTRA.notices, whole), this.#context.clock.monotonicMs());
-    const isOfProposer = proposerStoreOf(proposer) === peer.storeId;
+    const isReportedByProposer = proposerStoreOf(proposer) === peer.storeId;
     keys.forEach((key, at) => {
       const round = rounds[at];
       if (round === undefined || !this.#context.catalog.isHeldHere(key)) return;
       const ballot = { round, proposer };
       listener.onChosenElsewhere(key, ballot, peer.nearestRttMs ?? 0);
-      this.#flags.add(key, ballot, isOfProposer);
+      this.#flags.add(key, ballot, isReportedByProposer);
     });
   }
 

@@ -7,7 +7,7 @@ import type { ChosenFlags } from './chosen-flags.ts';
 
 /** A namespace counts as watched for this long after a watcher's request. Watchers send a request at least once per second. */
 const WATCHED_MS = 10_000;
-const WRITTEN_AT_ONCE = 512;
+const WRITE_BATCH_SIZE = 512;
 
 /**
  * A *flag* records in memory that a register's ballot is chosen, and is normally written to its row seconds later.
@@ -64,8 +64,8 @@ export class PromptFlags {
       return flag ? [[key, flag.ballot]] : [];
     });
     const writes: Promise<unknown>[] = [];
-    for (let at = 0; at < ballots.length; at += WRITTEN_AT_ONCE)
-      writes.push(this.#acceptor.flagAsChosen(new Map(ballots.slice(at, at + WRITTEN_AT_ONCE))));
+    for (let at = 0; at < ballots.length; at += WRITE_BATCH_SIZE)
+      writes.push(this.#acceptor.flagAsChosen(new Map(ballots.slice(at, at + WRITE_BATCH_SIZE))));
     return Promise.allSettled(writes);
   }
 }

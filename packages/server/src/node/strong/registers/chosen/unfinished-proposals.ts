@@ -22,9 +22,12 @@ type Dependencies = ClusterView &
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have
  * died.
  */
-const UNSETTLED_MS = 3_000;
+const FINISH_AFTER_MS = 3_000;
 const CHECK_INTERVAL_MS = 1_000;
-/** A proposal that is finished within this time of being accepted is replicated within `UNFLAGGED_MS`, like any other. */
+/**
+ * A proposal counts as late if it is finished more than this long after it was accepted. Its value may then miss
+ * `UNFLAGGED_MS`, the time within which a chosen value is normally replicated.
+ */
 const IN_TIME_MS = UNFLAGGED_MS - 1_000;
 /** How many unfinished proposals are resolved concurrently. The number is low, so that client requests are not slowed down. */
 const CONCURRENCY = 64;
@@ -40,7 +43,7 @@ const TIMEOUT_MS = { small: 5_000, large: 320_000 };
  * How long to postpone finishing a large or missed value while large calls are in flight on this
  * node's links. One of those calls probably carries the value.
  */
-const ARRIVAL_MS_MAX = 60_000;
+const TRANSFER_WAIT_MS_MAX = 60_000;
 
 /** The collaborators needed to find and finish proposals. */
 export interface FinishingCollaborators {
@@ -57,8 +60,8 @@ export interface FinishingCollaborators {
 interface Unsettled {
   readonly ballot: Ballot;
   /**
-   * Whether the row records that this store may have missed the value (`RegisterState.missed`). Such an entry
-   * is resolved only by a quorum read, and not by a notice that the ballot is chosen.
+   * Whether the value is *missed*: it may be chosen, but this store does not have it. A notice that the ballot is
+   * chosen carries no value, so only a quorum read finishes such a proposal.
    */
   readonly isMissed: boolean;
   readonly seenAtMs: number;
@@ -115,7 +118,7 @@ export class UnfinishedProposals {
    * this stays true until after the retry.
    */
   get isOverdue(): boolean {
-    const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < UNSETTLED_MS + 2 * CHECK_INTERVAL_MS;
+    const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < FINISH_AFTER_MS + 2 * CHECK_INTERVAL_MS;
     return !this.knowsAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled));
   }
 
@@ -201,8 +204,8 @@ export class UnfinishedProposals {
       else if (accepted && accepted !== committed && !this.#flags.has(key, accepted))
         this.#track(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
-      // If the row marks another store's tracked proposal as chosen, possibly no store replicates the value, so record
-      // that. The cluster's definitions are skipped, because a node that may have missed one fetches it itself.
+      // The row now looks finished, but the store that proposed the value may be unable to replicate it. Record that on
+      // disk, for a restart. The cluster's definitions are skipped: a node that may have missed one fetches it itself.
       if (committed && this.#isTrackedAndFromOtherStore(key, committed) && !isInCatalog(key))
         this.#unreplicated.add(key);
       this.#flags.onRow(key, accepted, committed);
@@ -234,14 +237,14 @@ export class UnfinishedProposals {
 
   /** Starts finishing the proposals that are old enough. A large value that may still be in transit gets more time. */
   #settleDue(): void {
-    const dueMs = this.#context.clock.monotonicMs() - UNSETTLED_MS;
+    const dueMs = this.#context.clock.monotonicMs() - FINISH_AFTER_MS;
     const { links } = this.#context;
     const hasLargeTransfers = this.#unsettled.size > 0 && links.hasLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= CONCURRENCY || this.job.isStopped) break;
       const mayBeInTransit =
-        hasLargeTransfers || this.#isOfLiveNodeOfThisStore(unsettled) || this.#isOfLiveNeighbour(key, unsettled);
-      const mayWait = mayBeInTransit && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
+        hasLargeTransfers || this.#isFromLiveNodeOfThisStore(unsettled) || this.#isOfLiveNeighbour(key, unsettled);
+      const mayWait = mayBeInTransit && unsettled.seenAtMs > dueMs - TRANSFER_WAIT_MS_MAX;
       if (this.#running.has(key) || (mayWait && this.#mayBeLarge(key, unsettled))) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
@@ -249,7 +252,7 @@ export class UnfinishedProposals {
   }
 
   /** Whether another node of this store made the proposal, and is still up. Only that node knows whether the value is in transit. */
-  #isOfLiveNodeOfThisStore({ ballot, isNew, seenAtMs }: Unsettled): boolean {
+  #isFromLiveNodeOfThisStore({ ballot, isNew, seenAtMs }: Unsettled): boolean {
     const { store, peers } = this.#context;
     if (!store.shared || !isNew || proposerStoreOf(ballot.proposer) !== store.id) return false;
     const otherNodes = peers.sharingStore();

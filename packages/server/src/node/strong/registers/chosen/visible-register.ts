@@ -47,8 +47,8 @@ export class VisibleRegister {
     }
     const latest = this.#returnedValues.latest(key, committed);
     if (latest === undefined || latest === committed) return state;
-    // The value that was last returned may be from before the key was deleted and its row removed. Ignore it if the row has no chosen
-    // value, and this store has removed registers with that round or a higher one.
+    // The value that was last returned may be from before the key was deleted and its row removed. Ignore it if the row
+    // has no chosen value, and this store has removed registers with that round or a higher one.
     if (!committed && latest.ballot.round <= this.#floorRound(key)) return state;
     return withCommitted(state, accepted, latest);
   }

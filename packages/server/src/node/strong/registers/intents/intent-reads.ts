@@ -53,8 +53,9 @@ export interface Peeked {
   readonly value: RegisterValue | null;
   readonly promisedRound: number;
   /**
-   * Set for a key without a value. The text changes whenever the replica agrees to remove a row of the namespace, so two equal
-   * texts prove that the key was not created and removed in between. `null` if the replica cannot determine that.
+   * For a key without a value: a stamp that changes whenever the replica agrees to garbage-collect a row of the
+   * namespace. If two reads return the same stamp, the key was not created and removed in between. `null` if the key
+   * has a value, no stamp was requested, or the replica cannot provide one.
    */
   readonly removals: string | null;
 }
@@ -88,8 +89,9 @@ export class IntentReads {
 
   /**
    * A linearizable read of the value that clients see, which takes the outcome of any intent into account.
-   * `droppedId` names an attempt that was known to be dropped before the read started. Its intent is ignored without
-   * reading the other keys: an attempt that had in fact committed and been cleaned up would have left no intent.
+   * `droppedId` names an attempt that was judged dropped before the read started. An attempt that has committed and
+   * been cleaned up looks dropped too, but leaves no intent. So if the read finds its intent, the attempt really was
+   * dropped, and the intent is ignored without reading the other keys.
    */
   async read(call: OperationCall, droppedId?: string): Promise<RegisterValue | null> {
     const stored = await this.stored(call);
@@ -141,14 +143,14 @@ export class IntentReads {
     const { key, requestId, deadline } = call;
     if (this.#context.catalog.isReplicaHere(key))
       return (await this.#collaborators.reads.read(key, requestId, deadline)).value;
-    return (await this.#inspect(call, true)).value;
+    return (await this.#askReplica(call, true)).value;
   }
 
   /** Asks only the nearest replica, so the result may be stale. Returns `undefined` if no replica responds by the deadline. */
   peek(call: OperationCall, withRemovals: boolean): Promise<Peeked | undefined> {
     const peeking = this.#context.catalog.isReplicaHere(call.key)
       ? storeWithin(this.#context, call.deadline.leftMs, this.#peekHere(call.key, withRemovals))
-      : this.#inspect(call, false);
+      : this.#askReplica(call, false);
     return peeking.catch(() => undefined);
   }
 
@@ -158,12 +160,12 @@ export class IntentReads {
     const floor = floorOf(this.#context.store, key);
     // For a key without a value, the highest round of the namespace's removed rows (the floor) counts as promised.
     const promisedRound = state.accepted ? state.promised.round : Math.max(state.promised.round, floor.round);
-    const removals = withRemovals && isAbsent(value) ? await this.#removals(key) : null;
+    const removals = withRemovals && isAbsent(value) ? await this.#computeRemovalStamp(key) : null;
     return { value, promisedRound, removals, accepted: state.accepted?.value ?? null };
   }
 
   /** Computes `Peeked.removals`. The store starts counting a namespace's removed rows when it is first asked. */
-  async #removals(key: RecordKey): Promise<string | null> {
+  async #computeRemovalStamp(key: RecordKey): Promise<string | null> {
     const { store, localStore, catalog } = this.#context;
     const id = namespaceIdOf(key);
     await store.shared?.refreshMetadata(0);
@@ -180,7 +182,7 @@ export class IntentReads {
       : null;
   }
 
-  async #inspect({ key, requestId, deadline }: OperationCall, isLinearizable: boolean): Promise<Peeked> {
+  async #askReplica({ key, requestId, deadline }: OperationCall, isLinearizable: boolean): Promise<Peeked> {
     const request = { requestId, deadline, level: 'strong', timeoutMs: deadline.timeoutMs } as const;
     const call: InspectCall = [INSPECT, key, isLinearizable];
     const { result } = await forwardRead(this.#context, key, call, inspectedResult, request, WANTS_OUTCOMES);
