@@ -36,21 +36,21 @@ export function shortened(
 ): ShortenedBatch | undefined {
   const { hashes, links } = context;
   let shortBatch: { questions: Question[]; known: KnownValues[number][]; bases: Map<number, Uint8Array> } | undefined;
-  originalQuestions.forEach((question, at) => {
+  originalQuestions.forEach((question, index) => {
     const isAccept = question.kind === 'accept';
     if (isAccept && bytesOf(question).length < links.limits.deltasFromBytes) return;
-    const base = valueAtHand(context, keys[at] as RecordKey);
-    // An accept with the base's own ballot comes from a read, which writes the proposal back to replicas that seem to
-    // lack it. If they do lack it, a delta fails and costs a round trip. That risk pays only for a large value.
+    const base = valueAtHand(context, keys[index] as RecordKey);
+    // An accept with the base's own ballot is a read's write-back of the base to replicas that seem to lack it. If they
+    // do, they cannot apply the delta, and resending costs a round trip. Only a large value is worth that risk.
     if (!base || (isAccept && sameBallot(base.ballot, question.ballot) && base.bytes.length < LARGE_BYTES)) return;
     const deltaOrHash = isAccept
       ? deltaOf(base.bytes, encodeQuestions([question]), hashes.bytes)
       : fingerprintOf(base.bytes, hashes);
     if (!deltaOrHash) return;
     shortBatch ??= { questions: [...originalQuestions], known: [], bases: new Map() };
-    if (isAccept) shortBatch.questions[at] = { kind: 'query', members: question.members };
-    shortBatch.known.push([at, isAccept, deltaOrHash]);
-    shortBatch.bases.set(at, base.bytes);
+    if (isAccept) shortBatch.questions[index] = { kind: 'query', members: question.members };
+    shortBatch.known.push([index, isAccept, deltaOrHash]);
+    shortBatch.bases.set(index, base.bytes);
   });
   return shortBatch;
 }
@@ -85,18 +85,18 @@ export async function expanded(
   known: KnownValues,
 ): Promise<readonly (Question | undefined)[]> {
   const questions: (Question | undefined)[] = [...sent];
-  const expand = async (at: number, delta: Uint8Array): Promise<void> => {
-    const key = keys[at] as RecordKey;
+  const expand = async (index: number, delta: Uint8Array): Promise<void> => {
+    const key = keys[index] as RecordKey;
     const applyDeltaTo = (base: ValueBytes | undefined) =>
       base && applyDelta(base.bytes, delta, hashes.bytes, MESSAGE_BYTES_MAX);
-    questions[at] = undefined;
+    questions[index] = undefined;
     let bytes = applyDeltaTo(localStore.recent.get(key));
     const row = !bytes && (await localStore.readBytes(key));
     if (row) bytes = applyDeltaTo(valueBytesOf(decodeRegister(row).accepted));
-    if (bytes) [questions[at]] = decodeQuestions(bytes, 1);
+    if (bytes) [questions[index]] = decodeQuestions(bytes, 1);
   };
   await Promise.allSettled(
-    known.flatMap(([at, isDelta, delta]) => (isDelta && at < sent.length ? expand(at, delta) : [])),
+    known.flatMap(([index, isDelta, delta]) => (isDelta && index < sent.length ? expand(index, delta) : [])),
   );
   return questions;
 }
@@ -107,11 +107,11 @@ export function omitKnownValues(
   replies: (PaxosReply | undefined)[],
   known: KnownValues,
 ): readonly number[] {
-  return known.flatMap(([at, isDelta, hash]) => {
-    const reply = replies[at];
+  return known.flatMap(([index, isDelta, hash]) => {
+    const reply = replies[index];
     if (isDelta || !reply || !('accepted' in reply) || !reply.accepted) return [];
     if (!sameBytes(hash, fingerprintOf(bytesOf(reply.accepted), hashes))) return [];
-    replies[at] = { ...reply, accepted: { ballot: reply.accepted.ballot, value: null } };
-    return at;
+    replies[index] = { ...reply, accepted: { ballot: reply.accepted.ballot, value: null } };
+    return index;
   });
 }

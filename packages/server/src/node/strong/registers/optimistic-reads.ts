@@ -36,7 +36,7 @@ export interface OptimisticRead {
 }
 
 /** After a new connection, replication needs about this long to deliver what a store missed during a short outage. */
-const STEADY_MS = 2_000;
+const STEADY_CONNECTION_MS = 2_000;
 /** A round trip up to this long is too cheap to justify the risk of a stale value. It covers the data centers of one city. */
 const NEAR_RTT_MS = 5;
 /** The fraction of a read's timeout that another replica gets for an optimistic read. The rest is for a linearizable read. */
@@ -85,7 +85,7 @@ export class OptimisticReads {
     if ((!hasReservation && this.#isContended(key)) || !this.#isSteadilyConnected(key) || this.#isMajorityNear(key))
       return undefined;
     const [chosen, accepted = null] = await this.#collaborators.localRequests.latestValues(key);
-    if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
+    if (chosen === undefined || isWriteInProgress(chosen, accepted)) return undefined;
     // Only a majority can decide that a value has expired.
     if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
     // Hide what transactions store in the register: the placeholder for a key never written, and the proofs of commit.
@@ -135,7 +135,7 @@ export class OptimisticReads {
   }
 
   /**
-   * Whether this store has its data, and has been connected to a majority for long enough to receive what it had missed. The
+   * Whether this store is ready, and has been connected to a majority long enough to receive what it had missed. The
    * store's staleness bound would be the wrong measure, because it rises under continuous writes, even though the store
    * is promptly notified of each chosen value.
    */
@@ -143,7 +143,7 @@ export class OptimisticReads {
     const { catalog, clock, status } = this.#context;
     if (!status.mayVote || !status.isReady || catalog.layout.isChanging) return false;
     const nowMs = clock.monotonicMs();
-    return this.#hasMajority(key, ({ isUp, upAtMs }) => isUp && nowMs - upAtMs >= STEADY_MS);
+    return this.#hasMajority(key, ({ isUp, upAtMs }) => isUp && nowMs - upAtMs >= STEADY_CONNECTION_MS);
   }
 
   /** The node's own region counts as near regardless of the measured round trip, so that load does not change what callers see. */
@@ -170,6 +170,6 @@ export class OptimisticReads {
  * Whether a write or a transaction is in progress. A proposal that only cleans up after a finished transaction keeps
  * the version, and so does not count.
  */
-function isChanging(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
+function isWriteInProgress(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
   return chosen?.version !== accepted?.version || (chosen?.markers?.intent ?? accepted?.markers?.intent) !== undefined;
 }

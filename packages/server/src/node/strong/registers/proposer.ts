@@ -95,7 +95,8 @@ export interface RegisterChangeOutcome extends RegisterOutcome {
 }
 
 /**
- * The Paxos proposer of this node. It reads and changes the registers (keys of strong namespaces) of which its store is a replica.
+ * The Paxos proposer of this node. It runs the reads and *changes* (writes) of the strong keys of which its store is a
+ * replica. A change may leave a *cached ballot*, which the replicas have promised, so that the next skips the prepare.
  *
  * Invariants:
  * 1. Changes of one key run one after another on this node, and a cached ballot is used at most once.
@@ -234,7 +235,7 @@ export class Proposer {
     );
     if (catalog.isInForce(call.key, replicas.replicas, replicas.quorum)) return outcome;
     // The layout changed during the operation. The result must also hold among the new replicas before it is returned to the client.
-    return this.#repeat(call, outcome);
+    return this.#repeatWithNewReplicas(call, outcome);
   }
 
   /**
@@ -265,7 +266,7 @@ export class Proposer {
    * Repeats an operation after a layout change. A read runs again. For a write, the register's current value is proposed to the new
    * replicas.
    */
-  async #repeat(call: OperationCall, outcome: RunOutcome): Promise<RunOutcome> {
+  async #repeatWithNewReplicas(call: OperationCall, outcome: RunOutcome): Promise<RunOutcome> {
     if (outcome.done.result.kind === 'read') return this.#read(call);
     await this.#proposeAgain(call).catch(() => {
       throw outcomeUnknown('The layout changed meanwhile, and the new replicas did not confirm the change.', {});
@@ -295,7 +296,7 @@ export class Proposer {
 
   /**
    * Proposes a register's value again from a store that is no longer a replica of it. The replicas are not notified
-   * that the value is chosen, so one of them settles it, and replicates it to the others.
+   * that the value is chosen, so one of them finishes the proposal (`settle`), and replicates the value to the others.
    * @throws QUORUM_UNAVAILABLE
    */
   async handOver(key: RecordKey, requestId: string, deadline: Deadline): Promise<void> {
@@ -321,13 +322,12 @@ export class Proposer {
   }
 
   /**
-   * Resolves the unfinished proposal with ballot `unfinishedBallot`. Afterwards the proposal is either
-   * chosen or can never be, and all replicas learn which.
-   * Lagging replicas get a chosen value by replication from its proposer's store, even after a long
-   * absence. But that store may be gone, or may lack the value itself. So this node proposes the value
-   * again if necessary, which makes its own store the one that replicates it.
-   * Returns the state of this store's row afterwards. The row is marked as chosen immediately, because replication
-   * waits for that.
+   * Finishes a proposal whose outcome is unknown here. Afterwards it is either chosen or can never be, and all replicas
+   * learn which.
+   * Suppose that Tokyo proposed the value. Lagging replicas normally get it by replication from Tokyo's store, even
+   * after a long absence. But Tokyo's store may be gone, or may lack the value. So this node proposes the value again
+   * if necessary, and its own store then replicates it.
+   * Returns this store's row afterwards. The row is marked as chosen immediately, because replication waits for that.
    * @throws QUORUM_UNAVAILABLE
    */
   async settle(
@@ -346,11 +346,11 @@ export class Proposer {
 
   async #settle(key: RecordKey, unfinishedBallot: Ballot, requestId: string, deadline: Deadline): Promise<void> {
     const { chosen, result } = (await this.#read({ key, requestId, deadline })).done;
-    const isGone = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
+    const isKeyAbsent = result.kind === 'read' && isAbsent(result.value) && !hasMarkers(result.value);
     const { accepted, committed } = await this.#acceptor.held(key);
     // Propose nothing for an absent key. Its rows may have been removed, and the replicas would create them again to
     // store their promises. A new tombstone would also restart the removal at all replicas.
-    if (isGone && !accepted) return this.#acceptor.forgetMissed(key, unfinishedBallot);
+    if (isKeyAbsent && !accepted) return this.#acceptor.forgetMissed(key, unfinishedBallot);
     const ballot = chosen ?? unfinishedBallot;
     const isOwnProposal = proposerStoreOf(ballot.proposer) === this.#context.store.id;
     // No new proposal is needed in two cases:
@@ -372,21 +372,21 @@ export class Proposer {
     // A change of a cluster definition, such as a namespace, never shares a proposal, because its caller needs exactly
     // the value that it produced. Nor does a restored value (`request.past`).
     const mayShare = this.#queues.isBusy(key) && bytes < LARGE_BYTES && !request.past && !isInCatalog(key);
-    const work = () => (mayShare ? this.#changeWithOthers(call, request) : this.#change(call, [request]).then(firstOf));
+    const work = () => (mayShare ? this.#changeInBatch(call, request) : this.#change(call, [request]).then(firstOf));
     return this.#queues.run(key, deadline, work, { bytes, change: mayShare ? request : undefined });
   }
 
-  #changeWithOthers(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
+  #changeInBatch(call: OperationCall, request: ChangeRequest): Promise<RegisterChangeOutcome> {
     const { key, deadline } = call;
     const countMax = Math.min(CHANGES_PER_PROPOSAL_MAX - 1, Math.floor(EDITED_BYTES_MAX / this.#cache.bytesOf(key)));
     const companions = this.#queues.companions<ChangeRequest, RegisterChangeOutcome>(key, deadline, countMax);
     const requests = [request, ...companions.map(({ change }) => change)];
     const outcomes = this.#change({ ...call, companions }, requests);
-    for (const [at, other] of companions.entries()) {
+    for (const [at, batchedChange] of companions.entries()) {
       const changeOutcome = outcomes.then((all) => all[at + 1] as RegisterChangeOutcome);
       const timeoutError = () =>
         outcomeUnknown('It was sent together with other changes of this key, and no response arrived in time.', {});
-      other.settle(other.deadline.race(changeOutcome, timeoutError));
+      batchedChange.settle(batchedChange.deadline.race(changeOutcome, timeoutError));
     }
     return outcomes.then(firstOf);
   }
@@ -398,8 +398,9 @@ export class Proposer {
     this.#context.losses.rejectIfLost(key);
     replicas.ensureReachable('Nothing was written.');
     const entry = this.#cache.take(key);
-    // Removing a deleted key's row also removes its promise. The *floor* is the highest round among the rows removed
-    // from this namespace. So a cached ballot at or below it is usable only if this key cannot have been removed.
+    // Garbage collection removes a deleted key's row, and with it the promise for the cached ballot. The *floor* is the
+    // highest ballot round among the rows removed from this namespace. A cached ballot above the floor is therefore
+    // safe. Any other is usable only if this key's row cannot have been removed.
     const floor = floorOf(this.#context.store, key);
     const isAboveFloor = entry !== undefined && entry.ballot.round > floor.round;
     // Without a usable cached ballot, start above the round that the local replica has promised. Reading

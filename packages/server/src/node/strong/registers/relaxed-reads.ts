@@ -37,6 +37,7 @@ export interface RelaxedReadResult {
 
 /** What the node knew just before it read a register's row: the key's latest chosen ballot, and the store's replication lag. */
 interface KnownBefore {
+  /** An in-memory record that a ballot is chosen, which the stored row may not show yet. */
   readonly flag: ChosenFlag | undefined;
   readonly behindMs: number | null;
 }
@@ -116,7 +117,7 @@ export class RelaxedReads {
     // long ago. The same holds if this store may have missed a later value.
     if (visibleProposal?.value?.markers?.intent?.next || this.#unfinished.mayLackLater(key, visibleProposal?.ballot))
       return null;
-    // A flag records in memory that a ballot is chosen. If its value has not arrived here yet, add the time that
+    // `flag` has the latest ballot known to be chosen. If its value has not arrived here yet, add the time that
     // replication may take to deliver it (`UNFLAGGED_MS`).
     const flag = this.#flags.of(key);
     const isValueInTransit = flag && (!visibleProposal || compareBallots(visibleProposal.ballot, flag.ballot) < 0);

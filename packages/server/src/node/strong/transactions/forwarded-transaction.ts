@@ -46,7 +46,7 @@ export function transactCall(
       [
         key,
         action === 'get',
-        typeof action === 'string' ? null : sentChange(action),
+        typeof action === 'string' ? null : encodeMutation(action),
         condition.kind,
         versionsToWire(condition),
       ] as const,
@@ -65,7 +65,7 @@ export function transactExtras({ readOnlyKeys, overflowingIds }: Transaction): E
 }
 
 /** Encodes a mutation as [value to put, partial update]. Both are `null` for a delete. */
-function sentChange(mutation: Mutation): StepChange {
+function encodeMutation(mutation: Mutation): StepChange {
   const value = valueIn(mutation);
   if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
   return [null, mutation.kind === 'edit' ? detailedEditEntries(mutation.edit) : null];
@@ -77,10 +77,10 @@ export function transactionIn(
   [, _namespace, sent, session, sentIdempotencyRecord, isForUpdate, isOnlyRepeat]: TransactCall,
 ): Transaction {
   const steps = sent.map(([key, isGet, change, kind, versions]): TransactionStep => {
-    const action = change ? changeIn(change) : isGet ? 'get' : 'check';
+    const action = change ? decodeMutation(change) : isGet ? 'get' : 'check';
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
-  const idempotencyRecord = sentIdempotencyRecord ? idempotencyRecordIn(sentIdempotencyRecord) : undefined;
+  const idempotencyRecord = sentIdempotencyRecord ? decodeIdempotencyRecord(sentIdempotencyRecord) : undefined;
   const readOnlyKeys = extraOf(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
   const overflowingIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
   return {
@@ -94,11 +94,11 @@ export function transactionIn(
   };
 }
 
-function idempotencyRecordIn([key, id]: SentIdempotencyRecord): Transaction['idempotencyRecord'] {
+function decodeIdempotencyRecord([key, id]: SentIdempotencyRecord): Transaction['idempotencyRecord'] {
   return { key, id };
 }
 
-function changeIn([value, edit]: StepChange): Mutation {
+function decodeMutation([value, edit]: StepChange): Mutation {
   if (!value) return edit ? { kind: 'edit', edit: detailedEditOf(edit) } : DELETE;
   const [body, contentType, ttlMs, expiresAtMs] = value;
   checkCompressed({ body, contentType });

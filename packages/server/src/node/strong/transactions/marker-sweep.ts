@@ -80,7 +80,7 @@ export class MarkerSweep {
   }
 
   /**
-   * Takes note of the rows that have markers now, and returns a function to poll. It returns `true` once each of those
+   * Remembers the rows that have markers now, and returns a function to poll. It returns `true` once each of those
    * rows has been free of markers at some poll, even if the row has new markers since.
    */
   watchPresent(): () => boolean {
@@ -97,7 +97,7 @@ export class MarkerSweep {
 
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
-      const markerKind = markersIn(record);
+      const markerKind = markerKindOf(record);
       if (!markerKind) {
         if (this.#markedRows.size > 0) this.#markedRows.delete(key);
         continue;
@@ -152,7 +152,7 @@ export class MarkerSweep {
  * Returns which kind of markers a row has: an `intent`, or only commit markers (`notes`). A corrupt row counts as
  * having none, because repair will replace it, and the sweep then sees it again.
  */
-function markersIn(record: Uint8Array): 'intent' | 'notes' | undefined {
+function markerKindOf(record: Uint8Array): 'intent' | 'notes' | undefined {
   try {
     if (!isRegisterBytes(record) || !hasMarkersInRegister(record)) return undefined;
     return hasIntentInRegister(record) ? 'intent' : 'notes';

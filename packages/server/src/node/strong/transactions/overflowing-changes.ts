@@ -19,9 +19,9 @@ const KEYS_MAX = 10_000;
 const FULL_MS = 60_000;
 
 /**
- * Applies single-key changes. Falls back to a transaction if the key's register has no room for
- * another idempotency key (`consensus/paxos/overflowed-requests.ts`). A transaction stores its idempotency key in a
- * separate key, the *idempotency record*, and so has no such limit.
+ * Runs *changes* (writes) of one strong key. The key's register keeps a bounded list of recent idempotency keys, to
+ * detect retries (`consensus/paxos/overflowed-requests.ts`). If that list is full, the change runs as a transaction,
+ * which stores its idempotency key in a separate key, the *idempotency record*, and so has no such limit.
  */
 export class OverflowingChanges {
   readonly #context: Dependencies;

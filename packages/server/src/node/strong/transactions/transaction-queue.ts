@@ -37,7 +37,7 @@ export interface Queued {
 }
 
 /** Runs a batch of transactions in one attempt. Returns an outcome for each, or `undefined` if another node should run the batch. */
-type Run = (group: readonly Queued[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
+type Run = (batch: readonly Queued[], call: NamespaceCall) => Promise<FinishedAttempt | undefined>;
 
 export interface QueuedResult extends Pick<FinishedAttempt, 'values'> {
   readonly outcome: TransactionOutcome;
@@ -50,7 +50,7 @@ interface Job extends Queued, QueuedRequest {
   cancelTimer?: CancelTimer | undefined;
 }
 
-interface Group {
+interface Batch {
   readonly jobs: Job[];
   readonly keys: Set<RecordKey>;
   bytes: number;
@@ -64,7 +64,10 @@ interface Group {
 export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
-  /** Limits the concurrent attempts to what the CPU can finish. An attempt takes slots by its number of keys. */
+  /**
+   * Limits the concurrent attempts (tries to commit a batch) to what the CPU can finish. An attempt takes slots in this
+   * window according to its number of keys.
+   */
   readonly #window: LoadWindow;
   /** The keys of the running attempts. */
   readonly #busyKeys = new Set<RecordKey>();
@@ -124,31 +127,31 @@ export class TransactionQueue {
   #start(): void {
     if (this.#hasAttemptEnded) this.#rejectOverdue();
     [this.#isStartScheduled, this.#hasAttemptEnded] = [false, false];
-    const groupByKey = new Map<RecordKey, Group>();
+    const batchByKey = new Map<RecordKey, Batch>();
     // The number of free slots in the window.
     let { room } = this.#window;
     const joinsBatch = (job: Job, isFirst: boolean): boolean => {
       if (!isFirst) return false;
       // An existing batch is filled even without room in the window, because a hot key gets only one attempt per round trip.
-      if (room <= 0 && !job.keys.some((key) => groupByKey.has(key))) return false;
-      const [group = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, secondGroup] = new Set(
-        job.keys.flatMap((key) => groupByKey.get(key) ?? []),
+      if (room <= 0 && !job.keys.some((key) => batchByKey.has(key))) return false;
+      const [batch = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, secondBatch] = new Set(
+        job.keys.flatMap((key) => batchByKey.get(key) ?? []),
       );
-      if (secondGroup || job.keys.some((key) => this.#busyKeys.has(key)) || !fits(job, group)) return false;
+      if (secondBatch || job.keys.some((key) => this.#busyKeys.has(key)) || !fitsInBatch(job, batch)) return false;
       job.cancelTimer?.();
-      group.jobs.push(job);
-      room += windowSlotsFor(group.keys.size);
-      group.bytes += job.bytes;
+      batch.jobs.push(job);
+      room += windowSlotsFor(batch.keys.size);
+      batch.bytes += job.bytes;
       for (const key of job.keys) {
-        group.keys.add(key);
-        groupByKey.set(key, group);
+        batch.keys.add(key);
+        batchByKey.set(key, batch);
       }
-      room -= windowSlotsFor(group.keys.size);
+      room -= windowSlotsFor(batch.keys.size);
       return true;
     };
     if (room > 0) this.#queue.advance(joinsBatch);
     for (const job of this.#queue.waiters) if (!job.cancelTimer) this.#giveUpAtDeadline(job);
-    for (const group of new Set(groupByKey.values())) void this.#work(group);
+    for (const batch of new Set(batchByKey.values())) void this.#runBatch(batch);
     this.#wasWindowFull = room <= 0;
   }
 
@@ -186,7 +189,7 @@ export class TransactionQueue {
     }
   }
 
-  async #work({ jobs, keys }: Group): Promise<void> {
+  async #runBatch({ jobs, keys }: Batch): Promise<void> {
     for (const key of keys) this.#busyKeys.add(key);
     this.#window.onBegin(windowSlotsFor(keys.size));
     const first = jobs.reduce((one, other) => (other.call.deadline.atMs < one.call.deadline.atMs ? other : one));
@@ -221,7 +224,7 @@ function isAbandonedBySender({ call }: Job): boolean {
  * Whether a transaction may join a batch. The whole batch fails at its earliest deadline, so a transaction joins only if its remaining time
  * is within a factor of two of the first transaction's.
  */
-function fits(job: Job, { jobs, keys, bytes }: Group): boolean {
+function fitsInBatch(job: Job, { jobs, keys, bytes }: Batch): boolean {
   const [first] = jobs;
   if (!first) return true;
   if (jobs.length >= BATCH_SIZE_MAX) return false;

@@ -2,7 +2,10 @@ import type { AttemptStatus, StatusOf } from '@meridian/core/consensus/transacti
 import { STATUSES } from '@meridian/core/consensus/transactions/markers';
 import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 
-/** Caches the outcomes of transaction attempts that this node has learned. Entries may be lost, because the registers are authoritative. */
+/**
+ * Caches the outcomes that this node has learned of *attempts* (tries to commit a transaction), by attempt id. Entries
+ * may be evicted, because the registers are authoritative.
+ */
 export class StatusCache {
   #newer = new Map<string, AttemptStatus>();
   #older = new Map<string, AttemptStatus>();

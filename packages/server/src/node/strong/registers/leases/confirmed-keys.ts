@@ -16,8 +16,9 @@ type Dependencies = Pick<NodeContext, 'cacheLimits' | 'catalog' | 'self' | 'stat
 const NO_LEASES: readonly Lease[] = [];
 
 /**
- * Proof that this store may read a key locally while `leases` last. A quorum read or a write ended with `ballot`, and the replicas that
- * granted the leases had accepted nothing newer. They make proposers wait for this store before a value in the leases' scope is replaced.
+ * Proof that this store may read a key locally while `leases` last. A quorum read or a write ended with `ballot`, and
+ * the replicas that granted the leases (the *grantors*) had accepted nothing newer. From then on, the grantors make
+ * proposers wait for this store before a value in the leases' scope is replaced.
  */
 export interface Confirmation {
   readonly ballot: Ballot | undefined;
@@ -50,14 +51,16 @@ export class ConfirmedKeys {
     const confirmation = this.#newer.get(key) ?? this.#older.get(key);
     if (!confirmation) return undefined;
     const remainingLeases = confirmation.leases.filter((lease) => leases.includes(lease));
-    return this.#areEnough(key, remainingLeases) ? { ballot: confirmation.ballot, leases: remainingLeases } : undefined;
+    return this.#formQuorum(key, remainingLeases)
+      ? { ballot: confirmation.ballot, leases: remainingLeases }
+      : undefined;
   }
 
   /** Whether the leases that have this stored value in their scope form a quorum, as a local read requires. */
   cover(key: RecordKey, leases: readonly Lease[], value: RegisterValue | null): boolean {
     const home = homeOf(value);
     const covering = leases.filter(({ scope }) => covers(scope, home));
-    return this.#areEnough(key, covering);
+    return this.#formQuorum(key, covering);
   }
 
   /**
@@ -66,7 +69,7 @@ export class ConfirmedKeys {
    */
   confirm(key: RecordKey, { ballot, leases }: Confirmation, witnesses: readonly Member[]): boolean {
     const confirming = leases.filter(({ grantor }) => witnesses.some(({ name }) => name === grantor));
-    if (!this.#areEnough(key, confirming)) return false;
+    if (!this.#formQuorum(key, confirming)) return false;
     this.#remember(key, { ballot, leases: confirming });
     return true;
   }
@@ -78,7 +81,7 @@ export class ConfirmedKeys {
   }
 
   /** Whether the replicas that granted these read leases, together with this store, form a quorum of the key's replicas. */
-  #areEnough(key: RecordKey, leases: readonly Lease[]): boolean {
+  #formQuorum(key: RecordKey, leases: readonly Lease[]): boolean {
     const { catalog, self, status } = this.#context;
     if (catalog.layout.isChanging || !status.mayVote) return false;
     const stores = new Set([self.store, ...leases.map(({ grantor }) => grantor)]);

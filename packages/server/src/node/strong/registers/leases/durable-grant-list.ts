@@ -7,10 +7,11 @@ const LEASES_ENTRY = 'leases';
  * How long a store stays in the on-disk list of possible lease holders after its last request for a read lease. This is much longer
  * than a lease lasts, so that the list is seldom rewritten.
  */
-const KEPT_MS = 60_000;
+const LISTED_AFTER_REQUEST_MS = 60_000;
 
 /**
  * The durable list of the stores (*readers*) that may hold a read lease from this store, as (namespace, reader) pairs.
+ * A lease lets its reader serve strong reads locally, so writes must wait for that reader.
  * Invariant: a lease is granted only if its pair is on disk. So after a restart the store knows which
  * readers may still hold a lease, even if the namespace's settings have changed meanwhile.
  */
@@ -45,11 +46,16 @@ export class DurableGrantList {
   /** Drops the pairs without a recent request, and writes the list to disk in the background if it has changed. */
   update(): void {
     const { store, clock, log } = this.#context;
-    for (const [pair, atMs] of this.#wanted) if (clock.monotonicMs() - atMs > KEPT_MS) this.#wanted.delete(pair);
+    for (const [pair, atMs] of this.#wanted)
+      if (clock.monotonicMs() - atMs > LISTED_AFTER_REQUEST_MS) this.#wanted.delete(pair);
     const pairs = [...this.#wanted.keys()];
-    const wantedOnDisk = pairs.filter((pair) => this.#durable.has(pair));
-    if (this.#isWriting || (wantedOnDisk.length === pairs.length && wantedOnDisk.length === this.#durable.size)) return;
-    this.#durable = new Set(wantedOnDisk);
+    const pairsAlreadyOnDisk = pairs.filter((pair) => this.#durable.has(pair));
+    if (
+      this.#isWriting ||
+      (pairsAlreadyOnDisk.length === pairs.length && pairsAlreadyOnDisk.length === this.#durable.size)
+    )
+      return;
+    this.#durable = new Set(pairsAlreadyOnDisk);
     this.#isWriting = true;
     const written = store.setMetadataEntry(LEASES_ENTRY, JSON.stringify(pairs)).then(() => {
       this.#durable = new Set(pairs);

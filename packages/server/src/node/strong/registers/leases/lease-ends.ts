@@ -15,13 +15,13 @@ type Dependencies = Pick<NodeContext, 'calls' | 'peers' | 'self'>;
 const CALLS_MAX = 64;
 
 /** The calls to end one lease. */
-interface Calls {
+interface CallsForLease {
   /** How many are in flight. */
   running: number;
   /**
-   * The result of one shared call to end the lease, for all operations that found `CALLS_MAX` calls in flight. The shared call
-   * is sent when one of those calls returns. The operations cannot share a call already in flight, because the call must be
-   * sent after their values were accepted: an earlier call could refer to an earlier lease.
+   * Writes that find `CALLS_MAX` calls in flight wait for this promise. When any call returns, one new call is sent for
+   * all of them. A write cannot use a call that is already in flight: a call sent before the write's value was accepted
+   * could end an earlier lease than the one that blocks the write.
    */
   next: PromiseWithResolvers<boolean> | undefined;
 }
@@ -33,7 +33,7 @@ interface Calls {
 export class LeaseEnds {
   readonly #context: Dependencies;
   readonly #grants: Grantor;
-  readonly #calls = new Map<string, Calls>();
+  readonly #calls = new Map<string, CallsForLease>();
 
   constructor(context: Dependencies, grants: Grantor) {
     this.#context = context;
@@ -53,7 +53,7 @@ export class LeaseEnds {
       return calls.next.promise;
     }
     calls.running += 1;
-    const hasExpired = await this.#ask(key, lease, requestId);
+    const hasExpired = await this.#callGrantor(key, lease, requestId);
     calls.running -= 1;
     const { next } = calls;
     calls.next = undefined;
@@ -62,7 +62,7 @@ export class LeaseEnds {
     return hasExpired;
   }
 
-  async #ask(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
+  async #callGrantor(key: RecordKey, { grantor, reader }: OpenLease, requestId: string): Promise<boolean> {
     const { self, peers, calls } = this.#context;
     const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
     try {

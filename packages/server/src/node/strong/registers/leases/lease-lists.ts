@@ -23,7 +23,7 @@ export interface LeaseResponse {
   readonly numbers: LeaseResult;
 }
 
-interface KeptList {
+interface ReceivedList {
   readonly id: string;
   readonly list: LeaseList;
   /** The last response to this list. */
@@ -42,7 +42,7 @@ export class LeaseLists {
   readonly #clock: Clock;
   readonly #grants: Pick<Grantor, 'onLease'>;
   readonly #random: Random;
-  readonly #kept = new Map<NodeName, KeptList>();
+  readonly #kept = new Map<NodeName, ReceivedList>();
 
   constructor(clock: Clock, grants: Pick<Grantor, 'onLease'>, random: Random) {
     this.#clock = clock;

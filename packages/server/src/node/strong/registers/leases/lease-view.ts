@@ -13,8 +13,9 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'status' 
 export const SHARED_LEASES_ENTRY = 'shared-leases';
 
 /**
- * Decides whether one store may grant a read lease to another. Both must know the same layout, and the same id (that is, the same disk)
- * for every store. Only then is the majority that grants leases sure to overlap every majority that can choose a value.
+ * Decides whether one store may grant a read lease to another (the *reader*), which then serves strong reads locally.
+ * Both must know the same layout, and the same id (that is, the same disk) for every store. Only then is the majority
+ * that grants leases sure to overlap every majority that can choose a value.
  */
 export class LeaseView {
   readonly #context: Dependencies;

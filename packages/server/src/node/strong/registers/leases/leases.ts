@@ -27,8 +27,8 @@ type Dependencies = Pick<
 >;
 
 /**
- * Builds the read leases that this store grants and holds, and its list of the other stores' ids. They are
- * built together because they depend on each other. When a peer's disk is replaced, the peer gets a new id, and has
+ * Builds the components that grant and hold read leases (which allow local reads of strong keys), and the list of the
+ * other stores' ids. They depend on each other: when a peer's disk is replaced, the peer gets a new id, and has
  * forgotten the leases that it granted. So this store drops the leases that it holds, and lets those that it has
  * granted expire before the new id counts.
  */

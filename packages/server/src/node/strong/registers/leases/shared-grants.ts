@@ -29,9 +29,10 @@ type Leases = readonly StoredLease[];
  * The read leases that a shared store (one database behind several nodes) has granted. Any number of processes may act for the
  * store, even two under one node name, so the list of leases is kept in the database. The list holds no times, because the
  * processes share no clock. Instead, each process measures from when it first saw a lease or a renewal.
+ * A lease lets its holder (the *reader*) serve strong reads locally, so proposers must be told to wait for the holder.
  * Invariants:
- * 1. Every process reports a lease holder to proposers before the lease takes effect. Processes cache the list for up to
- * `LEASE_HELD_MS`, so a new lease is granted only after it has been in the list for the longer `LEASE_KEPT_MS`.
+ * 1. Every process knows of a lease before it takes effect. A process may use a cached list for `LEASE_HELD_MS`, so a
+ * new lease is granted only after it has been in the list for `LEASE_KEPT_MS`, which is longer.
  * 2. Each renewal is a transaction. A lease has expired once it has not been renewed for `LEASE_KEPT_MS`.
  */
 export class SharedGrants implements Grantor {
@@ -55,7 +56,7 @@ export class SharedGrants implements Grantor {
 
   get #leases(): Leases {
     const text = this.#context.store.metadataEntry(SHARED_LEASES_ENTRY);
-    if (text !== this.#cachedEntry.text) this.#cachedEntry = { text, leases: leasesIn(text) };
+    if (text !== this.#cachedEntry.text) this.#cachedEntry = { text, leases: parseLeases(text) };
     return this.#cachedEntry.leases;
   }
 
@@ -92,27 +93,28 @@ export class SharedGrants implements Grantor {
       isEnding: false,
     }));
     const isRenewable = (lease: StoredLease): boolean => !lease.isEnding && isSameScope(lease.scope ?? 'all', scope);
-    const wanted = new Set(unpausedNamespaces);
-    const isWanted = (lease: StoredLease): boolean => lease.reader === reader && wanted.has(lease.namespace);
+    const requestedNamespaces = new Set(unpausedNamespaces);
+    const isRequested = (lease: StoredLease): boolean =>
+      lease.reader === reader && requestedNamespaces.has(lease.namespace);
     const leases = await this.#updateLeases((oldLeases) => {
-      const listedNamespaces = new Set(oldLeases.filter(isWanted).map(({ namespace }) => namespace));
+      const listedNamespaces = new Set(oldLeases.filter(isRequested).map(({ namespace }) => namespace));
       return [
         ...oldLeases.map((lease) =>
-          isWanted(lease) && isRenewable(lease) ? { ...lease, renewals: lease.renewals + 1 } : lease,
+          isRequested(lease) && isRenewable(lease) ? { ...lease, renewals: lease.renewals + 1 } : lease,
         ),
         ...newLeases.filter(({ namespace }) => !listedNamespaces.has(namespace)),
       ];
     });
     // Check again: the transaction may have revealed that another process has recorded a replaced disk or a new layout.
     if (!this.#view.mayGrant(from, view)) return [];
-    const byNamespace = new Map(leases.filter(isWanted).map((lease) => [lease.namespace, lease]));
+    const byNamespace = new Map(leases.filter(isRequested).map((lease) => [lease.namespace, lease]));
     return namespaces.map((namespace) => {
       const lease = byNamespace.get(namespace);
       if (!lease) return null;
       // Start the renewal's countdown to expiry now; the result is not needed. Otherwise it would start only at the next heartbeat, and a
       // write that waits for the lease to expire would wait longer.
-      this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease));
-      return isRenewable(lease) && this.#leftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
+      this.#countdownLeftMs(this.#leasesSeenAtMs, renewalIdOf(lease));
+      return isRenewable(lease) && this.#countdownLeftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
     });
   }
 
@@ -124,7 +126,7 @@ export class SharedGrants implements Grantor {
       oldLeases.map((one) => (isLeaseToEnd(one) ? { ...one, isEnding: true } : one)),
     );
     const lease = leases.find(isLeaseToEnd);
-    if (lease) await this.#sleep(this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease)));
+    if (lease) await this.#sleep(this.#countdownLeftMs(this.#leasesSeenAtMs, renewalIdOf(lease)));
     return id;
   }
 
@@ -132,17 +134,17 @@ export class SharedGrants implements Grantor {
   onTick(): void {
     const { clock, log } = this.#context;
     const leases = this.#leases;
-    const names = new Set(leases.flatMap((lease) => [lease.number, renewalOf(lease)]));
+    const names = new Set(leases.flatMap((lease) => [lease.number, renewalIdOf(lease)]));
     for (const name of this.#leasesSeenAtMs.keys()) if (!names.has(name)) this.#leasesSeenAtMs.delete(name);
     for (const [pair, untilMs] of this.#pausedUntilMs)
       if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(pair);
     const expiredRenewals = new Set(
-      leases.map(renewalOf).filter((renewal) => this.#leftMs(this.#leasesSeenAtMs, renewal) <= 0),
+      leases.map(renewalIdOf).filter((renewal) => this.#countdownLeftMs(this.#leasesSeenAtMs, renewal) <= 0),
     );
     if (expiredRenewals.size === 0 || this.#isRemoving) return;
     this.#isRemoving = true;
     const removing = this.#updateLeases((oldLeases) =>
-      oldLeases.filter((lease) => !expiredRenewals.has(renewalOf(lease))),
+      oldLeases.filter((lease) => !expiredRenewals.has(renewalIdOf(lease))),
     );
     inBackground(
       log,
@@ -172,7 +174,7 @@ export class SharedGrants implements Grantor {
    * id, which must already be saved in the database. Returns 0 if this store has never granted or requested a lease.
    */
   #leftAfterMs(change: string): number {
-    const leftMs = this.#leftMs(this.#changesSeenAtMs, change);
+    const leftMs = this.#countdownLeftMs(this.#changesSeenAtMs, change);
     return this.#context.store.metadataEntry(SHARED_LEASES_ENTRY) === undefined ? 0 : leftMs;
   }
 
@@ -180,7 +182,7 @@ export class SharedGrants implements Grantor {
    * Counts down `LEASE_KEPT_MS` from the first call with this `name`, and returns the time left. The name is that of a lease, a renewal,
    * a layout's epoch or a store id.
    */
-  #leftMs(seenAtMs: Map<string, number>, name: string): number {
+  #countdownLeftMs(seenAtMs: Map<string, number>, name: string): number {
     const nowMs = this.#context.clock.monotonicMs();
     if (!seenAtMs.has(name)) seenAtMs.set(name, nowMs);
     return (seenAtMs.get(name) as number) + LEASE_KEPT_MS - nowMs;
@@ -193,14 +195,14 @@ export class SharedGrants implements Grantor {
   /** Updates the list of leases in one transaction, and returns the new list. */
   #updateLeases(change: (oldLeases: Leases) => Leases): Promise<Leases> {
     const changing = this.#context.store.update([], (view) => {
-      const result = change(leasesIn(view.metadataEntry(SHARED_LEASES_ENTRY)));
+      const result = change(parseLeases(view.metadataEntry(SHARED_LEASES_ENTRY)));
       return { writes: [], notes: new Map([[SHARED_LEASES_ENTRY, JSON.stringify(result)]]), result };
     });
     return changing.catch(asMeridianError);
   }
 }
 
-function leasesIn(text: string | undefined): Leases {
+function parseLeases(text: string | undefined): Leases {
   return JSON.parse(text ?? '[]') as Leases;
 }
 
@@ -208,6 +210,6 @@ function pairOf({ reader, namespace }: Pick<StoredLease, 'namespace' | 'reader'>
   return `${reader} ${namespace}`;
 }
 
-function renewalOf({ number, renewals }: StoredLease): string {
+function renewalIdOf({ number, renewals }: StoredLease): string {
   return `${number} ${renewals}`;
 }

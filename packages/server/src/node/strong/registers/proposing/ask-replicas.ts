@@ -126,7 +126,7 @@ export class AskReplicas {
   async #askPeer(to: StoreName, batch: QuestionBatch, short: ShortenedBatch | undefined): Promise<Replies> {
     const { keys, questions, requestId, timeout } = batch;
     const { peers, calls, localStore } = this.#context;
-    const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];
+    const call: RegisterCall = [REGISTER, keys, this.#encodeOnce(short?.questions ?? questions)];
     const { node } = peers.ofStore(to) as Peer;
     const [, bytes, readersByReply, omittedIndexes] = await (short
       ? calls.call(node, requestId, timeout, call, shortRegisterResult, [[EXTRA.known, short.known]])
@@ -151,16 +151,16 @@ export class AskReplicas {
     const pick = <Item>(items: readonly Item[]): Item[] => failedDeltas.map((at) => items[at] as Item);
     const fullBatch = { ...batch, keys: pick(keys), questions: pick(questions) };
     const resentReplies = await this.#askPeer(to, fullBatch, undefined).catch((): Replies => []);
-    // Ignore the rejection of a resent *offer* (an accept without a preceding prepare, which has a `base`). The
-    // proposer would take it as proof that the offer was never accepted, but the replica may have accepted the first
-    // message.
+    // An accept with a `base` is an *offer*: no prepare preceded it. If a resent offer is rejected, report no reply.
+    // The proposer would conclude from a rejection that the replica never accepted the offer, but the replica may have
+    // accepted the delta that was sent first.
     for (const [index, at] of failedDeltas.entries())
       if (resentReplies[index]?.kind !== 'refused' || !(questions[at] as Accept).base)
         replies[at] = resentReplies[index];
     return replies;
   }
 
-  #encoded(questions: readonly Question[]): Uint8Array {
+  #encodeOnce(questions: readonly Question[]): Uint8Array {
     const bytes = this.#encodedBatches.get(questions) ?? encodeQuestions(questions);
     this.#encodedBatches.set(questions, bytes);
     return bytes;

@@ -25,8 +25,8 @@ export class BatchTrigger {
    * Whether several requests share this batch, and whether several shared the previous batch. If
    * neither, there is probably no other request to wait for.
    */
-  #isShared = false;
-  #wasShared = false;
+  #hasSeveralRequests = false;
+  #previousHadSeveralRequests = false;
 
   constructor(clock: Pick<Clock, 'soon' | 'monotonicMs'>, send: () => void) {
     this.#clock = clock;
@@ -39,16 +39,16 @@ export class BatchTrigger {
       this.#firstRequestId = requestId;
       this.#firstMessageAtMs = this.#clock.monotonicMs();
       this.#iterations = 0;
-      this.#wasShared = this.#isShared;
-      this.#isShared = false;
+      this.#previousHadSeveralRequests = this.#hasSeveralRequests;
+      this.#hasSeveralRequests = false;
       this.#clock.soon(this.#onIteration);
     }
-    this.#isShared ||= requestId !== this.#firstRequestId;
+    this.#hasSeveralRequests ||= requestId !== this.#firstRequestId;
     this.#hasNewWrites ||= isWrite;
   }
 
   readonly #onIteration = (): void => {
-    const expectsMore = this.#hasNewWrites && (this.#isShared || this.#wasShared);
+    const expectsMore = this.#hasNewWrites && (this.#hasSeveralRequests || this.#previousHadSeveralRequests);
     this.#hasNewWrites = false;
     if (
       expectsMore &&

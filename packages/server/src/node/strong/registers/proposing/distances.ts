@@ -14,7 +14,7 @@ const NEAR_MS = 5;
  * How long an estimate of round-trip times is cached. Thousands of operations can use it in that time,
  * and a stale estimate can only delay an operation.
  */
-const KEPT_MS = 10;
+const CACHE_MS = 10;
 
 interface Cached<Value> {
   readonly atMs: number;
@@ -79,11 +79,11 @@ export class Distances {
   /** Chooses the replicas that a read asks first: the nearest `required` ones if all are near, and otherwise all. */
   enoughOf(members: Members, required: number): Members {
     if (members.length <= required) return members;
-    return this.#cached(this.#firstToAsk, members, () => this.#nearest(members)?.slice(0, required) ?? members);
+    return this.#cached(this.#firstToAsk, members, () => this.#sortIfAllNear(members)?.slice(0, required) ?? members);
   }
 
   /** Sorts the replicas by distance, nearest first. Returns `undefined` if any of them is far away, slow or down. */
-  #nearest(members: Members): Members | undefined {
+  #sortIfAllNear(members: Members): Members | undefined {
     const { self, peers } = this.#context;
     const near: { readonly member: Member; readonly rttMs: number }[] = [];
     for (const member of members) {
@@ -97,13 +97,13 @@ export class Distances {
   }
 
   /**
-   * Caches the result of `compute` for `KEPT_MS`. The cache key is the array of replicas, which all keys with the same
+   * Caches the result of `compute` for `CACHE_MS`. The cache key is the array of replicas, which all keys with the same
    * replicas share.
    */
   #cached<Key extends object, Value>(cache: WeakMap<Key, Cached<Value>>, key: Key, compute: () => Value): Value {
     const nowMs = this.#context.clock.monotonicMs();
     const cachedResult = cache.get(key);
-    if (cachedResult && nowMs - cachedResult.atMs < KEPT_MS) return cachedResult.answer;
+    if (cachedResult && nowMs - cachedResult.atMs < CACHE_MS) return cachedResult.answer;
     const value = compute();
     cache.set(key, { atMs: nowMs, answer: value });
     return value;

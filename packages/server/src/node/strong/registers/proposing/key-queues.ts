@@ -86,9 +86,9 @@ export class KeyQueues {
     }
     this.#pending += 1;
     this.#pendingBytes += bytes;
-    if (waiting) return this.#wait(key, deadline, work, bytes, change);
+    if (waiting) return this.#enqueue(key, deadline, work, bytes, change);
     this.#waiting.set(key, EMPTY_QUEUE);
-    return this.#work(key, work, bytes);
+    return this.#runAndStartNext(key, work, bytes);
   }
 
   /**
@@ -137,7 +137,7 @@ export class KeyQueues {
       .map(({ change, deadline, settle }) => ({ change: change as Change, deadline, settle }));
   }
 
-  #wait<Result>(
+  #enqueue<Result>(
     key: RecordKey,
     deadline: Deadline,
     work: Work<Result>,
@@ -159,7 +159,7 @@ export class KeyQueues {
           // Do not start a change that has no time left for one Paxos round, because it could only end with an unknown outcome.
           const isLate = () => deadline.leftMs <= this.#replicasOf(key).roundMs || hasWaitedTooLong(entry, lastQueued);
           const begin = () => (isLate() ? Promise.reject(timeoutError()) : work());
-          deliver(this.#work(key, begin, bytes));
+          deliver(this.#runAndStartNext(key, begin, bytes));
         },
         settle: (batchResult) => deliver((batchResult as Promise<Result>).finally(() => this.#subtractPending(bytes))),
       };
@@ -191,7 +191,7 @@ export class KeyQueues {
     return new MeridianError('RATE_LIMITED', detail, { timeoutMs });
   }
 
-  async #work<Result>(key: RecordKey, work: Work<Result>, bytes: number): Promise<Result> {
+  async #runAndStartNext<Result>(key: RecordKey, work: Work<Result>, bytes: number): Promise<Result> {
     try {
       return await work();
     } finally {

@@ -35,9 +35,9 @@ export class ProposerIdentity {
   }
 
   /**
-   * A store's *floor* is the highest round and version of the deleted keys that it has removed from a namespace. It
-   * rejects proposals for keys without a row unless they exceed it. Returns the highest floor in the key's namespace
-   * that this node has learned from other replicas' rejections.
+   * Returns the highest floor in the key's namespace that this node has learned from other replicas' rejections.
+   * A store's *floor* is the highest ballot round and version among the deleted keys that it has garbage-collected from
+   * a namespace. For a key without a row, the store rejects proposals that do not exceed the floor.
    */
   floorElsewhere(key: RecordKey): Floor {
     return (this.#floors.size > 0 && this.#floors.get(namespaceIdOf(key))) || NO_FLOOR;
