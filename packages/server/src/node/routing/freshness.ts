@@ -1,3 +1,5 @@
+// Enforces a read's staleness bound, the request parameter `max-staleness`.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RequestOptions } from '../service/request.ts';
 

@@ -1,3 +1,5 @@
+// The internal results of a read or write of one key, from which `node/kv/` builds the client's result.
+
 import type { NodeName, RegionName, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Context } from '@meridian/core/record/causality/context';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -12,6 +14,7 @@ export interface Served {
   readonly store: StoreId;
   /** How many replicas were asked, including this store. */
   readonly asked: number;
+  /** How many of them responded. */
   readonly answered: number;
   /** The calls to other nodes. */
   readonly hops: readonly Hop[];
@@ -26,9 +29,10 @@ export interface Served {
 export interface ReadOutcome extends Served {
   readonly record: VersionedRecord | undefined;
   /**
-   * The writes that the responding replica had merged before the read. Set only if that replica is bootstrapped and has
-   * no record of the key. A store that is still bootstrapping uses this to determine which of its values are deleted:
-   * if the replica had merged the write of a value, and now has no record, then the value was deleted.
+   * The responding replica's claims from before the read. Set only if that replica is bootstrapped and has no record
+   * of the key. A store that is still bootstrapping uses them to find out which of its values are deleted. For example,
+   * its value is write 70 of store A. The replica had merged A's writes up to 90, yet has no record, so the value was
+   * deleted.
    */
   readonly mergedBefore?: VersionVector | undefined;
   /** An upper bound on how stale the result is. `null` if unknown. */

@@ -1,3 +1,6 @@
+// Reads a key from one other replica, in eventual and strong namespaces. The reads are hedged: the nearest replica is
+// asked first, and the next one as well if the first fails or is slow. The first response wins.
+
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
@@ -15,11 +18,6 @@ import { hedgeDelayFor, hopTo, liveReplicas, readFromPeer } from './peer-reads.t
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'incompleteStores' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
-
-/**
- * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked
- * first, and the next one as well if the first fails or is slow. The first response wins.
- */
 
 /** What to read. With a `token`, only a replica that has everything that this session has seen may respond. */
 export interface ReplicaRead {
@@ -76,7 +74,7 @@ export async function readLocalFirst<Result>(
   context: Dependencies,
   read: ReplicaRead,
   localRead: Promise<Result>,
-  toResult: (found: ReadOutcome) => Result,
+  toResult: (outcome: ReadOutcome) => Result,
 ): Promise<Result> {
   if (!context.store.shared) return localRead;
   const { deadline } = read.request;
@@ -117,6 +115,7 @@ export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead):
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
+  // A store that may have missed deletes keeps the peer's last reported claims and store id, for `mergedBefore` below.
   const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? claimsOf(peer) : undefined;
   const [bytes, store, countsInQuorums, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);

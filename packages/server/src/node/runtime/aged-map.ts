@@ -20,8 +20,8 @@ interface Entry<Key, Value> {
 export class AgedMap<Key, Value extends object> {
   readonly #byKey = new Map<Key, Entry<Key, Value>>();
   /** The heads of two circular lists, each ordered from oldest to youngest: entries with a value, and entries whose value was taken. */
-  readonly #occupied = ring<Key, Value>();
-  readonly #vacant = ring<Key, Value>();
+  readonly #occupied = newRing<Key, Value>();
+  readonly #vacant = newRing<Key, Value>();
   #size = 0;
 
   get size(): number {
@@ -91,7 +91,7 @@ export class AgedMap<Key, Value extends object> {
 }
 
 /** The head of an empty ring. `head.younger` is the oldest entry, `head.older` the youngest. */
-function ring<Key, Value>(): Entry<Key, Value> {
+function newRing<Key, Value>(): Entry<Key, Value> {
   const head = { key: undefined, value: undefined } as unknown as Entry<Key, Value>;
   head.older = head;
   head.younger = head;

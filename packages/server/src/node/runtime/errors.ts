@@ -1,9 +1,9 @@
+// Builds the errors that several components of a node throw.
+
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { Quorum } from '@meridian/core/cluster/placement/quorum';
-
-/** Errors that several components of a node throw. */
 
 export const NOT_READY = 'This store is still checking with its peers whether its disk is out of date.';
 
@@ -70,7 +70,7 @@ export function noReplicaHere(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'This node holds no replica of the key. Ask another node.');
 }
 
-/** The error for a request to a node that may not read, because it is outside the cluster. */
+/** The error for a request to a node that is outside the cluster. `rejection` says why, as a phrase about the node. */
 export function notInLayout({ rejection }: NodeStatus): MeridianError {
   return new MeridianError(
     'REPLICA_UNAVAILABLE',

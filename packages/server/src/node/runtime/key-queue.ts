@@ -1,6 +1,6 @@
 /**
- * A queue of waiters that each need some keys, FIFO per key. Waiters for different keys can overtake
- * each other. All are in a single queue, so they cannot deadlock.
+ * A queue of waiters that each need some keys, such as transactions or requests for reservations. It is FIFO per key,
+ * and waiters for different keys can overtake each other. All are in a single queue, so they cannot deadlock.
  */
 export class KeyQueue<Waiter extends { readonly keys: readonly string[] }> {
   #waiters: Waiter[] = [];

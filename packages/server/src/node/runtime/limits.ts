@@ -8,10 +8,9 @@ export const PING_MS = 500;
 /** A peer that was silent for this long counts as disconnected: four pings, well above the longest round trip between regions. */
 export const SUSPECT_MS = 2_000;
 /**
- * After a peer was silent for this long, this node assumes that it may have missed a change of a namespace's definition. A
- * peer stops sending such changes to a node from which it has received nothing for `SUSPECT_MS`.
- * This limit is shorter than `SUSPECT_MS`, because the two ends of a broken link do not detect the
- * silence at the same time. They may differ by a ping interval and a long round trip.
+ * After a peer was silent for this long, this node assumes that its catalog may be stale. A peer stops sending changed
+ * namespace definitions to a node from which it has received nothing for `SUSPECT_MS`. This limit is shorter, because
+ * the peer may detect the broken link before this node does, by up to a ping interval and a long round trip.
  */
 export const SILENCE_MS = 1_000;
 /**
@@ -21,9 +20,9 @@ export const SILENCE_MS = 1_000;
  */
 export const UNANSWERED_MS = 5_000;
 /**
- * The longest delay between consensus choosing a register's value and replication sending it. Replication
- * sends the value only after its row is flagged as chosen. The proposer writes that flag after five
- * seconds. If the proposer dies, its proposal is completed in less than eight.
+ * The longest delay between Paxos choosing a register's value and replication sending it. Replication sends the value
+ * only after its row is flagged as chosen. The proposer writes that flag after five seconds. If the proposer dies,
+ * its proposal is completed in less than eight seconds.
  */
 export const UNFLAGGED_MS = 8_000;
 /**

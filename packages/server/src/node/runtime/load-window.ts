@@ -16,7 +16,10 @@ const CHECK_INTERVAL_MS = 20;
 const LATE_MS = 40;
 /** Each check multiplies the window's size by one of these factors, depending on whether its timer fired late. */
 const FACTOR = { late: 0.75, inTime: 1.03 };
-/** While a window is full, further requests are rejected once `waiting` requests are queued and the oldest has waited for `ms`. */
+/**
+ * While a window is full, further requests are rejected if either rule applies: at least `waiting` requests are queued,
+ * and the oldest has waited for `ms`.
+ */
 const OVERLOAD = [
   { waiting: 128, ms: 1_000 },
   { waiting: 16, ms: 2_000 },
@@ -33,10 +36,10 @@ export interface LoadShedding {
 }
 
 /**
- * An adaptive concurrency limit for one kind of work. Starting a transaction or a listing takes almost no time, and
- * the rest takes a hundred times as long later. Without a limit, an overloaded node would start more and more of
- * them, until none finished in time. The window shrinks while timers fire late, and grows otherwise. Waiting for
- * distant replicas or a slow disk therefore does not lower the limit.
+ * An adaptive concurrency limit for one kind of work. A transaction or a listing is cheap to start, and costs a hundred
+ * times as much to finish. Without a limit, an overloaded node would start more and more of them, until none finished
+ * in time. The window shrinks while timers fire late, and grows otherwise. Waiting for distant replicas or a slow disk
+ * therefore does not lower the limit.
  */
 export class LoadWindow {
   /** Called when a full window has room again for a reason other than the end of a request. */

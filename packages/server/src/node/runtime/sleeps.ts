@@ -16,11 +16,13 @@ interface Sleep {
 }
 
 /**
- * The only place where a node detects that its machine has slept (was suspended). The monotonic clock stops during a sleep, so
- * the wall clock jumps ahead of it. Every query compares the clocks first, because after a sleep requests run before any timer.
- * The node cannot distinguish a sleep from a change of the wall clock. So use this class for an *upper
- * bound* on an age, such as that of a peer's report.
- * To wait for *at least* some time, for example until a promise made by this node expires, use only the monotonic clock.
+ * The only place where a node detects that its machine has slept (was suspended). The monotonic clock stops during a
+ * sleep, so the wall clock jumps ahead of it. Every query compares the clocks first, because after a sleep requests run
+ * before any timer.
+ *
+ * A wall clock that is set forward looks like a sleep too. So use this class for an *upper bound* on an age, such as
+ * that of a peer's report. To wait for *at least* some time, for example until a lease that this node granted expires,
+ * use only the monotonic clock.
  */
 export class Sleeps {
   readonly #clock: Clock;

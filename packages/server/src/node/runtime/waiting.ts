@@ -1,3 +1,5 @@
+// Load shedding for the queues in which strong writes and transactions wait for their keys.
+
 import type { Deadline } from './deadline.ts';
 
 /** A request in a key's queue. */

@@ -1,3 +1,5 @@
+// The service interface for API tokens and roles, and the permissions that its calls require.
+
 import type { Grant } from '@meridian/core/cluster/access/grants';
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import { onAccess, type PermissionRules } from './permissions.ts';

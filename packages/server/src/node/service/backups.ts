@@ -75,8 +75,9 @@ export interface RestoredRecord {
   /** Concurrent values, the winner first. */
   readonly values: readonly RestoredValue[];
   /**
-   * For a strong key: its version in the backup, and the requests with idempotency keys that it had applied. A record
-   * with `past` needs no value. Its key may be an internal one, which stores the result of a transaction for retries.
+   * The history of a strong key: its version in the backup, and the requests with idempotency keys that it had applied.
+   * If this is set, `values` may be empty, and `key` may be an internal key that stores a transaction's result for
+   * retries.
    */
   readonly past?: RegisterPast | undefined;
   /** For an eventual key with partial updates (such as increments): the writes already applied to its values. */

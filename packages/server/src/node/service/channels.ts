@@ -1,3 +1,6 @@
+// The service interface for publish and subscribe, and the permissions that its calls require. Permissions treat a
+// channel's name like a key.
+
 import { textOfUtf8 } from '@meridian/core/base/texts';
 import type { PermissionRule, PermissionRules, RequiredPermission } from './permissions.ts';
 import type { RequestOptions } from './request.ts';
@@ -90,7 +93,7 @@ export interface ChannelSink {
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 
 /** Converts a binary name to text for the permission check. The name is truncated at its first byte that is not valid UTF-8. */
-function keyOf(name: string): string {
+function permissionKeyOf(name: string): string {
   if (!BEYOND_ASCII.test(name)) return name;
   return textOfUtf8(Uint8Array.from(name, (byte) => byte.charCodeAt(0))).split('\ufffd', 1)[0] as string;
 }
@@ -99,13 +102,13 @@ function keyOf(name: string): string {
  * The permissions that a subscription requires for as long as it lasts. A pattern also requires `list`, because it reveals channel names.
  */
 export function permissionsToSubscribe(namespace: string, topic: Topic): readonly RequiredPermission[] {
-  if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: keyOf(topic.name) }];
-  return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: keyOf(topic.start) }));
+  if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: permissionKeyOf(topic.name) }];
+  return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: permissionKeyOf(topic.start) }));
 }
 
 const PUBLISHING: PermissionRule = {
   check: (guard, caller, namespace: string, { name }: Channel) =>
-    guard.check({ verb: 'write', namespace, key: keyOf(name) }, caller),
+    guard.check({ verb: 'write', namespace, key: permissionKeyOf(name) }, caller),
 };
 
 export const CHANNEL_PERMISSIONS: PermissionRules<ChannelService> = {
@@ -119,8 +122,8 @@ export const CHANNEL_PERMISSIONS: PermissionRules<ChannelService> = {
   count: {
     check: (guard, caller, namespace: string, { names, start }: CountRequest) => {
       guard.checkAnythingIn(namespace, caller);
-      if (!names) guard.check({ verb: 'list', namespace, prefix: keyOf(start) }, caller);
-      for (const name of names ?? []) guard.check({ verb: 'read', namespace, key: keyOf(name) }, caller);
+      if (!names) guard.check({ verb: 'list', namespace, prefix: permissionKeyOf(start) }, caller);
+      for (const name of names ?? []) guard.check({ verb: 'read', namespace, key: permissionKeyOf(name) }, caller);
     },
   },
 };

@@ -42,6 +42,7 @@ export interface NamespaceService {
   nonAtomic(caller: Caller): readonly NonAtomic[];
 }
 
+/** How often one kind of Redis command has run non-atomically in one namespace. */
 export interface NonAtomic {
   readonly namespace: string;
   readonly command: 'multi' | 'mset' | 'del' | 'rename' | 'eval' | 'read';

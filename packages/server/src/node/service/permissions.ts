@@ -1,3 +1,6 @@
+// The types and builders of permission rules. Each service interface has a table with one rule per call, which
+// `node/access/guarded-service.ts` enforces.
+
 import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import type { Caller, RequestOptions } from './request.ts';

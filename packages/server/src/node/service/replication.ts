@@ -70,6 +70,7 @@ export interface PortableRecord {
   readonly stored?: string | undefined;
 }
 
+/** One of a key's concurrent values. `store` and `sequence` are the dot of its write. */
 export interface PortableSibling {
   readonly store: string;
   readonly sequence: number;

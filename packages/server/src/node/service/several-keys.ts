@@ -1,3 +1,5 @@
+// The service interface for atomic multi-key operations, with their limits and required permissions.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import {
@@ -75,12 +77,12 @@ export interface UpdatedKeys {
 
 export interface KeysUpdater<Result> {
   /**
-   * `found` has the results for the keys in `read`, in the same order. The function must have no side
+   * `readResults` has the results for the keys in `read`, in the same order. The function must have no side
    * effects, because retries call it again. With `isOptimistic`, the results come from an optimistic read
    * and may be stale, and the function may throw `OptimisticReadDeclined`.
    */
   readonly decide: (
-    found: readonly KeyReadResult[],
+    readResults: readonly KeyReadResult[],
     namespace: Namespace,
     isOptimistic?: boolean,
   ) => Promise<KeysUpdated<Result>>;
@@ -104,13 +106,13 @@ export type KeyUpdated = { readonly key: string } & Omit<Updated<unknown>, 'resu
 /** Why keys cannot be used in one step: they are too many or too large, or this node's store lacks some of them. */
 export type Obstacle = 'size' | 'placement';
 
-const CODES = { size: 'VALUE_TOO_LARGE', placement: 'INVALID_PARAMETER' } as const;
+const ERROR_CODES = { size: 'VALUE_TOO_LARGE', placement: 'INVALID_PARAMETER' } as const;
 
 export class NotAtomic extends MeridianError {
   readonly obstacle: Obstacle;
 
   constructor(obstacle: Obstacle, why: string) {
-    super(CODES[obstacle], why);
+    super(ERROR_CODES[obstacle], why);
     this.obstacle = obstacle;
   }
 }

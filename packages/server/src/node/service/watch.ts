@@ -14,7 +14,7 @@ export interface WatchService {
    */
   open(namespace: string, request: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
   /** A long poll: reads a key repeatedly, until the result is new to the client or the wait times out. Returns the latest result. */
-  readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<LongPollResult>;
+  readWhenChanged(namespace: string, key: string, poll: ReadWait, options: RequestOptions): Promise<LongPollResult>;
 }
 
 export interface WatchRequest {
@@ -59,6 +59,7 @@ export interface WatchSink {
   fail(error: unknown): void;
 }
 
+/** How long a long poll waits, and what ends the wait. */
 export interface ReadWait {
   readonly waitMs: number;
   /** The ETags of the versions that the client has. An older result never counts as new. */

@@ -142,20 +142,21 @@ export interface NodeContext {
   readonly metrics: NodeMetrics;
   /** Shares the state of alerts with peers. `undefined` if the cluster file configures no alert receiver. */
   readonly alertNews: AlertNews | undefined;
-  /** Lists problems of the adapters for operators, such as a certificate that is about to expire. Each is a phrase, as in `problemsOf`. */
+  /** Lists problems of the adapters for operators, such as a certificate that is about to expire. One phrase each. */
   readonly adapterProblems: () => readonly string[];
   readonly backupWarnings: () => readonly string[];
   /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;
-  /** Whether stores may have differences that no replication stream will fix, as after an import. Anti-entropy does. */
+  /** Whether stores may differ in a way that no replication stream fixes. For example, an import needs anti-entropy. */
   readonly unstreamed: () => Unstreamed;
   /** What this node may do, and the reasons for any restriction. Always current, and reading it has no side effects. */
   readonly status: NodeStatus;
   /**
-   * Call this before a write. Returns a promise to await until the store is known to have lost no writes, or has a new
-   * id. If no peer has responded since the node started, the call makes the store take a new id. To check without that
-   * side effect, use `status`.
+   * Call this before a write, because a disk that was rolled back must not write under its old store id. Returns
+   * `undefined` if the write may proceed. Otherwise, the promise resolves once the store is known to have lost no
+   * writes, or has a new id. If no peer has responded since the node started, the call makes the store take a new id.
+   * To check without that side effect, use `status`.
    */
   readonly askToWrite: () => Promise<void> | undefined;
 }

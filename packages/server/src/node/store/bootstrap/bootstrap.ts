@@ -16,15 +16,19 @@ import { moreCertainOf, ownWritesOf, type Rollback, recordOwnWrites } from './ow
 import { SkippedStores } from './skipped-stores.ts';
 import { wasReadIncomplete } from './sources.ts';
 
-// A *bootstrap* copies a store's records from its peers. To *read* a peer is to receive its replication stream from the
-// beginning to the end. A store's replication *positions* say how far it has read each peer. A *refill* is a bootstrap
-// that an operator requests for a store that has lost rows. A *retired* store is one that was declared lost.
-// In a position, `cursor` is where the stream resumes, `applied` is this store's claim about the peer, and `isFilled`
-// says that the peer has been read to the end.
+// Decides when a store must copy its records from its peers (a *bootstrap*), and when it has copied enough. Terms:
+// - To *read* a peer is to receive its replication stream from the beginning to the end.
+// - A replication *position* says how far one peer has been read. Its `cursor` is where the stream resumes, `applied`
+//   is this store's claim about the peer, and `isFilled` says that the peer has been read to the end.
+// - A *repeated* bootstrap is any bootstrap that `begin` starts. It first resets the positions.
+// - A *refill* is a repeated bootstrap that an operator requests for a store that has lost rows.
+// - A store's *former ids* are those that it had before its disk was replaced, or before it took a new id.
+// - The *running layout* is the one that the cluster has changed online. It overrides the layout in the cluster file.
 
 /**
- * The key in the store's metadata that holds the state of its bootstrap. The value is the fingerprint of the layout under which the
- * store was last bootstrapped, or one of `RESETTING_POSITIONS`, `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
+ * The metadata entry with the state of the store's bootstrap. It is absent during a disk's first bootstrap. Later it is
+ * the fingerprint of the layout under which the store was last bootstrapped, or one of `RESETTING_POSITIONS`,
+ * `BOOTSTRAPPING_AGAIN` and `BOOTSTRAPPED_RUNNING`.
  */
 const BOOTSTRAPPED_ENTRY = 'filled-under-layout';
 /**
@@ -92,7 +96,7 @@ export type RemoveAbsent = (
  * Invariants:
  * - The store accepts writes from the start, but counts towards no quorum until the bootstrap is complete.
  * - A bootstrap is complete only when every live store has been read. One store would not be enough:
- * it may lack recent writes of the others.
+ *   it may lack recent writes of the others.
  * - The state of the bootstrap is on disk, so it survives a restart and is the same for all nodes of a shared store.
  */
 export class Bootstrap {
@@ -168,7 +172,10 @@ export class Bootstrap {
     return entry ? (Number(entry) as Sequence) : undefined;
   }
 
-  /** Whether the store may hold values whose tombstones its peers have removed, so that absence at one peer counts as a delete. */
+  /**
+   * Whether the store may hold deleted values whose tombstones its peers have already garbage-collected. If so, a value
+   * counts as deleted once a peer that had merged its write has no record of the key.
+   */
   get mayHaveMissedDeletes(): boolean {
     return !this.isBootstrapped() && this.currentUpTo === undefined;
   }
@@ -243,7 +250,7 @@ export class Bootstrap {
    * Resets the replication positions at the start of a bootstrap, so that every peer is read from the beginning, whatever an earlier
    * bootstrap has read. If the write fails, `check` retries.
    */
-  async #resetPositions(count: number): Promise<void> {
+  async #resetPositions(bootstrapNumber: number): Promise<void> {
     this.#isResettingPositions = true;
     try {
       const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
@@ -262,7 +269,7 @@ export class Bootstrap {
         BOOTSTRAPPED_ENTRY,
         `${BOOTSTRAPPING_AGAIN} ${this.#dependencies.random.id(BOOTSTRAP_ID_LENGTH)}`,
       );
-      if (count === this.count) this.#mustResetPositions = false;
+      if (bootstrapNumber === this.count) this.#mustResetPositions = false;
     } finally {
       this.#isResettingPositions = false;
     }
@@ -273,25 +280,26 @@ export class Bootstrap {
    * dead disk up to sequence 90. The bootstrap has copied those writes from the peer, so this store may claim 90 too.
    * The dead disk sends no stream that would raise the claim.
    *
-   * The peers' claims are collected in memory, so a restart during the bootstrap forgets some. If they concern a former
-   * id of this store, it would seem to lack its own writes, and would bootstrap again immediately. So if all stores
-   * were read, it also inherits the peers' current claims about its former ids, whose surviving writes it then has.
+   * `inheritedClaims` is collected in memory, so a restart during the bootstrap forgets some claims. Without a claim
+   * about a former id of its own, this store would seem to lack its own writes, and would bootstrap again immediately.
+   * So the peers' current claims about this store's former ids are inherited too, but only with `hasReadAll`: after
+   * reading all stores, this store has every surviving write of those ids.
    */
-  async #inheritClaims(count: number, hasReadAll: boolean): Promise<void> {
+  async #inheritClaims(bootstrapNumber: number, hasReadAll: boolean): Promise<void> {
     const ownName = storeNameOf(this.#dependencies.store.id);
-    const ownWrites = [...(hasReadAll ? this.#dependencies.peers.all() : [])]
+    const formerIdClaims = [...(hasReadAll ? this.#dependencies.peers.all() : [])]
       .filter((peer) => this.#dependencies.peers.isLive(peer) && peer.isBootstrapped)
       .map(({ applied }): VersionVector => new Map([...applied].filter(([id]) => storeNameOf(id) === ownName)));
     const currentIds = new Set([
       this.#dependencies.store.id,
       ...[...this.#dependencies.peers.all()].map(({ storeId }) => storeId),
     ]);
-    const claimsAboutGoneIds = [...ownWrites.reduce(join, this.#dependencies.inheritedClaims())].filter(
+    const claimsAboutGoneIds = [...formerIdClaims.reduce(join, this.#dependencies.inheritedClaims())].filter(
       ([store]) => !currentIds.has(store),
     );
     if (claimsAboutGoneIds.length === 0) return;
     await changePositions(this.#dependencies.store, (view) =>
-      (count === this.count ? claimsAboutGoneIds : []).map(([store, sequence]) => {
+      (bootstrapNumber === this.count ? claimsAboutGoneIds : []).map(([store, sequence]) => {
         const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
         return [store, { cursor: applied, applied, isFilled: true }];
       }),
@@ -355,8 +363,8 @@ export class Bootstrap {
       const id = peer?.storeId;
       const isRead = id !== undefined && this.#dependencies.store.positions.get(id)?.isFilled;
       if (isRead && peer?.isBootstrapped && !wasReadIncomplete(this.#dependencies.store, id)) sources.add(name);
-      // The condition excludes a live peer that was read during its own bootstrap and has finished since. Such a
-      // peer is being read a second time, so it falls through to the next branch, which waits.
+      // A live peer that was read during its own bootstrap, and has finished since, is being read a second time. It
+      // skips this branch and reaches the next, which waits for every live peer.
       else if (isRead && !(isLive && peer?.isBootstrapped)) incompleteSources.push(name);
       else if (isLive) return;
       else if (!this.#dependencies.peers.isBackWithNewDisk(name)) missing.push(name);
@@ -425,34 +433,42 @@ export class Bootstrap {
 
   /**
    * Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless
-   * a newer bootstrap has started meanwhile.
+   * a newer bootstrap has started meanwhile. `entry` is the value that `check` read from `BOOTSTRAPPED_ENTRY`. It is
+   * `undefined` for a disk's first bootstrap.
    */
-  async #end(count: number, entry: string | undefined, sources: number, hasReadAll: boolean): Promise<void> {
+  async #end(
+    bootstrapNumber: number,
+    entry: string | undefined,
+    sourceCount: number,
+    hasReadAll: boolean,
+  ): Promise<void> {
     await this.#dependencies.recordLosses();
-    await this.#inheritClaims(count, hasReadAll);
+    await this.#inheritClaims(bootstrapNumber, hasReadAll);
     await this.#dependencies.removeAbsent(entry !== undefined, (stores) => this.mayFinishWithout(stores));
-    if (count !== this.count) return;
+    if (bootstrapNumber !== this.count) return;
     const layout = this.#followsRunningLayout ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
     if (!(await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, entry, layout))) return;
     this.#dependencies.log.info(
-      { event: 'bootstrap.completed', origins: sources, sequence: this.#dependencies.store.sequence },
+      { event: 'bootstrap.completed', origins: sourceCount, sequence: this.#dependencies.store.sequence },
       'bootstrap complete',
     );
   }
 
   /**
-   * Whether this store may finish its bootstrap without reading these peers. The store must get every write that a quorum
-   * acknowledged. With 5 replicas, a write may be on only 3 disks. If one was this store's lost disk, 2 are left, so at
-   * most 1 peer may stay unread. In general, a quorum of q allows q - 2 unread peers.
-   * After a change of the cluster file, every unread peer counts, because any of them may have held this store's
-   * keys. A new disk that only replaces a lost one applies the rule per partition.
-   * A new cluster follows the same rule, because it is indistinguishable from an old cluster of which only some stores
-   * have started. While a layout change needs quorums in both layouts, the rule must hold for each.
-   * One exception is a retired peer that has returned with a new disk. That peer has no acknowledged
-   * write, so it may stay unread. Waiting for it would deadlock: it can be read only after a majority
-   * has readmitted it, and that majority may need this store.
-   * A refill may leave any retired peer unread. That is safe because the store keeps its data, so it has at least
-   * the data with which it voted before the refill.
+   * Whether this store may finish its bootstrap without reading these peers. The store must get every write that a
+   * quorum acknowledged. With 5 replicas, a write may be on only 3 disks. If one was this store's lost disk, 2 are
+   * left, so at most 1 peer may stay unread. In general, a quorum of q allows q - 2 unread peers.
+   *
+   * How the limit applies:
+   * - For a new disk that only replaces a lost one: to the replicas of each partition separately.
+   * - After a change of the cluster file: to all peers together, because any of them may have held this store's keys.
+   * - During a layout change that needs quorums in both layouts: to each layout.
+   * - In a new cluster too, because it looks like an old cluster of which only some stores have started.
+   *
+   * Peers that do not count against the limit:
+   * - A retired peer that has returned with a new disk, and so has no acknowledged write. Waiting for it would
+   *   deadlock: it can be read only after a majority has readmitted it, and that majority may need this store.
+   * - During a refill, any retired peer. This store keeps its data, so it still has everything that it voted with.
    */
   mayFinishWithout(stores: readonly StoreName[]): boolean {
     const { catalog, peers, store } = this.#dependencies;

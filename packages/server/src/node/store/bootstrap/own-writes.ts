@@ -3,10 +3,11 @@ import type { VectorEntries } from '@meridian/core/protocol/message-fields';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import type { Store } from '../../../ports/store.ts';
 
-// A repeated bootstrap resets the store's claims (replication watermarks), including those about its own
-// former ids. This metadata entry keeps the claims about former ids until the bootstrap ends, because the
-// peer that can prove that the disk was rolled back may connect only later. For example, the disk has the writes of a
-// former id up to sequence 70. A peer that has seen them up to 90 proves the rollback.
+// Preserves, during a bootstrap, the evidence needed to prove that a store's disk was rolled back to a snapshot.
+// For example, the disk has the store's own writes, made under a former store id, up to sequence 70. A peer that has
+// seen them up to 90 proves the rollback. But that peer may connect only after a new bootstrap has reset the store's
+// claims (replication watermarks), including the 70. So `Bootstrap` first copies the claims about the store's former
+// ids into a metadata entry, which is used until the bootstrap ends.
 
 const OWN_WRITES_ENTRY = 'own-writes';
 
@@ -22,7 +23,10 @@ interface OwnWrites {
   readonly held: VectorEntries;
 }
 
-/** Merges a newly detected rollback with the state on disk. The metadata entry of a finished bootstrap is ignored. */
+/**
+ * Returns the saved metadata entry, merged with the store's current claims about its former ids and with a newly
+ * detected rollback. Unless `isBootstrapping`, the entry is left over from a finished bootstrap, and is ignored.
+ */
 export function ownWritesOf(store: Store, detectedRollback: Rollback | undefined, isBootstrapping: boolean): OwnWrites {
   const entry = isBootstrapping && store.metadataEntry(OWN_WRITES_ENTRY);
   const { rollback, held }: OwnWrites = entry ? JSON.parse(entry) : { held: [] };

@@ -8,11 +8,13 @@ import { changePositions } from '../metadata/positions.ts';
  * Avoids a needless second bootstrap after a lost disk was replaced. The new disk's first bootstrap may finish without
  * some unreachable stores. This class lists those *skipped* stores, each until it has reported its claims (replication
  * watermarks).
+ *
  * Suppose that this store has the lost disk's writes up to sequence 70, and a skipped store then claims 90. Normally
  * that proves that writes are missing here, and starts another bootstrap. But if the two stores share no key, the
  * skipped store has none of those writes, so this store only raises its own claim to 90.
  * Another bootstrap would gain nothing. It would also take this store out of its quorums. If another disk were replaced
  * meanwhile, the cluster would then report that a majority of replicas had lost their data.
+ *
  * The list is kept only in memory, because after a restart the disk may really have been rolled back.
  */
 export class SkippedStores {
@@ -31,7 +33,8 @@ export class SkippedStores {
   }
 
   /**
-   * Unlists a store, once it has reported claims about this store's earlier ids that do not exceed this store's own.
+   * Removes a store from the list, once its reported claims show that it has seen no write of the lost disk (an
+   * earlier id of this store) that is missing here.
    */
   forget(name: StoreName): void {
     this.#names.delete(name);

@@ -7,8 +7,9 @@ import { changePositions } from '../metadata/positions.ts';
 // themselves when they were read, because they may have more records once their own bootstrap is complete.
 
 /**
- * Prefix of the metadata keys that mark a peer as read too early: this store bootstrapped from it while the peer itself was still
- * bootstrapping. There is one key per peer, and its value is the peer's store id.
+ * Prefix of the metadata entries that mark a peer as read too early: this store bootstrapped from it while the peer
+ * itself was still bootstrapping. There is one entry per peer. Its value is the peer's store id, or empty once the mark
+ * is cleared.
  */
 const READ_INCOMPLETE_PREFIX = 'taken-in-unfilled/';
 
@@ -25,8 +26,9 @@ export function wasReadIncomplete(store: Store, id: StoreId): boolean {
 }
 
 /**
- * Whether this store has read a peer that was bootstrapping under a new id. That peer's disk may have been rolled back
- * to a snapshot, so it may have sent values that were deleted since.
+ * Whether this store has read a peer that was bootstrapping under a new id: the peer has a metadata entry here, and is
+ * known under several ids. That peer's disk may have been rolled back to a snapshot, so it may have sent values that
+ * were deleted since.
  */
 export function hasReadRenewedStore(store: Store): boolean {
   const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteEntry);
@@ -43,6 +45,7 @@ export function hasReadRenewedStore(store: Store): boolean {
 export function recordSource(store: Store, id: StoreId, isSourceBootstrapped: boolean): Promise<void> | undefined {
   if (!isSourceBootstrapped)
     return wasReadIncomplete(store, id) ? undefined : store.setMetadataEntry(readIncompleteEntry(id), id);
+  // `cursor` is where the peer's replication stream resumes. `isFilled` says that the stream was read to its end.
   const { cursor, isFilled: isRead } = store.positions.get(id) ?? START_POSITION;
   if (cursor > 0 || isRead || !wasReadIncomplete(store, id)) return undefined;
   return store.setMetadataEntry(readIncompleteEntry(id), '');

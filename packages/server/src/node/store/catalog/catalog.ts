@@ -338,11 +338,12 @@ export class Catalog extends KnownDefinitions {
   }
 
   /**
-   * Whether this store may still lack writes of the key because of a layout change, regardless of its claims (replication
-   * watermarks). If so, every incoming record must be merged, and a missing record does not prove a deletion.
-   * This holds while the store gains the key in a layout change, or is being bootstrapped after one. For example, a
-   * peer wrote the key and then handed it over. Its replication stream omits that write, but still raises this store's
-   * claim past it. (`epoch` is 0 until the first online layout change.)
+   * Whether this store may lack writes of the key although its claims cover them. For example, a peer wrote the key at
+   * sequence 70, and then lost the key in a layout change. The peer's replication stream omits that write, but still
+   * raises this store's claim past 70.
+   * True while this store gains the key in a layout change, or is being bootstrapped after one. Every incoming record
+   * must then be merged, and a missing record does not prove a deletion.
+   * `epoch` is 0 until the first online layout change.
    */
   isArriving(key: RecordKey): boolean {
     return this.layout.epoch > 0 && this.#mayLack(key);

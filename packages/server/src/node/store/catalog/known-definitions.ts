@@ -51,13 +51,11 @@ export interface ChosenDefinition<Stored> {
 /** The generations of one namespace name. Each time a name is created again, it gets a new generation. */
 interface NameGenerations {
   readonly lastGeneration: number;
-  /**
-   * The live and the restorable namespaces of this name, with the placements in their definitions. `held` has the
-   * same namespaces with the effective placements, which a layout change may have overridden.
-   */
-  readonly defined: readonly Namespace[];
   /** The generations whose data the stores keep: the live one, and dropped ones that can still be restored. */
+  readonly defined: readonly Namespace[];
+  /** The same as `defined`, but with the effective placements, which a layout change may have overridden. */
   readonly held: readonly Namespace[];
+  /** The dropped generations that can still be restored. */
   readonly dropped: readonly DroppedNamespace[];
 }
 
@@ -107,7 +105,7 @@ export class KnownDefinitions {
 
   constructor(hashes: Hashes) {
     this.#hashes = hashes;
-    this.#set(DEFAULT_NAMESPACE, DEFAULT_DEFINITION);
+    this.#applyNamespaceDefinition(DEFAULT_NAMESPACE, DEFAULT_DEFINITION);
   }
 
   listen(listener: Partial<CatalogListener>): void {
@@ -120,7 +118,7 @@ export class KnownDefinitions {
       this.#setGenerations(name, { ...entry, held: entry.defined.map(this.placed) });
   }
 
-  /** Returns the namespace with its effective placement. The running layout may override the placement in its definition. */
+  /** Returns the namespace with its effective placement. An online layout change may override the definition's. */
   readonly placed = (namespace: Namespace): Namespace => {
     const running = this.layout.latest?.running;
     return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
@@ -183,7 +181,7 @@ export class KnownDefinitions {
       return;
     }
     const definition = definitionIn(record);
-    if (definition) this.#set(name, definition);
+    if (definition) this.#applyNamespaceDefinition(name, definition);
     if (name === DEFAULT_NAMESPACE) this.isDefaultWithheld = false;
   }
 
@@ -202,10 +200,11 @@ export class KnownDefinitions {
   }
 
   /** Applies a new definition of a namespace, and notifies the listener of drops and placement changes. */
-  #set(name: string, definition: Definition): void {
+  #applyNamespaceDefinition(name: string, definition: Definition): void {
     const previousGenerations = this.#names.get(name);
     const previousNamespace = this.#byName.get(name);
     const live = definition.isDropped ? undefined : namespaceOf(name, definition);
+    // `kept` lists the dropped generations that can still be restored.
     const restorable = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
     const defined = live ? [live, ...restorable] : restorable;
     const held = defined.map(this.placed);

@@ -12,22 +12,23 @@ const PERIOD_MS = 10_000;
 export class AdjustingBudget {
   #leftMs = 0;
   #periodEndMs = Number.NEGATIVE_INFINITY;
-  #changes = 0;
-  /** The number of changes that most recently exhausted a period's budget. */
+  #changedRowsInPeriod = 0;
+  /** The number of changed rows that most recently exhausted a period's budget. */
   #affordableChanges = Number.POSITIVE_INFINITY;
 
-  /** Counts the changes of a commit, and returns whether there is budget left to adjust digests for them. */
+  /** Counts the changed rows of a commit, and returns whether there is budget left to adjust digests for them. */
   take(changes: number, nowMs: number): boolean {
     if (nowMs >= this.#periodEndMs) {
-      const isFlood = nowMs < this.#periodEndMs + PERIOD_MS && this.#changes > this.#affordableChanges;
-      [this.#leftMs, this.#periodEndMs, this.#changes] = [isFlood ? 0 : BUDGET_MS, nowMs + PERIOD_MS, 0];
+      const isFlood = nowMs < this.#periodEndMs + PERIOD_MS && this.#changedRowsInPeriod > this.#affordableChanges;
+      [this.#leftMs, this.#periodEndMs, this.#changedRowsInPeriod] = [isFlood ? 0 : BUDGET_MS, nowMs + PERIOD_MS, 0];
     }
-    this.#changes += changes;
+    this.#changedRowsInPeriod += changes;
     return this.#leftMs > 0;
   }
 
+  /** Charges the time that adjusting digests took. */
   spend(ms: number): void {
     this.#leftMs -= ms;
-    if (this.#leftMs <= 0) this.#affordableChanges = this.#changes;
+    if (this.#leftMs <= 0) this.#affordableChanges = this.#changedRowsInPeriod;
   }
 }

@@ -20,9 +20,10 @@ export interface ScanDependencies {
 }
 
 /**
- * Keeps the digests (for anti-entropy) and sizes of one namespace, in chunks of adjacent keys. A key's hash decides
- * whether a chunk ends at that key. To "scan" a chunk is to read its records and compute these values. A write either
- * adjusts them incrementally, or leaves its chunk stale until the next scan.
+ * Keeps the digests (for anti-entropy) and sizes of one namespace, in *chunks*: ranges of adjacent keys. A key's hash
+ * decides whether a chunk ends at that key. To *scan* a chunk is to read its records and compute its digests and sizes.
+ * A write either *adjusts* them incrementally, or leaves its chunk *stale* until the next scan.
+ *
  * A chunk covers the keys above the key `after`, up to and including the key `upTo`. A `PlacedChunk` is a chunk
  * together with its `after` and whether it is stale.
  */
@@ -64,8 +65,8 @@ export class NamespaceChunks {
   }
 
   /**
-   * Adjusts a chunk for a change to one of its rows, or only flags it as stale if `hasBudget` is false.
-   * Returns whether the chunk is up to date.
+   * Adjusts a chunk for a change to one of its rows, or only flags it as stale if `hasBudget` is false, which
+   * means that there is no CPU time to spare. Returns whether the chunk is up to date.
    */
   adjust(change: RowChange, hasBudget: boolean): boolean {
     return this.list.adjust(change.key, (chunk) => hasBudget && this.#adjust(chunk, change));
@@ -74,7 +75,8 @@ export class NamespaceChunks {
   #adjust(chunk: Chunk, { key, record, replaced }: RowChange): boolean {
     const { hashes, chunkKeys } = this.#dependencies.rules;
     const keyHash = hashes.text(key);
-    // Inserting or removing a key that is a chunk boundary splits or joins chunks.
+    // `record` is the new row and `replaced` the old one. If either is absent, the key is being removed or inserted.
+    // At a chunk boundary that joins or splits chunks, which needs a scan.
     if (!(record && replaced) && endsChunk(keyHash, chunkKeys)) return false;
     if (replaced && !this.#countRow(chunk, key, keyHash, replaced.record, -1)) return false;
     return !record || this.#countRow(chunk, key, keyHash, record, 1);

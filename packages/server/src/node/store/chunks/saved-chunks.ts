@@ -38,16 +38,19 @@ export interface SavedNamespace {
   /** A hash of the chunk size and the placement when the chunks were computed. If either changes, they are invalid. */
   readonly rules: string;
   /**
-   * The lists of stores to which the chunks' `digests` refer by index. For example, with the lists [A, B] and
-   * [A, B, C], the digest of the keys that A and B share is the sum of both digests. For A and C it is the second
-   * alone.
+   * The lists of stores to which the chunks' `digests` refer by index. A peer's digest is the sum of the saved digests
+   * whose lists include that peer. For example, store A has saved x for the list [A, B], and y for [A, B, C]. Then its
+   * digest for B is x + y, and its digest for C is y.
    * Release 0.8.0 saves one list per replica set, and reads these lists by the same rule.
    */
   readonly holders: readonly (readonly StoreName[])[];
   readonly chunks: readonly SavedChunk[];
 }
 
-/** `wallAheadMs` is the wall-clock time minus the monotonic time. */
+/**
+ * Converts a namespace's chunks to their saved form. `wallAheadMs`, the wall-clock time minus the monotonic time,
+ * converts the scan times, because monotonic times do not survive a restart.
+ */
 export function savedFormOf(
   id: NamespaceId,
   rules: string,
@@ -101,7 +104,10 @@ export async function saveChunks(store: Store, namespaces: Iterable<SavedNamespa
   if (lines.length > 1) await store.setMetadataEntry(CHUNKS_ENTRY, lines.join('\n'));
 }
 
-/** Returns an empty map if the store was repaired or written since the save, for example by an earlier release. */
+/**
+ * Reads the saved chunks. Returns an empty map if the store was repaired or written since the save, for example by an
+ * earlier release.
+ */
 export function savedChunks(store: Store): Map<NamespaceId, SavedNamespace> {
   const [state, ...lines] = store.metadataEntry(CHUNKS_ENTRY)?.split('\n') ?? [];
   const saved =

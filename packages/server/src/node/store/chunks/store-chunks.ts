@@ -75,7 +75,7 @@ export class StoreChunks {
   /** Whether a layout change may have moved keys since the start, so that the sizes in `#former` may be wrong. */
   #haveKeysMoved = false;
   /** The chunks saved before the node started, kept until their namespaces are first used. */
-  readonly #saved: Map<NamespaceId, SavedNamespace>;
+  readonly #savedChunks: Map<NamespaceId, SavedNamespace>;
   readonly #budget = new AdjustingBudget();
 
   constructor({ store, storeName, catalog, clock, clusterClock, hashes, chunkKeys, onCorrupt }: StoreChunksOptions) {
@@ -84,7 +84,7 @@ export class StoreChunks {
     this.#catalog = catalog;
     this.#scannedId = store.id;
     this.#former = savedSizes(store);
-    this.#saved = savedChunks(store);
+    this.#savedChunks = savedChunks(store);
     const rules = {
       hashes,
       chunkKeys: chunkKeys ?? CHUNK_KEYS,
@@ -109,12 +109,12 @@ export class StoreChunks {
   readonly #onRowChanges = (changes: readonly RowChange[]): void => {
     const { clock } = this.#scanDependencies;
     const nowMs = clock.monotonicMs();
-    const hasTime = this.#budget.take(changes.length, nowMs);
+    const hasBudget = this.#budget.take(changes.length, nowMs);
     for (const change of changes) {
       const id = namespaceIdOf(change.key);
-      const chunks = this.#namespaces.get(id)?.chunks ?? (this.#saved.has(id) ? this.of(id) : undefined);
+      const chunks = this.#namespaces.get(id)?.chunks ?? (this.#savedChunks.has(id) ? this.of(id) : undefined);
       // If the chunk could not be adjusted, still update the namespace's size, because quotas depend on it.
-      if (chunks?.adjust(change, hasTime) || !this.#catalog.mayHaveQuotas) continue;
+      if (chunks?.adjust(change, hasBudget) || !this.#catalog.mayHaveQuotas) continue;
       const growth = growthBy(
         change.key,
         change.replaced?.record,
@@ -124,7 +124,7 @@ export class StoreChunks {
       );
       if (growth) this.onGrowth(growth);
     }
-    if (hasTime) this.#budget.spend(clock.monotonicMs() - nowMs);
+    if (hasBudget) this.#budget.spend(clock.monotonicMs() - nowMs);
   };
 
   /** Discards all digests and sizes after the layout has changed, because this store may now share different keys with each peer. */
@@ -160,13 +160,13 @@ export class StoreChunks {
     if (!this.#store.onRowChanges) return;
     // Wait for the commits in flight.
     await this.#store.update([], () => ({ writes: [], result: undefined }));
-    await saveChunks(this.#store, this.#toSave());
+    await saveChunks(this.#store, this.#namespacesToSave());
   }
 
-  *#toSave(): Generator<SavedNamespace> {
+  *#namespacesToSave(): Generator<SavedNamespace> {
     for (const id of this.namespaces()) {
       const list = this.of(id)?.list;
-      const rules = list?.isScanned && list.length >= SAVED_CHUNKS_MIN && this.#rulesOf(id);
+      const rules = list?.isScanned && list.length >= SAVED_CHUNKS_MIN && this.#rulesHashOf(id);
       if (rules) yield savedFormOf(id, rules, list, this.digests, this.#wallAheadMs);
     }
   }
@@ -174,7 +174,7 @@ export class StoreChunks {
   /**
    * Hashes the chunk size and the replicas of each partition, on which saved digests depend. Returns `undefined` during a layout change.
    */
-  #rulesOf(id: NamespaceId): string | undefined {
+  #rulesHashOf(id: NamespaceId): string | undefined {
     const namespace = this.#catalog.byId(id);
     if (!namespace || namespace === 'dropped' || this.#catalog.change) return undefined;
     const stores = ALL_PARTITIONS.map((one) => this.#catalog.replicasAt(namespace, one).map(({ store }) => store));
@@ -245,7 +245,7 @@ export class StoreChunks {
     // snapshot, without any commit that would have flagged them as stale.
     if (this.#store.id !== this.#scannedId) {
       this.#namespaces.clear();
-      this.#saved.clear();
+      this.#savedChunks.clear();
     }
     this.#scannedId = this.#store.id;
     const placement = this.#placementOf(id);
@@ -253,11 +253,12 @@ export class StoreChunks {
     if (trackedNamespace && placement && isSamePlacement(trackedNamespace.placement, placement))
       return trackedNamespace.chunks;
     this.#namespaces.delete(id);
-    const saved = this.#saved.get(id);
-    this.#saved.delete(id);
+    const saved = this.#savedChunks.get(id);
+    this.#savedChunks.delete(id);
     if (placement === undefined) return undefined;
     const chunks = new NamespaceChunks(id, this.#scanDependencies);
-    if (saved && saved.rules === this.#rulesOf(id)) restoreChunks(chunks.list, saved, this.digests, this.#wallAheadMs);
+    if (saved && saved.rules === this.#rulesHashOf(id))
+      restoreChunks(chunks.list, saved, this.digests, this.#wallAheadMs);
     this.#namespaces.set(id, { placement, chunks });
     return chunks;
   }

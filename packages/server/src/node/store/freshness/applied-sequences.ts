@@ -131,9 +131,10 @@ export class AppliedSequences {
    * because no replica could ever serve them. For example, a client saw write 90 of a disk that died after replicating
    * up to 85. Writes also count as lost if they were made in an earlier cluster with the same store names, and only
    * imported records name them.
-   * The proof is a report from every other node that is not retired, stating that its store has a different id and
-   * lacks the writes. The reports must have been made after a session first named the writes, because a store may take
-   * a new id at any time. If some stores still have some of the writes, anti-entropy repair spreads those.
+   *
+   * As proof, every other node that is not retired must report that its store is not `id`, and has not merged the
+   * writes of `id` up to `sequence`. Only reports made after a session first named the writes count, because a store
+   * may take a new id at any time. If some stores still have some of the writes, anti-entropy repair spreads those.
    */
   #isLost(id: StoreId, sequence: Sequence): boolean {
     const name = storeNameOf(id);

@@ -20,7 +20,7 @@ export interface WaitingSession {
 /** Time for an error to reach a node in another region before that node's own timeout. */
 const RETURN_TRIP_MS = 500;
 
-const NEW_SESSION = 'A new session, or the level quorum, does not wait for these writes and may miss them.';
+const NEW_SESSION_ADVICE = 'A new session, or the level quorum, does not wait for these writes and may miss them.';
 
 /**
  * The deadline until which a peer's call may wait for the session's writes. If a store that is down has those writes, the wait
@@ -54,7 +54,7 @@ export function sessionNotCovered(context: Dependencies, session: WaitingSession
     down.length > 0
       ? `Start ${down.join(', ')} or restore its network, or run "meridian layout retire ${down[0]}" if it is lost.`
       : 'Try again in a moment.';
-  return new MeridianError('SESSION_NOT_COVERED', `${cause} ${remedy} ${NEW_SESSION}`, {
+  return new MeridianError('SESSION_NOT_COVERED', `${cause} ${remedy} ${NEW_SESSION_ADVICE}`, {
     stores: [...retired, ...down],
   });
 }

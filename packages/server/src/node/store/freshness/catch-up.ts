@@ -27,7 +27,7 @@ const CATCH_UP_MS_MAX = 60_000;
  */
 interface Backlog {
   readonly id: StoreId;
-  /** The backlog spans that store's sequences from this store's stream cursor (`from`) to its latest write (`to`). */
+  /** Sequences of the other store: `from` is how far this store had read its stream, and `to` is its latest write. */
   readonly from: Sequence;
   readonly to: Sequence;
   /**
@@ -52,7 +52,7 @@ export class CatchUp {
   #returnedAtMs = 0;
   #tickedAtMs = 0;
   /** Peer reports from before this time do not cover the node's absence. */
-  #reportsFromMs = Number.NEGATIVE_INFINITY;
+  #reportsValidFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -79,7 +79,7 @@ export class CatchUp {
   onMissed(nowMs = this.#context.clock.monotonicMs()): void {
     this.#backlogs.clear();
     this.#isBehind = true;
-    this.#reportsFromMs = nowMs;
+    this.#reportsValidFromMs = nowMs;
   }
 
   /** Whether this node is partitioned from its peers. False for the first node of a new cluster, which has not lost any peer. */
@@ -102,7 +102,7 @@ export class CatchUp {
     return this.#delaysReadiness;
   }
 
-  /** Whether this node still waits for the writes of a store. */
+  /** Whether this node still delays its readiness for the writes of the store `name`. */
   awaits(name: StoreName): boolean {
     return this.#delaysReadiness && this.#isExpectedSoon(name);
   }
@@ -115,12 +115,12 @@ export class CatchUp {
     const stores = bootstrap.isBootstrapped() ? peers.otherStores().map(([name]) => name) : [];
     for (const name of stores) this.#recordBacklog(peers.ofStore(name) as Peer);
     this.#delaysReadiness &&= stores.some((name) => this.#isExpectedSoon(name));
-    this.#isBehind = this.#delaysReadiness || this.#lagsRegion(stores.filter((name) => this.#isInRegion(name)));
+    this.#isBehind = this.#delaysReadiness || this.#isBehindOwnRegion(stores.filter((name) => this.#isInRegion(name)));
   }
 
   #recordBacklog(peer: Peer): void {
     const { storeName, storeId: id, sequence, applied, reportedAtMs } = peer;
-    if (!id || this.#backlogs.get(storeName)?.id === id || reportedAtMs < this.#reportsFromMs) return;
+    if (!id || this.#backlogs.get(storeName)?.id === id || reportedAtMs < this.#reportsValidFromMs) return;
     const claims = [...applied].filter(([other]) => this.#isInRegion(storeNameOf(other)));
     this.#backlogs.set(storeName, { id, from: this.#positionOf(id).cursor, to: sequence, claims });
   }
@@ -132,6 +132,7 @@ export class CatchUp {
     const spentMs = clock.monotonicMs() - this.#returnedAtMs;
     const isServing = peers.isStoreServing(name);
     if (!backlog) return spentMs < (isServing ? STREAM_START_MS : FIRST_HELLO_MS);
+    // The time allowed grows with the progress: from `STREAM_START_MS` at 0% to `CATCH_UP_MS_MAX` at 100%.
     const { cursor, applied } = this.#positionOf(backlog.id);
     if (!isServing || applied >= backlog.to) return false;
     const fractionDone = Math.min(1, (cursor - backlog.from) / Math.max(1, backlog.to - backlog.from));
@@ -139,7 +140,7 @@ export class CatchUp {
   }
 
   /** Whether this store may lack writes that `neighbours`, the other stores of its region, had when it reconnected. */
-  #lagsRegion(neighbours: readonly StoreName[]): boolean {
+  #isBehindOwnRegion(neighbours: readonly StoreName[]): boolean {
     const { peers } = this.#context;
     const liveNeighbours = neighbours.filter((name) => peers.isStoreLive(name));
     if (liveNeighbours.length === 0) return neighbours.length > 0;

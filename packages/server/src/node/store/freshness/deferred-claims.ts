@@ -19,8 +19,10 @@ interface DeferredClaim {
  * concern only a few stores, and syncing every advance would make each write cost a sync on every disk.
  * For example, the claim on disk is 100, and the origin's writes 101 to 120 were all to other stores' keys. The
  * deferred claim is then 120.
+ *
  * In a `StreamPosition`, `applied` is the claim, `cursor` is how far the origin's stream has been read, and `isFilled`
  * says that the stream has been read to its end at least once.
+ *
  * Invariants:
  * - A deferred claim is true of the data on disk, so this node's requests may rely on it. A crash loses only the claim, and no data.
  * - Peers, backups and garbage collection see only `Store.positions`, which is durable.

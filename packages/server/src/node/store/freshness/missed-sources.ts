@@ -12,9 +12,11 @@ type Dependencies = Pick<NodeContext, 'catchUp' | 'peers' | 'self'>;
 /**
  * Returns the stores to query for a key's missed writes, and how many must respond. The goal is to find the writes
  * that this region acknowledged:
- * - If the region has other replicas of the key, each such write is on a majority of them, so a majority is queried.
- * - If this store is the region's only replica, the region's other nodes forwarded their writes to other regions. Those
- *   are queried only until the node is ready, because a ready node promises local latency.
+ * - If the region has other replicas of the key, each acknowledged write is on a majority of the region's replicas. So
+ *   enough of them must respond to form a majority with this store.
+ * - If this store is the region's only replica, the region's other nodes forwarded their writes to other regions during
+ *   the outage. The replicas there are queried only until this node is ready, because a ready node promises local
+ *   latency.
  */
 export function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
   const others = replicas.filter(({ store }) => store !== self.store);

@@ -5,7 +5,7 @@ import type { NodeContext } from '../context.ts';
  * A store learns from its peers whether its disk was rolled back to a snapshot. But two stores on one machine are
  * rolled back together, and each would confirm that the other is up to date. So an independent witness is needed.
  * Returns whether, since it started, this node has received a hello (a peer's first message) from a store in another
- * region or zone, or else from enough stores to form a majority with its own.
+ * region or zone, or else from enough stores to form a majority with its own. A peer has a `storeId` after its hello.
  */
 export function hasOutsideWitness({
   peers,

@@ -10,6 +10,8 @@ import type { NodeContext } from '../context.ts';
 // Computes how stale a local read can be, from the progress that peers report in their pings.
 // In a strong namespace, a proposer sends the replicas a *notice* once consensus has chosen a value. The notice can
 // arrive before the value itself, which arrives by replication within `UNFLAGGED_MS` at the latest.
+// A peer's `freshAtMs` is the last time at which this store is known to have had all of that peer's writes. Its
+// `registersFreshAtMs` is the equivalent for strong keys, where a notice counts as having the value.
 
 type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
 type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
@@ -34,9 +36,9 @@ export function isWrittenByReplicasOnly(
 }
 
 /**
- * The staleness of this store's row for a key. In a strong namespace, this is `UNFLAGGED_MS` more than `stalenessMs`.
- * That function counts a value as present once its notice has arrived, but the row may get the value that much later.
- * A reader may report `stalenessMs` instead only if it checks that no notice for its key is still waiting for its
+ * The staleness of this store's row for a key. In a strong namespace, this is `stalenessMs` plus `UNFLAGGED_MS`. For
+ * example, all notices up to 1 s ago have arrived, but a value may reach the row 8 s after its notice. The row may then
+ * be 9 s stale. A reader may report the 1 s only if it checks that no notice for its key is still waiting for its
  * value.
  */
 export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
@@ -98,7 +100,8 @@ export function stalenessMsIn(
   // Other nodes that share this store also propose values, and the store's rows show only later that those were chosen.
   const sharingNodes = peers.sharingStore();
   if (isStrong && sharingNodes.length > 0) oldestMs = Math.min(oldestMs, registersFreshAtMs(sharingNodes, nowMs));
-  // A report is timestamped by the ping that preceded it, so a report sent before a sleep still counts as old when it arrives.
+  // The monotonic clock stops while the machine is suspended, so add that time. A peer's report is dated by the ping
+  // that preceded it, not by its arrival, so this also covers a report that arrives just after the machine wakes.
   const sleptMs = sleeps.sleptSinceMs(oldestMs, nowMs);
   return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(nowMs - oldestMs + sleptMs));
 }
