@@ -1,3 +1,6 @@
+// Turns the cluster file and settings into a running node, for `meridian serve`. It opens the adapters (store, TCP,
+// TLS, metrics, alerts), builds the node and its HTTP and Redis front ends, and starts and stops them in order.
+
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
@@ -58,7 +61,7 @@ export interface StartOptions extends ServeOptions {
   readonly version: string;
   /** Called if the store does not close in time when the node stops. */
   readonly onStoreLeftOpen: () => void;
-  /** Called if the collector has not received the last spans in time. */
+  /** Called if the OpenTelemetry collector has not received the last spans in time. */
   readonly onSpansLeft?: () => void;
 }
 
@@ -126,6 +129,7 @@ interface NodeStart extends StartOptions {
   readonly log: ReturnType<typeof openLog>;
   readonly spans: SpanSink | undefined;
   readonly onStoreCorrupt: () => void;
+  /** Called if the store's directory is replaced or deleted while the node runs. */
   readonly onReplaced?: (reason: string) => void;
 }
 
@@ -133,7 +137,7 @@ interface NodeStart extends StartOptions {
 async function startOnce(options: NodeStart): Promise<StartedNode> {
   const assembled = await assembleNode(options);
   const { meridian, http, redis, tls, address, alerts, alertMetrics, history, cpuLoad } = assembled;
-  const running = runningNode(assembled, options);
+  const running = createNodeControls(assembled, options);
   try {
     tuneHeap();
     await meridian.start();
@@ -249,7 +253,7 @@ export async function assembleNode(options: NodeStart) {
     watchLimits: { watchersMax: settings.watchersMax },
     dropRetentionMs: settings.dropRetentionSeconds * 1_000,
   });
-  const limits = limitsOf(settings);
+  const limits = frontEndLimits(settings);
   const redis = await openRedisPort(settings.redisListen, limits, { meridian, tls, log, version });
   const rejectedForLoad = (): number => shedding.refused + http.rejectedForLoad + (redis?.rejectedForLoad() ?? 0);
   metrics.watch(
@@ -368,7 +372,7 @@ export async function assembleNode(options: NodeStart) {
 
 type Assembled = Awaited<ReturnType<typeof assembleNode>>;
 
-function runningNode(
+function createNodeControls(
   { meridian, http, redis, tls, log, alerts, history, cpuLoad }: Assembled,
   options: StartOptions,
 ): StartedNode {
@@ -468,7 +472,7 @@ function simulateWan(
 }
 
 /** The limits that HTTP and the Redis port share. */
-function limitsOf(settings: NodeSettings) {
+function frontEndLimits(settings: NodeSettings) {
   const { valueBytesMax, requestTimeoutMs, connectionsMax, connectionsPerAddressMax, queueMsMax } = settings;
   return { valueBytesMax, connectionsMax, connectionsPerAddressMax, queueMsMax, operationTimeoutMs: requestTimeoutMs };
 }

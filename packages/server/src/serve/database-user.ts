@@ -6,8 +6,9 @@ import { CLUSTER_ENTRY } from '../node/cluster/membership.ts';
 const FINGERPRINT_BYTES = 8;
 
 /**
- * Builds the node's identity in a shared database, with fingerprints of the secret and the peer
- * addresses. A renamed cluster keeps these, while a different cluster has its own.
+ * Builds the identity under which a node registers in its PostgreSQL database, so that two clusters cannot use one
+ * database by mistake. A node's *fingerprint* is a hash of the cluster's secret and the node's peer address. A renamed
+ * cluster keeps its fingerprints, while a different cluster has other ones.
  */
 export function databaseUser(
   file: ClusterFile,

@@ -20,7 +20,7 @@ export async function checkHealth(probe: string, sources: Omit<SettingSources, '
   const listenAddress = settings.httpListen?.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
   const scheme = (tlsSettings(settings)?.http ?? 'off') === 'off' ? 'http' : 'https';
   const url = `${scheme}://${listenAddress ?? configuredAddress}/health/${probe}`;
-  const status = await statusOf(url, scheme);
+  const status = await fetchStatus(url, scheme);
   if (status !== 200) throw new Error(`${url} responded with status ${status}.`);
 }
 
@@ -34,7 +34,7 @@ function addressInFile(path: string, name: string | undefined): string {
   return node.http;
 }
 
-function statusOf(url: string, scheme: 'http' | 'https'): Promise<number | undefined> {
+function fetchStatus(url: string, scheme: 'http' | 'https'): Promise<number | undefined> {
   // An import of `node:http` would load `fetch` and WebSocket too.
   const { get } = createRequire(import.meta.url)(`node:${scheme}`) as typeof import('node:https');
   return new Promise((done, fail) => {

@@ -46,20 +46,23 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
   const numbers = new Map<string, number>();
   return async ({ target, ...wanted }, writer) => {
     const found = backupTargets.find(({ name }) => name === target);
-    if (!found && !/[:/]/.test(target)) throw unknownName(target, backupTargets);
+    if (!found && !/[:/]/.test(target)) throw unknownTargetError(target, backupTargets);
     const { url, ...options } = found ?? { url: target };
     const publicKey = wanted.publicKey ?? found?.publicKey;
     const { ensureAllowed, openBackupTarget } = await import('../adapters/backup/open-target.ts');
     const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
+    // A URL that is not a named target of the cluster file is checked against its allowed locations (`backupPlaces`).
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const location = await openBackupTarget(url, options);
-    // The marker is the same in all formats. With a higher format number, nodes of the previous release could not add to the backup.
+    // The marker is the same in all formats, so it states the first. With a higher format number, nodes of the previous
+    // release could not add to the backup.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
-    const number = await numberIn(location, target, marker, writer, numbers.get(url));
+    const number = await resolveClusterNumber(location, target, marker, writer, numbers.get(url));
     const clusterDirectory = targetOfCluster(location, number);
-    const { store } = await claim(clusterDirectory, target, marker, writer);
+    const { store } = await ensureMarker(clusterDirectory, target, marker, writer);
     // Another cluster may have marked the location concurrently.
-    if (!(await belongsToWritersCluster(clusterDirectory, store, writer))) throw usedByAnother(target, cluster);
+    if (!(await belongsToWritersCluster(clusterDirectory, store, writer)))
+      throw usedByAnotherClusterError(target, cluster);
     numbers.set(url, number);
     return new CodedBackup(clusterDirectory, { publicKey });
   };
@@ -69,7 +72,7 @@ export function backupTargetsOf({ cluster, regions, backupTargets, backupPlaces 
  * The number of the writer's cluster in this location. If a former cluster of the same name has used
  * the location, the writer's cluster may get the next number.
  */
-async function numberIn(
+async function resolveClusterNumber(
   location: BackupTarget,
   target: string,
   wanted: Marker,
@@ -80,29 +83,29 @@ async function numberIn(
   let latest: Marker | undefined;
   for (const number of numbers) {
     const clusterDirectory = targetOfCluster(location, number);
-    const marker = await markerOf(clusterDirectory, target);
-    const hasOtherName = marker && !(await hasName(clusterDirectory, marker, wanted.cluster));
+    const marker = await readMarker(clusterDirectory, target);
+    const hasOtherName = marker && !(await hasClusterName(clusterDirectory, marker, wanted.cluster));
     if (await belongsToWritersCluster(clusterDirectory, marker?.store, writer, numbers.length === 1 && !hasOtherName)) {
-      if (hasOtherName) await addName(clusterDirectory, target, marker, wanted, writer);
+      if (hasOtherName) await recordClusterRename(clusterDirectory, target, marker, wanted, writer);
       return number;
     }
-    if (hasOtherName && !latest) throw otherName(target, marker, wanted);
+    if (hasOtherName && !latest) throw otherClusterNameError(target, marker, wanted);
     latest ??= marker;
   }
-  if (cachedNumber !== undefined) return numberIn(location, target, wanted, writer, undefined);
+  if (cachedNumber !== undefined) return resolveClusterNumber(location, target, wanted, writer, undefined);
   // The location belongs to another cluster. `maySucceed` means that this cluster may take over from that one.
-  if (!writer.maySucceed) throw usedByAnother(target, wanted.cluster);
+  if (!writer.maySucceed) throw usedByAnotherClusterError(target, wanted.cluster);
   ensureEncrypted(target, latest, wanted);
   return Math.max(...numbers) + 1;
 }
 
 /**
- * A marker never changes, so each later name of its cluster is recorded in a separate object. All
- * credentials for a backup cover `stores/`.
+ * A marker never changes, so each later name of its cluster is recorded in a separate object. That object is under
+ * `stores/`, because even restricted credentials for a backup have access there.
  */
 const renameObjectName = (cluster: string): string => `stores/_renamed/${cluster}`;
 
-async function hasName(location: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
+async function hasClusterName(location: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
   return marker.cluster === cluster || location.has(renameObjectName(cluster));
 }
 
@@ -110,7 +113,7 @@ async function hasName(location: BackupTarget, marker: Marker, cluster: string):
  * Continues the backup of a renamed cluster. A clone that was given another name looks the same, so an
  * operator must request this explicitly.
  */
-async function addName(
+async function recordClusterRename(
   location: BackupTarget,
   target: string,
   found: Marker,
@@ -131,7 +134,7 @@ async function addName(
   await location.write(renameObjectName(wanted.cluster), Buffer.from('\n'));
 }
 
-function unknownName(target: string, known: readonly { readonly name: string }[]): BackupTargetError {
+function unknownTargetError(target: string, known: readonly { readonly name: string }[]): BackupTargetError {
   const names = known.length === 0 ? '' : ` It has ${known.map(({ name }) => name).join(', ')}.`;
   const advice = 'For another location, write file:///backups or s3://bucket/prefix.';
   return new BackupTargetError('INVALID', `The cluster file has no backup "${target}".${names} ${advice}`);
@@ -148,9 +151,9 @@ export async function openBackup(
   const { openBackupTarget } = await import('../adapters/backup/open-target.ts');
   const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
   const location = await openBackupTarget(url, { ...options, isRead: true });
-  // The marker is the oldest object, so a lifecycle rule of the bucket removes it first.
+  // A backup may lack its marker: it is the oldest object, so a lifecycle rule of the bucket removes it first.
   if (
-    !(await markerOf(location, url)) &&
+    !(await readMarker(location, url)) &&
     !(await hasSegments(location)) &&
     (await clusterNumbersIn(location)).length === 1
   )
@@ -164,16 +167,21 @@ async function hasSegments(location: BackupTarget): Promise<boolean> {
 }
 
 /** Marks the target for this cluster. Two clusters must not write to the same target: a restore would mix their data. */
-async function claim(location: BackupTarget, target: string, wanted: Marker, writer: BackupWriter): Promise<Marker> {
-  const found = await markerOf(location, target);
+async function ensureMarker(
+  location: BackupTarget,
+  target: string,
+  wanted: Marker,
+  writer: BackupWriter,
+): Promise<Marker> {
+  const found = await readMarker(location, target);
   // Only the node that starts a backup may create the marker (`mayBegin`). The other nodes must find it.
   if (!found && !writer.mayBegin)
     throw new BackupTargetError(
       'INVALID',
       `This node cannot find the backup that another node has just started in ${target}. All nodes must share this location.`,
     );
-  const marker = found ?? (await mark(location, target, wanted));
-  if (!(await hasName(location, marker, wanted.cluster))) throw otherName(target, marker, wanted);
+  const marker = found ?? (await writeMarker(location, target, wanted));
+  if (!(await hasClusterName(location, marker, wanted.cluster))) throw otherClusterNameError(target, marker, wanted);
   ensureEncrypted(target, marker, wanted);
   return marker;
 }
@@ -186,12 +194,12 @@ function ensureEncrypted(target: string, found: Marker | undefined, wanted: Mark
     );
 }
 
-function otherName(target: string, found: Marker, wanted: Marker): BackupTargetError {
+function otherClusterNameError(target: string, found: Marker, wanted: Marker): BackupTargetError {
   const text = `${target} has backups of the cluster "${found.cluster}". Use another location for "${wanted.cluster}".`;
   return new BackupTargetError('INVALID', text);
 }
 
-function usedByAnother(target: string, cluster: string): BackupTargetError {
+function usedByAnotherClusterError(target: string, cluster: string): BackupTargetError {
   return new BackupTargetError(
     'INVALID',
     `${target} has backups of another cluster that is also called "${cluster}". Use another location. If this cluster replaces that one, finish "meridian backup restore --all" first. A target of the cluster file then resumes by itself, and any other with "meridian backup create --take-over".`,
@@ -222,7 +230,7 @@ async function belongsToWritersCluster(
  * Marks an empty location, or a location of this cluster that has lost its marker. Returns the marker
  * that is there afterwards, which may be another node's.
  */
-async function mark(location: BackupTarget, target: string, marker: Marker): Promise<Marker> {
+async function writeMarker(location: BackupTarget, target: string, marker: Marker): Promise<Marker> {
   for await (const { name } of location.list('')) {
     if (clusterNumberOf(name) !== undefined || isWriterEntry(name)) continue;
     // Another node has marked the target since, or the marker was lost.
@@ -231,10 +239,10 @@ async function mark(location: BackupTarget, target: string, marker: Marker): Pro
     throw new BackupTargetError('INVALID', `${target} has other files. Use an empty location.`);
   }
   await location.write(BACKUP_MARKER, Buffer.from(`${JSON.stringify(marker)}\n`));
-  return (await markerOf(location, target)) ?? marker;
+  return (await readMarker(location, target)) ?? marker;
 }
 
-async function markerOf(location: BackupTarget, target: string): Promise<Marker | undefined> {
+async function readMarker(location: BackupTarget, target: string): Promise<Marker | undefined> {
   let marker: Marker;
   try {
     marker = JSON.parse(Buffer.from(await location.read(BACKUP_MARKER)).toString('utf8')) as Marker;

@@ -69,7 +69,7 @@ export function openMachine({
         files: {
           settings: clusterFile.digests.settings,
           secret: digestOfSecrets(secrets),
-          layout: layoutNow(clusterFile),
+          layout: readLayoutDigest(clusterFile),
         },
         clockMs: Math.floor(systemClock.wallMs()),
       };
@@ -99,7 +99,10 @@ export function openMachine({
   };
 }
 
-/** The digest of the layout in the cluster file. The file is read again, because a layout change needs no restart. */
-function layoutNow({ path }: ClusterFile): string {
+/**
+ * The digest of the layout in the cluster file, or '' if the file is unreadable or invalid. The file is read again,
+ * because a layout change needs no restart.
+ */
+function readLayoutDigest({ path }: ClusterFile): string {
   return orUndefined(() => readClusterFile(path).digests.layout) ?? '';
 }

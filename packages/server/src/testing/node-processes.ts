@@ -6,7 +6,7 @@ import { hostname, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The bundle is at the same directory depth in the package as this file. */
+/** This relative path also works from the bundled build, which is at the same directory depth as this file. */
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '../../../../bin/meridian');
 const HOST = '127.0.0.1';
 /** Includes the host name, because containers that share a temporary directory do not see each other's processes. */
@@ -18,7 +18,10 @@ export interface NodeProcess {
   readonly redisAddress: string;
 }
 
-/** Runs one node process per region. Each has an IPC channel to this process, and stops when the channel closes. */
+/**
+ * Runs the nodes of a test cluster (`meridian/testing`), as one process per region. Each has an IPC channel to this
+ * process, and stops when the channel closes.
+ */
 export class NodeProcesses {
   readonly nodes: readonly NodeProcess[];
   readonly #directory = newDirectory();

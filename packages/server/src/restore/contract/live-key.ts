@@ -1,15 +1,16 @@
-// A key and its values as read from a running cluster.
+// A key and its values as read from a running cluster, for comparison with a backup.
 
 import type { BatchResult } from '@meridian/client/types';
 
 /** A value as it appears in a JSON response. */
 export interface ReturnedValue extends Pick<BatchResult, 'value' | 'contentType' | 'encoding'> {
+  /** `null` if the value has no TTL. */
   readonly expiresAtMs: number | null;
 }
 
 export interface LiveKey {
   readonly key: string;
-  /** The winner comes first. */
+  /** The key's concurrent values (siblings), with the winner first. */
   readonly values: readonly ReturnedValue[];
   /** When the last of the values was written. */
   readonly writtenMs: number;

@@ -1,3 +1,6 @@
+// The errors with which a restore fails, and the alternatives that a rejection can suggest. The command line turns them
+// into messages.
+
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { RestoreRisk } from './restore-risk.ts';
 
@@ -30,7 +33,7 @@ export type RestoreRejection =
     }
   /** These stores' copies are corrupt, and too few other copies exist to determine whether the namespace existed. */
   | { readonly kind: 'definition-missing'; readonly namespace: string; readonly stores: readonly StoreName[] }
-  /** The two clusters with these numbers were writing to the backup location concurrently. */
+  /** Two clusters were writing to the backup location concurrently. A location numbers its clusters from 1. */
   | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
   /**
    * Each pair of machines (writers) has backed up as the same store concurrently. The earlier writer is listed first.
@@ -51,7 +54,10 @@ export type RestoreRejection =
   | { readonly kind: 'no-live-namespace'; readonly namespace: string }
   /** These namespaces have keys. The keys of those in `written` certainly did not come from a restore. */
   | { readonly kind: 'cluster-not-empty'; readonly namespaces: readonly string[]; readonly written: readonly string[] }
-  /** A resumed restore finds keys in these namespaces, but not the backup's keys. The `empty` namespaces also remain to be restored. */
+  /**
+   * A resumed restore finds keys in these namespaces, but not the backup's keys. The `empty` namespaces also remain to
+   * be restored.
+   */
   | { readonly kind: 'not-restored'; readonly namespaces: readonly string[]; readonly empty: readonly string[] }
   /**
    * Resuming a restore needs an explicit time here. This live namespace has been backed up since the first attempt, so

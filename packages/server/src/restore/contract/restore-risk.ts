@@ -40,8 +40,9 @@ export type RiskReason =
 /** Why a restore of a namespace may be wrong. */
 export interface RestoreRisk {
   readonly reason: RiskReason;
+  /** The stores whose copies cause the risk. */
   readonly stores: Set<StoreId>;
-  /** When the last of these stores was backed up. */
+  /** When the last of these stores was backed up, or 0 if `stores` is empty. */
   copiedAtMs: number;
   /** The time of the cut that does not have this risk. */
   cutAtMs?: number;
@@ -49,5 +50,6 @@ export interface RestoreRisk {
   isLeftOut?: true;
   /** The number of affected keys, or 0 if the risk concerns the whole namespace. */
   keys: number;
+  /** The first few affected keys. */
   readonly examples: string[];
 }

@@ -31,15 +31,16 @@ export interface OtherStates {
 }
 
 /**
- * `rows` hold a state from after a loss. If that state may have partial transactions, this switches the namespace to a
- * consistent state. With `maySplit`, the caller accepts partial transactions, and only the risks are recorded.
+ * `rows` are the merged copies at a restore point after a loss, plus the writes recovered from the lost disks. If they
+ * may have partial transactions, this switches the namespace to one of the states above, and records the risks (reasons
+ * why the result may be wrong). With `allowsPartialTransactions`, it only records the risks.
  * Returns whether the namespace is restored with the state that survived a loss.
  */
 export async function judgeBreak(
   rows: MergedRows,
   namespace: BackupNamespace,
   states: OtherStates,
-  maySplit: boolean,
+  allowsPartialTransactions: boolean,
 ): Promise<boolean> {
   const { id } = namespace;
   const found = rows.breaks.get(id);
@@ -48,24 +49,33 @@ export async function judgeBreak(
   if (found.isWrittenSinceLoss) return true;
   const before = await consistentStateBefore(rows, id, found.disks, states);
   if (!before) {
-    const survivingState = maySplit ? undefined : await states.withoutLost(rows.point);
+    const survivingState = allowsPartialTransactions ? undefined : await states.withoutLost(rows.point);
     if (survivingState) await useSurvivingState(rows, survivingState, id, found.disks);
     else rows.risks.add(id, 'no-cut-before-loss', found.disks);
     return survivingState !== undefined;
   }
   try {
+    // Records the risk `lost-since-cut` for each key that differs between `rows` and the state before the loss.
     await flagWritesSinceCut(id, rows, before, found.disks);
-    const usesSurvivingState = before.hasTransactions(id) && (await judgeBreak(before, namespace, states, maySplit));
+    // The state before this loss may itself follow an earlier loss.
+    const usesSurvivingState =
+      before.hasTransactions(id) && (await judgeBreak(before, namespace, states, allowsPartialTransactions));
     const differsFromCut = rows.risks.has(id, 'lost-since-cut') || rows.risks.has(id, 'lost-disk');
-    if (maySplit || (!differsFromCut && before.sourceOf(id) === before)) rows.risks.takeOver(before.risks, id);
+    // `rows` can stay in use if they equal `before`, and no earlier loss has switched `before` to yet another state.
+    if (allowsPartialTransactions || (!differsFromCut && before.sourceOf(id) === before))
+      rows.risks.takeOver(before.risks, id);
     else useStateBeforeLoss(rows, before, id, found.disks);
     return usesSurvivingState;
   } finally {
+    // If `rows` has switched to `before`, it closes `before` later.
     if (rows.sourceOf(id) === rows) await before.close();
   }
 }
 
-/** The last cut of the lost disks. Their last copies are equivalent to a cut if the namespace had had no transaction yet. */
+/**
+ * Reads the last cut in which a lost disk took part. Without one, it reads the stores' last copies from before the
+ * loss, which are consistent too if the namespace had no transaction until then.
+ */
 async function consistentStateBefore(
   rows: MergedRows,
   id: NamespaceId,

@@ -36,13 +36,16 @@ export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[
 }
 
 /**
- * Whether a loss may have affected a namespace. If several stores were lost, any namespace may be affected.
- * `namespaces` has only those of the store that detected the loss, and lacks any whose definition was lost too.
+ * Whether a loss may have affected a namespace. If several stores were lost, the loss's `namespaces` may be incomplete,
+ * so the result is true. That list comes from one store, and lacks any namespace whose definition was lost too.
  */
 export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
 
-/** Whether the lost stores may have been a majority of a key's replicas. The map's values are replication factors. */
+/**
+ * Whether the lost stores may have been a majority of a key's replicas. `replicas` maps each replica's copy to the
+ * key's replication factor at the time of that copy.
+ */
 export const areLostIn = ({ stores }: KnownLoss, replicas: Replicas): boolean =>
   [...replicas.values()].some((count) => quorumOf(count) <= stores.length);
 
@@ -55,8 +58,9 @@ export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Seg
 }
 
 /**
- * Infers losses for copies from old releases, which have no summary. One is suspected if a store has a new id, but no
- * old data of a namespace with a single replica.
+ * Infers losses for copies from old releases, which have no summary. Example: store A is the only replica of some keys
+ * of a namespace. A has a new disk, whose copy has no write to that namespace from the old disk's time. The namespace
+ * then counts as lost.
  */
 export async function suspectedLosses(
   backup: Backup,
@@ -71,14 +75,14 @@ export async function suspectedLosses(
       atMs,
     );
     if (!previousDisk) continue;
-    const singleReplica: NamespaceId[] = [];
+    const singleReplicaNamespaces: NamespaceId[] = [];
     for (const namespace of await rows.namespaces())
-      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) singleReplica.push(namespace.id);
-    if (singleReplica.length === 0) continue;
+      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) singleReplicaNamespaces.push(namespace.id);
+    if (singleReplicaNamespaces.length === 0) continue;
     const survivingNamespaces = await namespacesKeptSince(backup, copy, previousDisk.atMs);
     losses.push({
       stores: [store],
-      namespaces: singleReplica.filter((one) => !survivingNamespaces.has(one)),
+      namespaces: singleReplicaNamespaces.filter((one) => !survivingNamespaces.has(one)),
       mark: versionByClock(previousDisk.atMs + 1),
     });
   }
@@ -87,14 +91,15 @@ export async function suspectedLosses(
 
 /**
  * Adds to `rows` the writes that only the lost disks had. `laterCopies` were made since the loss. Writes that may
- * contradict those copies are added only with `mayMix`. Returns the number of changed rows.
+ * contradict those copies are reported in `rows.risks`. They are also omitted where that is safe, unless
+ * `allowsMixedHistories` is set. Returns the number of changed rows.
  */
 export async function recoverLost(
   rows: MergedRows,
   lostRows: MergedRows,
   loss: KnownLoss,
   laterCopies: readonly StoreCopy[],
-  mayMix = false,
+  allowsMixedHistories = false,
 ): Promise<number> {
   let recovered = 0;
   if (loss.namespaces.includes(CATALOG_NAMESPACE))
@@ -110,30 +115,31 @@ export async function recoverLost(
     const existedBeforeLoss =
       loss.namespaces.includes(id) || lostRows.copies.some(({ namespaces }) => namespaces.has(id));
     // Whether this store has removed tombstones since the lost disks' backup, so that a key it lacks may be deleted.
-    // `copy.first` is its earliest summary, and `isOwn` means that this very disk has removed tombstones.
+    // Only the copy's earliest summary matters, because the copy keeps the tombstones that were removed after it.
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
       const removed = copy.first && copy.first.atMs > lostRows.earliestAtMs ? copy.first.removed[id] : undefined;
-      // The new disk has inherited its peers' removal stats, which concern other keys.
+      // A new disk inherits its peers' removal stats, which concern other keys. So only its own removals count.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
     if (definition.mode === 'strong' && existedBeforeLoss && replicasBeforeLoss.hasKeyWith(wereLost))
       await flagMixedHistories(id, rows, lostRows, loss.mark, isLost);
     const corruptCopies = lostRows.copies.filter(({ corruptUpTo }) => corruptUpTo > 0);
     if (corruptCopies.length > 0) rows.risks.add(id, 'lost-disk-damaged', corruptCopies);
-    const mayLeaveOut = !mayMix && (await hasAllSurvivingData(rows, id));
-    if (mayLeaveOut && rows.risks.has(id, 'written-since-loss')) {
+    const mayOmitLostWrites = !allowsMixedHistories && (await hasAllSurvivingData(rows, id));
+    if (mayOmitLostWrites && rows.risks.has(id, 'written-since-loss')) {
       rows.risks.markLeftOut(id, 'written-since-loss');
       continue;
     }
+    // A key that only the lost disks have is *uncertain* if it may have been deleted since.
     // Omitting individual keys could split a transaction. `read/cut-points.ts` goes back to before the loss instead.
-    const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lostRows.hasTransactions(id);
+    const omitsUncertainKeys = mayOmitLostWrites && !rows.hasTransactions(id) && !lostRows.hasTransactions(id);
     recovered += await recoverIn(id, rows, lostRows, isLost, (key, row) => {
       if (![...replicasSinceLoss.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
       rows.flagRisk('lost-disk', key, lostRows.copies);
-      return !leavesKeysOut;
+      return !omitsUncertainKeys;
     });
-    if (leavesKeysOut) rows.risks.markLeftOut(id, 'lost-disk');
+    if (omitsUncertainKeys) rows.risks.markLeftOut(id, 'lost-disk');
     rows.risks.takeOver(lostRows.risks, id);
   }
   return recovered;

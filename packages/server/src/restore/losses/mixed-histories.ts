@@ -7,7 +7,9 @@ import type { StoreCopy } from '../merge/store-copy.ts';
  * After a majority of replicas lose their disks, a strong namespace has two histories: that of the lost disks (`lost`),
  * and the one with which the cluster continued (`rows`). A restore uses one of them. Mixing writes from both would
  * produce a state that never existed, such as an order that the stock count does not reflect. This file records the
- * keys in which they differ as risks. A loss's `mark` is a version number: all writes after the loss have higher ones.
+ * keys in which they differ as *risks*, which the restore reports to the operator.
+ * Each history is read from backups of stores (*copies*). A loss's `mark` is a version number: all writes after the
+ * loss have higher ones.
  */
 
 /**
@@ -21,7 +23,7 @@ export async function flagMixedHistories(
   mark: number,
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
-  // The new disks may have been backed up before the loss was detected.
+  // `lost` has the copies from before the loss was detected. Some may already be of the new disks, so exclude those.
   const replacedDisks = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
   const disks = replacedDisks.length > 0 ? replacedDisks : lost.copies;
   const isWrittenSinceLoss = rows.breaks.get(id)?.isWrittenSinceLoss || (await isWrittenSince(id, rows, lost, mark));
@@ -76,7 +78,7 @@ async function* newerWrites(
   other: MergedRows,
   atMs: number,
 ): AsyncGenerator<{ readonly key: RecordKey; readonly version: number }> {
-  const stateIn = async (source: MergedRows, row: Uint8Array | undefined) => {
+  const readKeyState = async (source: MergedRows, row: Uint8Array | undefined) => {
     const accepted = row && isRegisterBytes(row) ? decodeRegister(row).accepted : undefined;
     // `decided` applies a transaction's pending write, if the transaction committed.
     const { version = 0, body, expiresAtMs } = (await source.decided(id, accepted))?.value ?? {};
@@ -85,7 +87,7 @@ async function* newerWrites(
   for await (const page of one.table.pages(id)) {
     const found = await other.table.get(page.map(([key]) => key));
     for (const [at, [key, row]] of page.entries()) {
-      const [ourState, theirState] = [await stateIn(one, row), await stateIn(other, found[at])];
+      const [ourState, theirState] = [await readKeyState(one, row), await readKeyState(other, found[at])];
       if (ourState.version > theirState.version && (ourState.hasValue || theirState.hasValue))
         yield { key, version: ourState.version };
     }

@@ -18,8 +18,9 @@ import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied }
  */
 
 /**
- * The full copies of the disk of `copy` that precede it, and were made after the lost disks were last
- * backed up. For a surviving disk, the last copy before that time counts too.
+ * Finds the "Wednesday" copies: the earlier copies of the same disk as `copy`, oldest first. For a disk that replaced a
+ * lost one, they go back to the loss. For a surviving disk, they go back to the first one that is older than the lost
+ * disks' backups. `segments` lists the backup's objects.
  */
 export function copiesBetween(
   lost: MergedRows,
@@ -67,7 +68,7 @@ export async function* onlyInLost(
   }
 }
 
-/** Keeps a key of `page` deleted if `between` has it in the same state or a newer one. */
+/** `page` has rows that only the lost disks have. Each key stays deleted if `between` has that write or a newer one. */
 export async function keepDeleted(
   [id, page]: readonly [NamespaceId, readonly KeyedRow[]],
   { rows, lost, between }: Readonly<Record<'rows' | 'lost' | 'between', MergedRows>>,

@@ -12,9 +12,10 @@ import { readSegments } from '../points/read-segments.ts';
 import { areLostIn, type KnownLoss, mayHaveLost, withIntentApplied } from './lost-disks.ts';
 
 /*
- * Finds writes that were lost with some disks, and whose keys clients have written again since. The key's current row
- * does not show whether the new write built on the lost one. Only the backup objects (*segments*) that the other disks
- * wrote around the time of the loss can show that. If none of them has the lost write, the restore reports omitting it.
+ * Finds writes that were lost with some disks, and whose keys clients have written again since. Example: a lost disk's
+ * backup has K=1, and the cluster now has K=2. If K=1 had reached a surviving disk, K=2 simply replaced it. Otherwise
+ * K=1 was lost, and the restore must report that. K's current row does not show which happened, so this file looks for
+ * K=1 in the backup objects (*segments*) that the other disks wrote around the time of the loss.
  * `rows` are the merged backups at the restore point, and `lost` those of the lost disks. A loss's `mark` is a
  * clock-based version number that separates the writes before the loss from those after it.
  */
@@ -25,7 +26,7 @@ interface Source {
   readonly scratchDirectory: string;
 }
 
-/** Records a risk for the writes in `lost` that `rows` has overwritten without ever having had them. It changes no row. */
+/** Records a risk, to warn the operator, for each overwritten write that only `lost` ever had. It changes no row. */
 export async function flagOverwritten(
   { backup, segments, scratchDirectory }: Source,
   rows: MergedRows,
@@ -82,7 +83,7 @@ async function* overwrittenPages(
  */
 function isWrittenOver(currentRow: Uint8Array, row: Uint8Array, loss: KnownLoss): boolean {
   if (isRegisterBytes(currentRow) !== isRegisterBytes(row)) return false;
-  return isRegisterBytes(row) ? versionsOf(currentRow).last > loss.mark : !provesWrite(currentRow, row, loss);
+  return isRegisterBytes(row) ? decodeVersions(currentRow).last > loss.mark : !provesWrite(currentRow, row, loss);
 }
 
 /**
@@ -98,14 +99,15 @@ function isWorthReporting(row: Uint8Array, currentRow: Uint8Array, rows: MergedR
 function provesWrite(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): boolean {
   if (isRegisterBytes(other) !== isRegisterBytes(row)) return false;
   if (!isRegisterBytes(row)) return descends(decodeRecord(other).vector, decodeRecord(row).vector);
-  const { last, intended } = versionsOf(other);
-  return [last, intended].some((version) => version >= versionsOf(row).last && version <= mark);
+  const { last, intended } = decodeVersions(other);
+  // A version above `mark` was written after the loss, so it proves nothing about earlier writes.
+  return [last, intended].some((version) => version >= decodeVersions(row).last && version <= mark);
 }
 
 /**
  * A strong key's current version (`last`), and the version of a transaction's pending write (`intended`). 0 if none.
  */
-function versionsOf(register: Uint8Array): { readonly last: number; readonly intended: number } {
+function decodeVersions(register: Uint8Array): { readonly last: number; readonly intended: number } {
   const value = decodeRegister(register).accepted?.value;
   return { last: value?.version ?? 0, intended: value?.markers?.intent?.next?.version ?? 0 };
 }
@@ -123,6 +125,7 @@ function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Se
       restorePoints.findLast(({ atMs }) => atMs <= lost.earliestAtMs),
       restorePoints.find(isSinceLoss),
     ];
+    // A segment's `copy` is the time at which its full backup began.
     return storeSegments.filter(({ copy, atMs }) => until && copy >= (from?.copy ?? 0) && atMs <= until.atMs);
   });
 }

@@ -33,7 +33,7 @@ export async function excludeWriters(location: Backup, writers: readonly string[
   );
   if (fullyExcludedPair) throw new RestoreRejected({ kind: 'both-writers', writers: fullyExcludedPair });
   const laterByTarget = await Promise.all(
-    targets.map((target, at) => laterWriters(target, logs[at] as WriterLog, writers)),
+    targets.map((target, at) => findLaterWriters(target, logs[at] as WriterLog, writers)),
   );
   for (const target of targets)
     for (const writer of writers)
@@ -43,21 +43,25 @@ export async function excludeWriters(location: Backup, writers: readonly string[
 }
 
 /**
- * The writer log is a tree in which each writer has a branch. A conflict is the pair of entries that start two
- * branches.
+ * Finds the excluded writers that backed up more recently than their kept rivals. The backup's writer log is a tree in
+ * which each writer has a branch. A conflict is the pair of entries that start two branches.
  */
-async function laterWriters(target: BackupTarget, log: WriterLog, writers: readonly string[]): Promise<LaterWriter[]> {
+async function findLaterWriters(
+  target: BackupTarget,
+  log: WriterLog,
+  writers: readonly string[],
+): Promise<LaterWriter[]> {
   const isExcluded = (branchStart: WriterEntry): boolean => writers.includes(writerName(branchStart));
   const resolvedConflicts = log.conflicts().filter(([one, other]) => isExcluded(one) !== isExcluded(other));
   if (resolvedConflicts.length === 0) return [];
   const byWriter = Map.groupBy((await listBackup(target)).segments, writerFinder(log));
-  const lastMsOf = (branchStart: WriterEntry): number =>
+  const lastBackupMsOf = (branchStart: WriterEntry): number =>
     log
       .branchOf(branchStart)
       .flatMap((entry) => byWriter.get(entry) ?? [])
       .reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
   return resolvedConflicts
     .map(([one, other]) => (isExcluded(one) ? ([one, other] as const) : ([other, one] as const)))
-    .filter(([excluded, kept]) => lastMsOf(excluded) > lastMsOf(kept))
+    .filter(([excluded, kept]) => lastBackupMsOf(excluded) > lastBackupMsOf(kept))
     .map(([excluded, kept]) => ({ excluded: writerName(excluded), kept: writerName(kept) }));
 }

@@ -4,7 +4,8 @@ import { listClusters } from '../points/listed-clusters.ts';
 import { momentsIn } from '../points/restore-point.ts';
 
 /**
- * One disk's backups. `momentsIn` adds the times of the first and last restore point, and the number of restore points.
+ * One disk's backups, as a line of `meridian backup list`. The inherited fields are the times of the first and last
+ * restore point, and the number of restore points.
  */
 export interface ListedStore extends ReturnType<typeof momentsIn> {
   readonly store: StoreId;

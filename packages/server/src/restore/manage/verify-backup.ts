@@ -35,7 +35,7 @@ export interface Verified {
 }
 
 /**
- * Reads a whole backup, and reports each corrupt copy to the node that writes it.
+ * Implements `meridian backup verify`: reads a whole backup, and reports each corrupt copy to the node that writes it.
  * @throws RestoreRejected, and any error of `readSegments`
  */
 export async function verifyBackup(location: Backup, observer: Observer): Promise<Verified> {
@@ -59,6 +59,8 @@ async function verifyCluster(
   laterClusterSegments: readonly Segment[],
   observer: Observer,
 ): Promise<Verified> {
+  // The earliest corruption in each copy, by the copy's directory. Here, `copy` is any segment of that copy.
+  // A segment's own `copy` field is the time at which its full backup began.
   const corruptionByCopy = new Map<
     string,
     { readonly copy: Segment; readonly fromMs: number; readonly object?: string }
@@ -94,13 +96,13 @@ async function verifyCluster(
     const store = storeNameOf(copy.store);
     const laterCopySegments = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
     const untilMs = momentsIn([...laterCopySegments, ...laterClusterSegments]).fromMs ?? undefined;
-    damage.push({ store, object, fromMs, untilMs, isReported: await report(backup, copy) });
+    damage.push({ store, object, fromMs, untilMs, isReported: await writeCorruptionMarker(backup, copy) });
   }
   return { objects: segments.length, records, bytes, damage };
 }
 
 /** Writes the corruption marker. This may fail, because whoever verifies a backup may have only read permission. */
-async function report({ target }: Backup, copy: Segment): Promise<boolean> {
+async function writeCorruptionMarker({ target }: Backup, copy: Segment): Promise<boolean> {
   try {
     await target.write(corruptionName(copy), Buffer.from('"meridian backup verify" has found damage in this copy.\n'));
     return true;

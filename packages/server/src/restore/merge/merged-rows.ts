@@ -1,3 +1,6 @@
+// The data that a restore has read from a backup. `read/` fills it and removes deleted keys, `plan/` counts its keys,
+// and `write/` sends them to the cluster. A *copy* is one store's backup, and consists of objects called *segments*.
+
 import {
   type NamespaceId,
   namespaceIdOf,
@@ -94,8 +97,8 @@ export interface HistoryBreak {
 }
 
 /**
- * A cluster's keys at one restore point: the rows from each store's backup (its *copy*), merged as
- * replicas merge them. The caller closes it.
+ * A cluster's keys at one restore point: the rows of each store's copy, merged as replicas merge them. The caller
+ * closes it.
  */
 export class MergedRows {
   readonly table: RowTable;
@@ -107,6 +110,7 @@ export class MergedRows {
   readonly recovered = new Set<NamespaceId>();
   /** The latest break per namespace. */
   readonly breaks = new Map<NamespaceId, HistoryBreak>();
+  /** The reasons why a namespace may be restored wrongly. */
   readonly risks = new RestoreRisks();
   /** Warnings about the effects of lost disks on the namespaces. They are shown again when the restore has finished. */
   readonly caveats: Caveat[] = [];
@@ -117,7 +121,7 @@ export class MergedRows {
   readonly #namespacesWithTransactions = new Set<NamespaceId>();
   readonly #wantedNamespaces = new Set<NamespaceId>();
   /** The namespaces whose keys are taken from an earlier cut (a transaction-consistent snapshot). */
-  readonly #cuts = new Map<NamespaceId, MergedRows>();
+  readonly #cutByNamespace = new Map<NamespaceId, MergedRows>();
   /** When the last of the stores was backed up. Values that had expired by then are omitted. */
   atMs = 0;
   /** When the first of the stores was backed up. Writes after this time may be missing. */
@@ -155,18 +159,18 @@ export class MergedRows {
     for (const one of point) {
       this.atMs = Math.max(this.atMs, one.atMs);
       this.earliestAtMs = Math.min(this.earliestAtMs, one.atMs);
-      await this.#read(backup, new StoreCopy(one, incomplete?.has(one.id)), onRead);
+      await this.#readCopy(backup, new StoreCopy(one, incomplete?.has(one.id)), onRead);
     }
   }
 
-  async #read(backup: Backup, copy: StoreCopy, onRead: (bytes: number, rows: number) => void): Promise<void> {
+  async #readCopy(backup: Backup, copy: StoreCopy, onRead: (bytes: number, rows: number) => void): Promise<void> {
     const number = this.copies.push(copy) - 1;
     const bufferedRows: CopiedRow[] = [];
     let bufferedBytes = 0;
     let layout: Uint8Array | undefined;
     let intactUpTo = 0;
     for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
-      // A segment (backup object) covers the sequences from `after` to `upTo`. It has no `rows` if it is unreadable.
+      // A segment covers the sequences from `after` to `upTo`. It has no `rows` if it is unreadable.
       // `corruptUpTo` is then at least 1, because 0 means that the copy is intact.
       if (!rows) copy.corruptUpTo = Math.max(copy.corruptUpTo, segment.upTo, 1);
       else if (segment.after <= intactUpTo) {
@@ -212,6 +216,7 @@ export class MergedRows {
       return { key, record: undefined, holding: { isCorrupt: true } };
     }
     if (!isRegisterBytes(record) || decodeBallots(record).accepted) return { key, record, holding };
+    // A register with only a Paxos promise has no value to merge.
     return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
   }
 
@@ -239,7 +244,7 @@ export class MergedRows {
   }
 
   async replicaMap(id: NamespaceId, copies: readonly StoreCopy[] = this.copies): Promise<ReplicaMap> {
-    const definition = (await this.#definition<Definition>(namespaceNameOf(id))) ?? DEFAULT_DEFINITION;
+    const definition = (await this.#readDefinition<Definition>(namespaceNameOf(id))) ?? DEFAULT_DEFINITION;
     return new ReplicaMap(id, definition, copies, await this.layout(), this.#rings);
   }
 
@@ -274,28 +279,28 @@ export class MergedRows {
 
   /** From now on, the keys of this namespace are those of `cut`, which is closed together with these rows. */
   takeFrom(cut: MergedRows, id: NamespaceId): void {
-    this.#cuts.set(id, cut);
+    this.#cutByNamespace.set(id, cut);
     this.earliestAtMs = Math.min(this.earliestAtMs, cut.earliestAtMs);
   }
 
   /** The rows from which the keys of this namespace are taken: these, or those of a cut. */
   sourceOf(id: NamespaceId): MergedRows {
-    return this.#cuts.get(id)?.sourceOf(id) ?? this;
+    return this.#cutByNamespace.get(id)?.sourceOf(id) ?? this;
   }
 
   /** The layout that the cluster had agreed on. The earliest releases did not store one. */
   layout(): Promise<LayoutDefinition | undefined> {
-    return this.#definition(LAYOUT_NAME);
+    return this.#readDefinition(LAYOUT_NAME);
   }
 
   /** The roles and tokens that were created while the cluster ran. */
   async access(): Promise<AccessDefinition> {
-    return (await this.#definition<AccessDefinition>(ACCESS_NAME)) ?? NO_ACCESS_DEFINITION;
+    return (await this.#readDefinition<AccessDefinition>(ACCESS_NAME)) ?? NO_ACCESS_DEFINITION;
   }
 
   /** Whether a namespace of this name had been created, even if it was dropped. */
   async hasDefinition(name: string): Promise<boolean> {
-    return (await this.#definition(name)) !== undefined;
+    return (await this.#readDefinition(name)) !== undefined;
   }
 
   /** When the namespace of this name was dropped, if it was. After its data was purged, this is only an upper bound. */
@@ -307,7 +312,7 @@ export class MergedRows {
     return drop?.droppedAtMs ?? this.#valuesOf(bytes)[0]?.timeMs;
   }
 
-  async #definition<Stored>(name: string): Promise<Stored | undefined> {
+  async #readDefinition<Stored>(name: string): Promise<Stored | undefined> {
     const [bytes] = await this.table.get([definitionKey(name)]);
     return this.#parseDefinition(bytes);
   }
@@ -326,6 +331,7 @@ export class MergedRows {
         if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
       }
     }
+    // The state of the latest layout change, if there was one.
     const running = (await this.layout())?.running;
     return [...found]
       .filter(([, { isDropped }]) => !isDropped)
@@ -342,7 +348,10 @@ export class MergedRows {
     for await (const key of this.records(namespace)) if (key.values.length > 0) yield key;
   }
 
-  /** Like `keys`, but includes keys that had no value and still held idempotency keys, such as the idempotency records of transactions. */
+  /**
+   * Like `keys`, but includes keys that had no value and still held idempotency keys, such as the idempotency records
+   * of transactions.
+   */
   async *records(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
     for await (const page of this.#pages(namespace))
       for (const key of page) yield { ...key, values: key.values.map((value) => decompressed(value, decompress)) };
@@ -365,7 +374,7 @@ export class MergedRows {
 
   /** Yields the keys of `records`, a page at a time. Large values are still compressed, as they were stored. */
   async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
-    const cut = this.#cuts.get(id);
+    const cut = this.#cutByNamespace.get(id);
     if (cut) return yield* cut.#pages({ id, definition });
     const hasTransactions = this.#namespacesWithTransactions.has(id);
     for await (const page of this.table.pages(id)) {
@@ -421,7 +430,7 @@ export class MergedRows {
   }
 
   async close(): Promise<void> {
-    for (const cut of new Set(this.#cuts.values())) await cut.close();
+    for (const cut of new Set(this.#cutByNamespace.values())) await cut.close();
     await this.table.close();
   }
 }

@@ -22,23 +22,24 @@ import type { StoreCopy } from './store-copy.ts';
  * has reported the loss, or if the backup rules out a delete.
  */
 
-/**
- * What the copies show about one key. `holdings` says what each copy has for it, if anything: a row that was backed up
- * at `atMs`, only a Paxos promise, or a corrupt row. `replicas` maps its replicas' copies to its replication factor.
- */
+/** What the copies show about one key. */
 interface Evidence {
   readonly id: NamespaceId;
   readonly key: RecordKey;
+  /** The copies of the key's replicas, each with the key's replication factor. */
   readonly replicas: Replicas;
+  /** What each copy has for the key, if anything: a row backed up at `atMs`, only a Paxos promise, or a corrupt row. */
   readonly holdings: ReadonlyMap<StoreCopy, CopyHolding | undefined>;
   /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
   readonly heldAtMs: number;
+  /** Whether the merged row has a value that is neither deleted nor expired. */
   readonly isLive: () => boolean;
 }
 
 interface Verdict {
   /** What remains of the row. `undefined` if all of it was deleted. */
   readonly left: Uint8Array | undefined;
+  /** Whether the backup cannot show if the remaining row was deleted too. */
   readonly isInDoubt: boolean;
   /** The copy whose store must have lost the row. */
   readonly lostBy?: StoreCopy | undefined;
@@ -90,7 +91,8 @@ function lastHeldAtMs(replicas: Replicas, holdings: Evidence['holdings']): numbe
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
-    // The tombstone may be in the missing part of a corrupt copy, or in a lost row.
+    // An intact copy shows that its store still had the row when the copy ended. A copy that is corrupt or has lost
+    // rows may lack a later tombstone, so it shows only that the row existed when it was backed up.
     if (holding && 'atMs' in holding && copy.isBootstrapped)
       heldAtMs = Math.max(heldAtMs, copy.corruptUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
   }
@@ -102,7 +104,7 @@ function lastHeldAtMs(replicas: Replicas, holdings: Evidence['holdings']): numbe
  * above `round` also lacks it, because a read can leave such a promise where a register was removed. A promise of
  * `round` or below may be the promise for the value itself.
  */
-function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
+function findCopiesLackingKey({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
   return [...replicas.keys()].filter((copy) => {
     const holding = holdings.get(copy);
     if (!copy.isComplete || (holding && !('promised' in holding && holding.promised > round))) return false;
@@ -122,36 +124,41 @@ const isTrusted = ({ summary, inferred, mayLackRows }: StoreCopy, { heldAtMs }: 
  * had merged never left its store, and is kept.
  */
 function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
-  const copiesWithoutKey = lackingCopies(evidence);
+  const copiesWithoutKey = findCopiesLackingKey(evidence);
   if (copiesWithoutKey.length === 0) return { left: row, isInDoubt: false };
-  const seenBy = ({ summary, inferred }: StoreCopy): VersionVector =>
+  // The writes that were in the records which this store has removed. Without a summary, all writes that it has had.
+  const removedWritesOf = ({ summary, inferred }: StoreCopy): VersionVector =>
     inferred?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
   const trustedWitnesses = copiesWithoutKey.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
-  const remainder = withoutRemoved(record, trustedWitnesses.map(seenBy).reduce(join, EMPTY_VECTOR));
+  const remainder = withoutRemoved(record, trustedWitnesses.map(removedWritesOf).reduce(join, EMPTY_VECTOR));
   // If replica A had merged all deletes that witness B knows of, and A still has the value, then B has lost the row.
+  // `coversDeletes` means that B's summary lists all those deletes.
   // With two witnesses the key is deleted anyway, because a rolled-back A can claim deletes that it never saw.
   const [soleWitness] = trustedWitnesses.length === 1 && remainder !== record ? trustedWitnesses : [];
   if (
     soleWitness?.summary?.removed[evidence.id]?.coversDeletes &&
-    hasCurrentHolder(seenBy(soleWitness), evidence) &&
+    hasUpToDateReplica(removedWritesOf(soleWitness), evidence) &&
     evidence.isLive()
   )
     return { left: row, isInDoubt: false, lostBy: remainder ? undefined : soleWitness };
   const mayHaveDeleted = (copy: StoreCopy): boolean =>
     remainder !== undefined &&
-    sizeOf(withoutRemoved(remainder, seenBy(copy))) < sizeOf(remainder) &&
-    !hasCurrentHolder(seenBy(copy), evidence);
+    encodedSizeOf(withoutRemoved(remainder, removedWritesOf(copy))) < encodedSizeOf(remainder) &&
+    !hasUpToDateReplica(removedWritesOf(copy), evidence);
   return {
     left: remainder === record ? row : remainder && encodeRecord(remainder),
     isInDoubt: copiesWithoutKey.some((copy) => !copy.summary || (copy.mayLackRows && mayHaveDeleted(copy))),
   };
 }
 
-const sizeOf = (record: VersionedRecord | undefined): number => (record ? encodeRecord(record).length : 0);
+const encodedSizeOf = (record: VersionedRecord | undefined): number => (record ? encodeRecord(record).length : 0);
 
-/** Whether a replica that has the row had merged all these deletes. If one of them was of this key, that replica's row shows it. */
-function hasCurrentHolder(deletes: VersionVector, { replicas, holdings }: Evidence): boolean {
+/**
+ * Whether some replica has the row, and had already merged all these deletes. Had any of them deleted this key, that
+ * replica's row would show it.
+ */
+function hasUpToDateReplica(deletes: VersionVector, { replicas, holdings }: Evidence): boolean {
   return [...replicas.keys()].some(
     (copy) =>
       copy.isComplete &&
@@ -168,15 +175,16 @@ function hasCurrentHolder(deletes: VersionVector, { replicas, holdings }: Eviden
 function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   const { id, key, replicas, heldAtMs } = evidence;
   const round = decodeBallots(row).accepted?.round ?? 0;
-  const witnesses = lackingCopies(evidence, round).filter(
+  const witnesses = findCopiesLackingKey(evidence, round).filter(
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
   const trustedWitnesses = witnesses.filter((copy) => isTrusted(copy, evidence));
   // A copy keeps every tombstone that its store removed after the copy's `first` summary, but not earlier ones.
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
     !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
-  // With two replicas, a single witness would delete the key. Ignore that witness if its copy should still have had the
-  // tombstone. That test fails across a layout change: a store that gains keys never receives their earlier tombstones.
+  // With two replicas, one witness is enough to drop the key. But if a real delete would have left a tombstone in that
+  // witness's copy, its store has lost the row instead, and the witness is *refuted*. This does not hold across a
+  // layout change: a store that gains keys never receives their earlier tombstones.
   const isRefuted = (copy: StoreCopy): boolean =>
     replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
   if (
@@ -190,7 +198,10 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
 }
 
-/** Whether a store may have removed a tombstone that came after the value of this round. Otherwise the store has only missed the value. */
+/**
+ * Whether a store may have removed a tombstone that came after the value of this Paxos round. Otherwise the store has
+ * only missed the value. `removals.round` is an upper bound on the rounds of the registers that the store has removed.
+ */
 function mayHaveRemoved(removals: Removals | undefined, key: RecordKey, round: number): boolean {
   if (!removals || round > removals.round) return false;
   // `latest.keys` has the hash of every removed key whose Paxos round was above `latest.aboveRound`.

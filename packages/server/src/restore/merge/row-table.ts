@@ -112,10 +112,11 @@ export class RowTable {
   }
 }
 
+/** Merges two encoded rows of one key. Returns `existingRow` itself if `incoming` adds nothing. */
 export function mergedBytes(existingRow: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
   if (!existingRow) return incoming;
   if (isRegisterBytes(incoming))
-    return isNewer(incoming, existingRow) ? withTombstoneOf(existingRow, incoming) : existingRow;
+    return isNewer(incoming, existingRow) ? inheritTombstone(existingRow, incoming) : existingRow;
   const { changed, isIncoming, record } = mergeRecords(decodeRecord(existingRow), decodeRecord(incoming));
   if (!changed) return existingRow;
   return isIncoming ? incoming : encodeRecord(record);
@@ -134,7 +135,7 @@ function isNewer(register: Uint8Array, other: Uint8Array): boolean {
  * After a key's tombstone was removed, a request can make Paxos accept "no value" for it. If `newer` is such a row, it
  * gets the tombstone of `older`, which distinguishes a deleted key from a lost key.
  */
-function withTombstoneOf(older: Uint8Array, newer: Uint8Array): Uint8Array {
+function inheritTombstone(older: Uint8Array, newer: Uint8Array): Uint8Array {
   const state = decodeRegister(newer);
   if (state.accepted?.value !== null) return newer;
   const value = decodeRegister(older).accepted?.value;

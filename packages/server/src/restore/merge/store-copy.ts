@@ -5,10 +5,14 @@ import type { VersionVector } from '@meridian/core/record/causality/version-vect
 import type { StoreSummary } from '../../node/backup/segment-summary.ts';
 import { lastGapOf, type StorePoint } from '../points/restore-point.ts';
 
-/** What was learned by reading one store's backup (its *copy*). */
+/**
+ * What a restore has learned by reading one store's backup (its *copy*): a full backup and its increments. `MergedRows`
+ * fills it in. The restore uses it to decide whether a key that the copy lacks was deleted, or is merely missing.
+ */
 export class StoreCopy {
+  /** The store, the time of the state that was read, and the backup objects (`segments`) that hold that state. */
   readonly point: StorePoint;
-  /** Whether the cluster has detected that this store id lost rows. The time of the loss is unknown, so the copy may predate it. */
+  /** Whether the cluster has detected that this disk lost rows. It is unknown when, so the copy may predate that. */
   readonly mayLackRows: boolean;
   /** Whether the other copies show that this copy lacks live values which its store had merged. */
   lacksValues = false;
@@ -26,7 +30,10 @@ export class StoreCopy {
    * The first summary that the store wrote once bootstrapped. Tombstones that it removed later are still in the copy.
    */
   first: (StoreSummary & { readonly atMs: number }) | undefined;
-  /** A substitute for a missing summary: the last write per origin that the store has had, and since when it has had its disk. */
+  /**
+   * A substitute for a missing summary. `reached` is the last write per origin store that this store has had. `sinceMs`
+   * is when its current disk was first backed up, or 0 if it has had no other disk.
+   */
   inferred: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
 
   constructor(point: StorePoint, mayLackRows = false) {
@@ -37,7 +44,7 @@ export class StoreCopy {
 
   onSummary(summary: StoreSummary, atMs: number): void {
     if (summary.isBootstrapped) this.first ??= { ...summary, atMs };
-    // A store that is bootstrapped again keeps its rows, so the last summary from before that remains valid.
+    // A store keeps its rows while it repeats its bootstrap, so its last summary from before that remains valid.
     if (summary.isBootstrapped || !this.first) this.summary = summary;
   }
 

@@ -35,11 +35,12 @@ const WARNINGS_ABOUT_RESULT = new Set<Warning['kind']>([
 /** The backup is conclusive about these rejections, but another restore point may have the wanted data. */
 const ABSENT_DATA_REJECTIONS = new Set<RestoreRejection['kind']>(['no-complete-copy', 'not-in-backup']);
 
+/** Reads the backup with the options in `source`. It throws `RestoreRejected` if that restore is not possible. */
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
 type Rejected = Partial<Pick<RestoreRejected, 'leads' | 'rejection'>>;
 /** Returns the rejection, or `undefined` if this source works. `{}` is a rejection without further candidates. */
-type Try = (source: BackupSource) => Promise<Rejected | undefined>;
+type Trial = (source: BackupSource) => Promise<Rejected | undefined>;
 
 /** Like `planRestore`, but a rejection includes its `alternatives`. */
 export async function planOrAdvise(
@@ -75,12 +76,13 @@ export async function readOrAdvise<Result extends Read>(
       if (!error.leads) throw error;
       await observer.warn({ kind: 'searching' });
     }
-    error.alternatives = await alternatives(source, error.leads, trialOf(attempt, observer));
+    error.alternatives = await findAlternatives(source, error.leads, createTrial(attempt, observer));
     throw error;
   });
   try {
     for (const warning of deferredWarnings) {
-      if (warning.kind === 'left-out') warning.ways = await waysToLeftOut(source, warning, attempt, observer);
+      if (warning.kind === 'left-out')
+        warning.ways = await findRestoresWithOmittedWrites(source, warning, attempt, observer);
       await observer.warn(warning);
     }
   } catch (error) {
@@ -91,10 +93,11 @@ export async function readOrAdvise<Result extends Read>(
 }
 
 /**
- * Finds restores that include the writes that this restore omits. Writes lost with a disk are in a state from before
- * the loss. Writes after the last cut are in the state that survived in the cluster.
+ * Finds restores that include the writes that this restore omits after a disk loss. If it omits the writes since the
+ * last cut, try the state that survived in the cluster, without the lost disks. If it omits the lost disks' writes, try
+ * an earlier time.
  */
-async function waysToLeftOut(
+async function findRestoresWithOmittedWrites(
   source: BackupSource,
   { namespace, doubts, leads }: Extract<Caveat, { kind: 'left-out' }>,
   attempt: Attempt<Read>,
@@ -102,25 +105,25 @@ async function waysToLeftOut(
 ): Promise<readonly RestoreAlternative[]> {
   const replacedDiskRisk = doubts.find(({ reason }) => reason === 'replaced-disk');
   const waysWithReplacedDisk = replacedDiskRisk
-    ? await waysToReplaced(source, replacedDiskRisk, leads, attempt, observer)
+    ? await findRestoresWithReplacedDisk(source, replacedDiskRisk, leads, attempt, observer)
     : [];
   if (replacedDiskRisk && doubts.length === 1) return waysWithReplacedDisk;
   const isAfterCut = doubts.some(({ reason }) => reason === 'lost-since-cut');
-  const trySource = trialOf(attempt, observer, (warning) =>
+  const trySource = createTrial(attempt, observer, (warning) =>
     warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
   );
   const way = await (isAfterCut
-    ? withoutLostDisks(source, leads, trySource)
-    : earlierTime(source, leads, trySource, true));
+    ? tryWithoutLostDisks(source, leads, trySource)
+    : tryEarlierTimes(source, leads, trySource, true));
   return way ? [way, ...waysWithReplacedDisk] : waysWithReplacedDisk;
 }
 
 /**
- * Finds restores that include the unreplicated writes of a replaced disk. An alternative counts only if it reads the
- * last copy of the most recently replaced disk. If disks were replaced before that, the alternative's own plan names
- * them.
+ * Finds restores that include the unreplicated writes of a replaced disk: without the new disks, or at the time of the
+ * old disk's last copy. If several disks were replaced, an alternative must read the last copy of the most recent one.
+ * The alternative's own plan warns about the others.
  */
-async function waysToReplaced(
+async function findRestoresWithReplacedDisk(
   source: BackupSource,
   { stores: disks, copiedAtMs }: RestoreRisk,
   { newDisks = [] }: CandidateRestorePoints,
@@ -134,23 +137,24 @@ async function waysToReplaced(
       readsReplacedDisk = rows.point.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
       return { rows };
     };
-    return !(await trialOf(checkedAttempt, observer)({ ...source, ...flags })) && readsReplacedDisk;
+    return !(await createTrial(checkedAttempt, observer)({ ...source, ...flags })) && readsReplacedDisk;
   };
   const stores = [...new Set([...(source.withoutStores ?? []), ...newDisks])];
   const ways: RestoreAlternative[] = (await works({ withoutStores: stores }))
     ? [{ kind: 'without-new-disks', stores }]
     : [];
+  // The other stores may have finished their part of the same cut up to `HOLD_MS_MAX` later.
   for (const atMs of [copiedAtMs, copiedAtMs + HOLD_MS_MAX])
     if (await works({ atMs })) return [...ways, { kind: 'earlier', atMs }];
   return ways;
 }
 
 /** Wraps `attempt` as a silent trial. A warning for which `candidatesOf` returns candidates counts as a rejection. */
-function trialOf(
+function createTrial(
   attempt: Attempt<Read>,
   observer: Observer,
   candidatesOf?: (warning: Warning) => CandidateRestorePoints | undefined,
-): Try {
+): Trial {
   return async (source) => {
     let leads: CandidateRestorePoints | undefined;
     const warn = async (warning: Warning): Promise<void> => {
@@ -171,15 +175,15 @@ function trialOf(
   };
 }
 
-async function alternatives(
+async function findAlternatives(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  trySource: Try,
+  trySource: Trial,
 ): Promise<readonly RestoreAlternative[]> {
   // A later time is tried last, because it may include the mistake that the operator wants to undo.
-  const time = (await earlierTime(source, leads, trySource)) ?? (await laterTime(source, leads, trySource));
-  const ways = [time, await withoutLostDisks(source, leads, trySource)];
-  if (!ways.some(Boolean)) ways.push(await sampledTime(source, leads, trySource));
+  const time = (await tryEarlierTimes(source, leads, trySource)) ?? (await tryLaterTimes(source, leads, trySource));
+  const ways = [time, await tryWithoutLostDisks(source, leads, trySource)];
+  if (!ways.some(Boolean)) ways.push(await trySampledTimes(source, leads, trySource));
   return ways.filter((way) => way !== undefined);
 }
 
@@ -187,10 +191,10 @@ async function alternatives(
  * Tries times from across the whole backup. The other searches stay near the requested time and the latest one, but the
  * wanted keys may exist at neither.
  */
-async function sampledTime(
+async function trySampledTimes(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  trySource: Try,
+  trySource: Trial,
 ): Promise<RestoreAlternative | undefined> {
   const { nowMs, atMs: wantedMs = nowMs } = source;
   const times = (leads?.sampledMs ?? []).filter((atMs) => atMs < nowMs);
@@ -203,10 +207,10 @@ async function sampledTime(
  * Searches backwards for a restore point that works. With `seeksLostWrites`, it also accepts a point that was
  * rejected for lack of a cut. That restore may have partial transactions, but an earlier one would lack them entirely.
  */
-async function earlierTime(
+async function tryEarlierTimes(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  trySource: Try,
+  trySource: Trial,
   seeksLostWrites = false,
 ): Promise<RestoreAlternative | undefined> {
   const [candidateTimes, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
@@ -226,10 +230,10 @@ function lacksCut({ rejection }: Rejected): boolean {
   return rejection?.kind === 'in-doubt' && rejection.doubts.some(({ reason }) => reason === 'no-cut');
 }
 
-async function laterTime(
+async function tryLaterTimes(
   source: BackupSource,
   leads: CandidateRestorePoints | undefined,
-  trySource: Try,
+  trySource: Trial,
 ): Promise<RestoreAlternative | undefined> {
   if (source.atMs === undefined) return undefined;
   const candidateTimes = [...(leads?.laterMs ?? [])];
@@ -244,10 +248,10 @@ async function laterTime(
   return (await trySource({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
 }
 
-async function withoutLostDisks(
+async function tryWithoutLostDisks(
   source: BackupSource,
   first: CandidateRestorePoints | undefined,
-  trySource: Try,
+  trySource: Trial,
 ): Promise<RestoreAlternative | undefined> {
   let [leads, stores] = [first, source.withoutStores ?? []];
   for (let attemptsLeft = LOSSES_MAX; attemptsLeft > 0 && leads?.lostDisks.length; attemptsLeft--) {

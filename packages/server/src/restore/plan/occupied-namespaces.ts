@@ -9,7 +9,8 @@ import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 /*
  * A full restore is meant for an empty cluster. A namespace that has keys was either restored by an earlier attempt, or
  * written by a client that connected too early. A cluster keeps no record of its restores, so only ids and keys can
- * distinguish the two cases. A restore gives a namespace a later id than it has in the backup.
+ * distinguish the two cases. A namespace's id includes its *generation*, which starts at 1. A restore gives it a higher
+ * generation than it has in the backup.
  */
 
 /** How to handle namespaces that already have keys. */
@@ -59,8 +60,10 @@ export async function foundRestored(
   { replaces, isMomentFixed }: OccupiedPolicy,
   reading: Reading,
 ): Promise<{ readonly otherKeys: number } | undefined> {
+  // A first generation is never skipped. It is compared only if the rejection `moment-needed` below may apply.
   if (isFirstGeneration(from.name, liveId) && (isMomentFixed || !replaces)) return undefined;
   const { hasAll, otherKeys, isCopied } = await compareWithLive(from, reading);
+  // The live namespace is the very one that was backed up, and not a restored one.
   const isOriginal = liveId === from.id;
   // The earlier attempt did not get to this namespace, and backups have continued. "The latest restore point" may now
   // be the very data that the operator wanted to replace, so the operator must name the time.

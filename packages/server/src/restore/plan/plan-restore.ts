@@ -26,7 +26,8 @@ export async function planRestore(
   context: PlanContext,
 ): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
-  // Check the restore point first, so that the operator is never advised to replace live keys for a restore point that the backup lacks.
+  // A rejection of a non-empty cluster advises replacing its keys. That is bad advice if the backup lacks the restore
+  // point, so a missing restore point is reported instead.
   const checkRestorePointThenRethrow = async (error: unknown): Promise<never> => {
     if (error instanceof RestoreRejected) await ensureMoment(source, observer);
     throw error;
@@ -38,9 +39,10 @@ export async function planRestore(
       ? await occupiedIn(cluster, wanted).catch(checkRestorePointThenRethrow)
       : new Map<string, string>();
   const roleNames = withAccess ? await cluster?.roleNames() : [];
+  // A cluster without access control has no list of roles, so none can be added.
   if (cluster && !roleNames) throw new RestoreRejected({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
-  if (regions && asked) ensureFits(asked, regions);
+  if (regions && asked) ensurePlacementFits(asked, regions);
   const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
   const { rows } = read;
   try {
@@ -72,7 +74,7 @@ export async function planRestore(
       roles,
       tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
     };
-    if (withAccess && roleNames) ensureRoles(access, roleNames);
+    if (withAccess && roleNames) ensureTokenRolesExist(access, roleNames);
     const condition = await cluster?.condition();
     const locks = await lockWarnings(wanted, namespaces, cluster);
     for (const warning of [...consequencesOf(wanted, namespaces, condition), ...locks]) await observer.warn(warning);
@@ -121,8 +123,8 @@ async function planPlacement(
   const live = await cluster.settingsOf(from.name);
   const fitted = fittedPlacement(backupPlacement, regions);
   const livePlacement = live?.placement;
-  // A new cluster also has `default`, with a placement that nobody chose for this data. That placement is kept only if
-  // the backup's would put data into further regions.
+  // Even a new cluster has the namespace `default`, with a placement that nobody chose for this data. So there the
+  // backup's placement wins, unless it would put data into further regions.
   const isBuiltInDefault = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
   // `asked` is the operator's placement, `kept` the live one if it is kept, and `fitted` the backup's, reduced to the
   // stores that this cluster has.
@@ -143,7 +145,7 @@ async function planPlacement(
   };
 }
 
-function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly string[]): void {
+function ensureTokenRolesExist({ roles, tokens }: AccessDefinition, inCluster: readonly string[]): void {
   const known = new Set([...inCluster, ...roles.map(({ name }) => name)]);
   for (const token of tokens) {
     const role = token.roles.find((name) => !known.has(name));
@@ -163,7 +165,7 @@ function isWanted(wanted: WantedRestore, namespace: string, key: string): boolea
   return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
 }
 
-function ensureFits(placement: Placement, regions: Regions): void {
+function ensurePlacementFits(placement: Placement, regions: Regions): void {
   for (const [region, replicas] of placement === 'all' ? [] : Object.entries(placement)) {
     const stores = regions.get(region) ?? 0;
     if (stores === 0 || replicas > stores) throw new RestoreRejected({ kind: 'no-such-placement', region, stores });

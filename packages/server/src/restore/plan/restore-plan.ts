@@ -1,3 +1,6 @@
+// The types of a restore's request and plan. `plan-restore.ts` builds the plan, the command line shows it, and
+// `write/restore.ts` executes it. *Live* means in the running cluster, as opposed to in the backup.
+
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { Observer, RestoreCluster } from '../contract/dependencies.ts';
@@ -22,7 +25,7 @@ export interface PlannedNamespace extends NamespaceSize {
   readonly from: BackupNamespace;
   /** The namespace's name in the cluster. */
   readonly into: string;
-  /** Whether each of its keys was in a store whose backup was fully readable, and no key is at risk. */
+  /** Whether each of its keys was in a store whose backup was fully readable, and no key may be restored wrongly. */
   readonly hasEveryKey: boolean;
   /**
    * The placement that the namespace gets, which may differ from the one in its definition. Restoring

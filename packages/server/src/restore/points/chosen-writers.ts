@@ -41,6 +41,7 @@ export async function ofOneWriter(
   excludedNames: readonly string[] = [],
 ): Promise<readonly Segment[]> {
   const pendingLog = WriterLog.read(target);
+  // The credentials may not permit reading the log. That is an error only if the operator has named a writer.
   const log = await (excludedNames.some(isWriterName) ? pendingLog : pendingLog.catch(unlessDenied));
   if (!log) {
     await observer.warn({ kind: 'writers-denied' });
@@ -66,7 +67,7 @@ export async function ofOneWriter(
     return {
       writer: writerName(resolution[0]),
       branch: log.branchOf(resolution[0]),
-      afterMs: replacedAtMs(resolution),
+      afterMs: exclusionStartMs(resolution),
     };
   });
   // Old segments are stored in archives. `openedAt` unpacks each archive that spans the given time, because its
@@ -80,12 +81,12 @@ export async function ofOneWriter(
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
 
   /** Describes the writer of a branch, unless it is excluded or had not started by `timeMs`. */
-  const describe = (branchStart: WriterEntry): RivalWriter | undefined => {
+  const describeActiveWriter = (branchStart: WriterEntry): RivalWriter | undefined => {
     const { store } = branchStart.after;
     if (excludedEntries.has(branchStart) || excludedNames.includes(storeNameOf(store))) return undefined;
     if (storedExclusions.some(({ branch }) => branch.includes(branchStart))) return undefined;
-    // If a branch's first entry reports a rival, the branch is the original machine's. That machine may have been idle
-    // since, so its entries from before the fork count too.
+    // Example: A is idle after a1, sees b1, and logs a2 only to report B. A's segments are then all under a1. So if a
+    // branch starts with such a report, the entries from before the fork count too.
     const branch = [...log.branchOf(branchStart), ...(branchStart.rival ? log.ancestryOf(branchStart.parent) : [])];
     // Where two writers have added to the same copy, the segments count for both.
     const interleavedEntries = branch.filter(({ after }) =>
@@ -102,13 +103,15 @@ export async function ofOneWriter(
     const untilMs = writerSegments.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
     return sinceMs <= timeMs ? { name: writerName(branchStart), sinceMs, untilMs } : undefined;
   };
+  // The conflicts in which both writers are still in use.
   const pairs = conflicts
     .map((conflict) =>
-      conflict.flatMap((branchStart) => describe(branchStart) ?? []).sort((a, b) => a.sinceMs - b.sinceMs),
+      conflict.flatMap((branchStart) => describeActiveWriter(branchStart) ?? []).sort((a, b) => a.sinceMs - b.sinceMs),
     )
     .filter(({ length }) => length > 1);
   if (pairs.length > 0) throw new RestoreRejected({ kind: 'two-writers', pairs });
 
+  // No conflict remains. Omit the excluded writers' segments, and warn if a stored exclusion affects this restore.
   const omittedSegments = new Set(segmentsOf(excludedEntries));
   const writers = new Set<string>();
   for (const { writer, branch, afterMs } of storedExclusions)
@@ -126,7 +129,7 @@ export async function ofOneWriter(
  * The time until which the excluded writer's segments still count. If the kept writer started on a new disk, the
  * excluded writer was the real store until then. For a clone it returns 0, so that none of its segments counts.
  */
-function replacedAtMs([excluded, kept]: Conflict): number {
+function exclusionStartMs([excluded, kept]: Conflict): number {
   return kept.parent === undefined && kept.after.store !== excluded.after.store ? kept.atMs : 0;
 }
 

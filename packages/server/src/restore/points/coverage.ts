@@ -3,9 +3,9 @@ import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout
 import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
 
 /**
- * Whether every key of a namespace is in a store that is not among `lackingStores`. The latest value of a
- * strong key is only on a majority of its replicas, so fewer than a majority may be lacking. Without
- * the layout, it is unknown which stores hold the same keys.
+ * Whether a restore can get every key of a namespace without the backups of `lackingStores`. An eventual key needs one
+ * of its replicas. The latest value of a strong key is only on a majority of its replicas, so fewer than a majority may
+ * be lacking. Without the layout, it is unknown which stores hold the same keys, so none may be lacking.
  */
 export function hasEveryKey(
   { mode, placement }: Pick<Definition, 'mode' | 'placement'>,

@@ -23,17 +23,19 @@ export async function openPack(
   const { originals } = pack;
   const members = stored ? segmentsOfPack({ ...pack, stored }) : [];
   if (!originals) return members;
-  const isWhole = members.length === pack.pack?.segments;
-  const memberEnds = new Set(members.map(endOf));
-  const originalsToRead = isWhole ? originals.filter((original) => !memberEnds.has(endOf(original))) : originals;
-  const all = [...(await segmentsIn(target, originalsToRead)), ...members];
+  const hasAllMembers = members.length === pack.pack?.segments;
+  const memberEnds = new Set(members.map(endKeyOf));
+  const originalsToRead = hasAllMembers
+    ? originals.filter((original) => !memberEnds.has(endKeyOf(original)))
+    : originals;
+  const all = [...(await readStoredSegments(target, originalsToRead)), ...members];
   return [...new Map(all.map((member) => [member.object.name, { ...member, originals }])).values()].sort((a, b) =>
     a.object.name < b.object.name ? -1 : 1,
   );
 }
 
 /** Identifies a segment by its last sequence and its time. A pack gets the same string as its last segment. */
-const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
+const endKeyOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
 
 /**
  * Reads the duplicates of a packed segment from the pack's originals, to replace a corrupt one.
@@ -41,10 +43,15 @@ const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
  */
 export async function sparesOf(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {
   const coveringOriginals = segment.originals?.filter((original) => covers(original, segment)) ?? [];
-  return (await segmentsIn(target, coveringOriginals)).filter(({ object }) => object.name === segment.object.name);
+  return (await readStoredSegments(target, coveringOriginals)).filter(
+    ({ object }) => object.name === segment.object.name,
+  );
 }
 
-async function segmentsIn(target: BackupTarget, objects: readonly Segment[]): Promise<readonly StoredSegment[]> {
+async function readStoredSegments(
+  target: BackupTarget,
+  objects: readonly Segment[],
+): Promise<readonly StoredSegment[]> {
   const found: (readonly StoredSegment[])[] = [];
   for await (const [segment, stored] of readInOrder(target, objects))
     if (stored) found.push(segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }]);

@@ -21,13 +21,15 @@ export interface SegmentContents {
   readonly segment: Segment;
   /** `undefined` if the segment is missing or corrupt. */
   readonly rows: readonly BackupRow[] | undefined;
+  /** The store's record of its claims, tombstone removals and known disk losses, if this segment has one. */
   readonly summary?: StoreSummary | undefined;
-  /** The segment's share of the bytes that the target listed. */
+  /** The segment's stored size, for progress reports. A pack's size is divided evenly among its segments. */
   readonly bytes: number;
 }
 
 /**
- * Reads segments and packs in order, and continues past corrupt ones. If a node packs them meanwhile, they are read from the new pack.
+ * Reads segments and packs in order, and continues past corrupt ones. If a node packs them meanwhile, they are read
+ * from the new pack.
  * @throws BackupTargetError, UnknownSegmentFormat
  */
 export async function* readSegments(
@@ -73,7 +75,7 @@ class Decoder {
   async contentOf(segment: StoredSegment): Promise<Content | undefined> {
     let content = await this.#decode(segment);
     if (!content)
-      for (const spare of await sparesOf(this.#backup.target, segment)) content ??= await this.#decode(spare);
+      for (const duplicate of await sparesOf(this.#backup.target, segment)) content ??= await this.#decode(duplicate);
     return content;
   }
 

@@ -6,9 +6,11 @@ import { openPack } from './open-pack.ts';
 
 /*
  * Finds restore points in a backup's listing. A store's backup consists of *copies*: a full backup, followed by
- * increments. Each object (*segment*) has the rows with sequences above `after`, up to `upTo`. If it `isEnd`, the
- * store's state at its time can be restored. Its `copy` is the start time of its full backup. A *pack* is an archive of
- * consecutive segments, and is listed like one segment.
+ * increments. A copy is stored as objects called *segments*, with these fields:
+ * - `after`, `upTo`: the segment has the rows with sequence numbers above `after`, up to `upTo`.
+ * - `isEnd`: the segment completes a state of the store, which can be restored.
+ * - `copy`: the time at which its full backup began, which identifies the copy.
+ * A *pack* is an archive of consecutive segments, and is listed like one segment.
  */
 
 /** A store's restore point: its state at one time, and the segments that must be read to get that state. */
@@ -21,7 +23,7 @@ export interface StorePoint {
   readonly isCutShort: boolean;
 }
 
-/** Replaces each pack that starts by this time and ends after it with its segments, so that `pointAt` can choose among them. */
+/** Replaces each pack that spans `timeMs` with its segments, so that `pointAt` can choose among them. */
 export async function openedAt(
   target: BackupTarget,
   segments: readonly Segment[],
@@ -89,6 +91,7 @@ export function lastPoints(segments: readonly Segment[], timeMs: number, isLates
     const end = isLatest
       ? copy.filter(isCandidate).reduce((one, other) => (other.upTo > one.upTo ? other : one), latestByTime)
       : latestByTime;
+    // If the next listed segment does not continue from `end`, the segments in between are missing.
     const next = copy.find(({ upTo }) => upTo > end.upTo);
     const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
     // An idle store adds segments without rows. Their metadata may report a disk loss that happened after `timeMs`.

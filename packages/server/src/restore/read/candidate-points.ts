@@ -51,14 +51,18 @@ export function sampledTimes(segments: readonly Segment[]): readonly number[] {
   return Array.from({ length }, (_, at) => olderEnds[Math.floor((at * olderEnds.length) / length)] as number);
 }
 
-/** Proposes alternatives to `rows`, which `alternatives.ts` tries. `uncopied` are the stores whose missing keys caused the rejection. */
+/**
+ * Proposes other restore points than the one that was read into `rows`, for `alternatives.ts` to try. `risks` are the
+ * reasons why `rows` may be wrong. `storesWithoutCopy` are the stores whose missing keys caused the rejection.
+ */
 export function candidatesFrom(
   rows: MergedRows,
   risks: readonly RestoreRisk[],
   segments: readonly Segment[],
-  uncopied: readonly StoreName[] = [],
+  storesWithoutCopy: readonly StoreName[] = [],
 ): CandidateRestorePoints {
-  // The other stores may have finished their part of a cut a little after the copies that a risk concerns.
+  // For each risk: the time of a cut that does not have it, or else the time of the copies that cause it (0 if none).
+  // The other stores may have finished their part of the same cut a little later, so that is tried first.
   const timesBeforeRisks = risks.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
   );
@@ -72,6 +76,7 @@ export function candidatesFrom(
   const startsOfUnusableCopies = rows.copies.flatMap(({ intactUntilMs, corruptUpTo, point }) =>
     corruptUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
   );
+  // The most promising come first. A start time minus 1 ms selects the copy before that one.
   const times = [
     ...timesBeforeRisks,
     ...beforeCorruption,
@@ -85,11 +90,11 @@ export function candidatesFrom(
     .filter(({ reason }) => DISK_LOSS_RISKS.has(reason))
     .flatMap(({ stores }) => [...stores].map(storeNameOf));
   const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lostStores.includes(storeNameOf(store)));
-  // These stores may have finished the same backup a moment later, long before all stores were backed up again.
-  const uncopiedSegments = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
+  // The stores without a copy may have finished one a moment later, long before all stores were backed up again.
+  const segmentsOfThoseStores = segments.filter(({ store }) => storesWithoutCopy.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
-    laterMs: [uncopiedSegments, segments].flatMap((segmentGroup) => timesAfter(rows.atMs, segmentGroup)),
+    laterMs: [segmentsOfThoseStores, segments].flatMap((segmentGroup) => timesAfter(rows.atMs, segmentGroup)),
     sampledMs: sampledTimes(segments),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
     newDisks: risks

@@ -25,7 +25,10 @@ export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinit
   return retired.length < copies.length ? retired : [];
 }
 
-/** The copies of disks that were lost together. `losses/lost-disks.ts` merges them by other rules. */
+/**
+ * The copies of disks that were lost together: those made before a loss of several stores that includes their own.
+ * `losses/lost-disks.ts` merges them by other rules.
+ */
 export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
   const lostCopies = copies.filter(({ point, summary }) =>
@@ -57,8 +60,8 @@ export function departedAmong(
 }
 
 /**
- * The copies from before most disks were rolled back to an earlier time. They have writes that the
- * cluster has abandoned, under dots and ballots that it has since reused.
+ * If a majority of the disks were rolled back to a snapshot, returns the copies that were made before that. They have
+ * writes that the cluster has abandoned, under dots and ballots that it has since reused.
  */
 export function undoneAmong(
   copies: readonly StoreCopy[],
@@ -78,7 +81,7 @@ export function rolledBackAmong(copies: readonly StoreCopy[], segments: readonly
   return copies.filter(({ first, summary, point, beganAtMs }) => {
     if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
     const { id, sequence, atMs } = first.start;
-    // The store's own segments must show it too, because the other copy was timestamped by a different clock.
+    // A's own earlier segments must also go beyond 80, because B's copy was timestamped by a different clock.
     if (
       !segments.some(
         (segment) => segment.store === id && segment.copy < beganAtMs && segment.upTo > sequence && segment.atMs < atMs,
@@ -118,17 +121,17 @@ export function regressedAmong(
 }
 
 /**
- * A store records a *fork* when it finds that its backup has later writes than its disk. Returns the copies of such
- * stores, if another store was last backed up before the fork. This detects disks that were rolled back and kept their
- * ids, whatever they have written since. It does not show whether the other store's copy has the undone writes.
+ * The copies of stores that were rolled back and kept their ids, whatever they have written since. Example: A finds
+ * that its backup has later writes than its disk, and records that as a *fork*. If B was last backed up before the
+ * fork, B's copy may have A's undone writes, so A's copy is returned. Whether B's copy does have them is not checked.
  */
 export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
   return copies.filter(({ first, point, beganAtMs }) => {
     const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!first || forks.length === 0) return false;
     const rolledBackByMs = correctedForClockSkew(Math.min(Math.max(...forks), first.start.atMs), point);
-    // Disks do not record what release 0.6.0 backed up. So a fork proves nothing about its copies, which have no
-    // summary.
+    // Ignore copies without a summary, from release 0.6.0. Disks did not record those backups, so a fork proves nothing
+    // about them.
     return copies.some(
       (other) => other.summary && other.point.store !== point.store && other.point.atMs < rolledBackByMs,
     );

@@ -27,12 +27,12 @@ const PACKS_PER_STORE_MAX = 4;
 /** A restore point: one copy per store. */
 type Point = readonly StorePoint[];
 /** Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows. */
-type Read = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
+type ReadRows = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
 
 /**
  * Keeps a restore from containing half of a transaction. For each namespace that has had transactions,
  * `rows` is switched to the state at the latest cut that includes enough stores (see `node/backup/snapshots.ts`).
- * `segments` are the segments up to the restore time. With `maySplit`, a cut after a loss is used even
+ * `segments` are the segments up to the restore time. With `allowsPartialTransactions`, a cut after a loss is used even
  * if it may contain partial transactions.
  * @throws any error that `read` throws
  */
@@ -40,30 +40,32 @@ export async function takeFromCuts(
   rows: MergedRows,
   target: BackupTarget,
   segments: readonly Segment[],
-  read: Read,
-  maySplit = false,
+  read: ReadRows,
+  allowsPartialTransactions = false,
 ): Promise<readonly Warning[]> {
   const layout = await rows.layout();
   // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
   if (storesOf(layout).length === 1) return [];
   const warnings: Warning[] = [];
   const handleDiskLoss = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
-    const states = otherStates(wanted, layout, { target, segments, read });
-    // After a loss, `judgeBreak` may switch to an earlier state. It returns true if the surviving state is used
-    // instead.
-    if (await judgeBreak(from, wanted, states, maySplit)) warnings.push({ kind: 'went-on', namespace: wanted.name });
+    const states = createStateReader(wanted, layout, { target, segments, read });
+    // `judgeBreak` may switch the namespace to a state from before the loss. It returns true if it uses the state with
+    // which the cluster continued instead. The warning `went-on` tells the operator that.
+    if (await judgeBreak(from, wanted, states, allowsPartialTransactions))
+      warnings.push({ kind: 'went-on', namespace: wanted.name });
     rows.earliestAtMs = Math.min(rows.earliestAtMs, from.sourceOf(wanted.id).earliestAtMs);
   };
   const needingCut: BackupNamespace[] = [];
   for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
-    // If only the lost disks have had transactions, the cluster may make no more cuts.
+    // `breaks` has the latest loss per namespace. If only the lost disks have had transactions, the cluster may make no
+    // more cuts, so none is searched for.
     if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await handleDiskLoss(rows, wanted);
     else needingCut.push(wanted);
   }
   for (const samePlacement of Map.groupBy(needingCut, ({ definition }) =>
     JSON.stringify(definition.placement),
   ).values()) {
-    const cut = await latestCut(target, segments, (point) =>
+    const cut = await findLatestCut(target, segments, (point) =>
       hasEnoughStores(samePlacement[0] as BackupNamespace, layout, point),
     );
     const atCut =
@@ -72,7 +74,7 @@ export async function takeFromCuts(
         cut,
         samePlacement.map(({ name }) => name),
       ));
-    const restorableNamespaces = atCut ? await restorableIn(atCut, samePlacement) : [];
+    const restorableNamespaces = atCut ? await findRestorableNamespaces(atCut, samePlacement) : [];
     if (restorableNamespaces.length === 0) await atCut?.close();
     for (const wanted of samePlacement) {
       const { id, name: namespace } = wanted;
@@ -86,7 +88,7 @@ export async function takeFromCuts(
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
       const source = atCut.sourceOf(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
-      await flagChanges(rows, atCut, id);
+      await flagChangesSinceCut(rows, atCut, id);
       source.risks.recordCut(id, 'cut-behind', atCut.atMs);
     }
   }
@@ -94,14 +96,14 @@ export async function takeFromCuts(
 }
 
 /** Gives `judgeBreak` the means to read the namespace at other restore points. */
-function otherStates(
+function createStateReader(
   namespace: BackupNamespace,
   layout: LayoutDefinition | undefined,
-  { target, segments, read }: { target: BackupTarget; segments: readonly Segment[]; read: Read },
+  { target, segments, read }: { target: BackupTarget; segments: readonly Segment[]; read: ReadRows },
 ): OtherStates {
   const readIfComplete = async (point: Point | undefined, skipsLost?: boolean): Promise<MergedRows | undefined> => {
     const rows = point && (await read(point, [namespace.name], skipsLost));
-    if (rows && (await restorableIn(rows, [namespace])).length > 0) return rows;
+    if (rows && (await findRestorableNamespaces(rows, [namespace])).length > 0) return rows;
     await rows?.close();
     return undefined;
   };
@@ -109,7 +111,7 @@ function otherStates(
     atCut: async (isChosen, untilMs) => {
       const earlierSegments = segments.filter((one) => firstMsOf(one) <= untilMs);
       return readIfComplete(
-        await latestCut(target, earlierSegments, (cut) => hasEnoughStores(namespace, layout, cut) && isChosen(cut)),
+        await findLatestCut(target, earlierSegments, (cut) => hasEnoughStores(namespace, layout, cut) && isChosen(cut)),
       );
     },
     at: async (atMs, isChosen) => {
@@ -121,7 +123,7 @@ function otherStates(
 }
 
 /** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */
-async function restorableIn(
+async function findRestorableNamespaces(
   atCut: MergedRows,
   namespaces: readonly BackupNamespace[],
 ): Promise<readonly BackupNamespace[]> {
@@ -131,8 +133,8 @@ async function restorableIn(
   return restorable;
 }
 
-/** Records a risk for each key whose state in the copies differs from an old cut. */
-async function flagChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
+/** Records a risk (a reason why the restore may be wrong) for each key that has changed since an old cut. */
+async function flagChangesSinceCut(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
   const versionOf = (row: Uint8Array | undefined): number | undefined => {
     const stored = row && decodeRegister(row).accepted?.value;
     const value = stored?.markers?.intent?.next ?? stored;
@@ -157,10 +159,10 @@ function hasEnoughStores({ definition }: BackupNamespace, layout: LayoutDefiniti
 }
 
 /**
- * Finds the latest cut that `isGood` accepts. Packs hide the cuts of their segments, so they are opened, newest first, for as long as a
- * pack may contain a later cut, or another store's part of the cut that was found.
+ * Finds the latest cut that `isGood` accepts. Packs hide the cuts of their segments, so they are opened, newest first,
+ * for as long as a pack may contain a later cut, or another store's part of the cut that was found.
  */
-async function latestCut(
+async function findLatestCut(
   target: BackupTarget,
   listedSegments: readonly Segment[],
   isGood: (cut: Point) => boolean,
@@ -169,25 +171,25 @@ async function latestCut(
   const packsMax = PACKS_PER_STORE_MAX * new Set(listedSegments.map(({ store }) => store)).size;
   const packs = listedSegments.filter(({ pack }) => pack).sort((a, b) => b.atMs - a.atMs);
   for (const pack of packs.slice(0, packsMax)) {
-    if (latestAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
+    if (latestCutAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
     const stored = await readIfThere(target, pack.object.name);
     const members = await openPack(target, pack, stored);
     if (stored || members.length > 0) segments = segments.flatMap((one) => (one === pack ? members : one));
   }
-  return latestAmong(segments, isGood);
+  return latestCutAmong(segments, isGood);
 }
 
-function latestAmong(segments: readonly Segment[], isGood: (cut: Point) => boolean): Point | undefined {
+function latestCutAmong(segments: readonly Segment[], isGood: (cut: Point) => boolean): Point | undefined {
   const cutSegments = segments.filter(({ cut }) => cut !== undefined).sort((a, b) => b.atMs - a.atMs);
   for (const ends of Map.groupBy(cutSegments, ({ cut }) => cut).values()) {
-    const cut = ends.map((end) => pointOf(end, segments)).filter(isWhole);
+    const cut = ends.map((end) => storePointEndingAt(end, segments)).filter(isWhole);
     if (isGood(cut)) return cut;
   }
   return undefined;
 }
 
-function pointOf({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
-  // An idle store adds segments without rows. Their summaries may report a loss that came after the cut.
+function storePointEndingAt({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
+  // An idle store adds segments without rows. Their metadata may report a loss that came after the cut.
   const isUpToEnd = (one: Segment): boolean => one.upTo < upTo || (one.upTo === upTo && one.atMs <= atMs);
   const segments = all.filter((one) => one.store === id && one.copy === copy && isUpToEnd(one));
   return { store: storeNameOf(id), id, atMs, segments, isCutShort: false };

@@ -1,4 +1,6 @@
-// Merges the stores' backups (*copies*) into one set of rows, removes deleted keys, and adds the writes that only lost disks had.
+// The steps with which `read-backup.ts` merges the stores' backups (*copies*) into one set of rows, removes deleted
+// keys, and adds the writes that only lost disks had. A *loss* means that a majority of some keys' replicas lost their
+// disks. A *risk* is a recorded reason why a namespace may be restored wrongly.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -28,6 +30,7 @@ export interface BackupReading {
   readonly segments: readonly Segment[];
   /** The store ids that have lost rows, even if that was detected after the requested time. */
   readonly incomplete: ReadonlySet<StoreId>;
+  /** Selects the keys to read. */
   readonly wants: Wants;
   readonly scratchDirectory: string;
   readonly observer: Observer;
@@ -75,7 +78,10 @@ export async function addCopies(
   }
 }
 
-/** A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. That copy may also be from a bootstrap. */
+/**
+ * A store that was backed up during its bootstrap lacks keys, so its previous copy is read too. If that one is also
+ * from a bootstrap, the loop reaches it and goes back further.
+ */
 export async function addEarlierCopies(reading: BackupReading, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
     const previousCopy = isBootstrapped ? undefined : pointBefore(point, reading.segments);
@@ -92,7 +98,7 @@ export async function settle(reading: BackupReading, rows: MergedRows): Promise<
     ? []
     : [...lossesKnownTo(laterCopies), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
   // The latest loss comes first. The copy of a lost disk may report an earlier loss.
-  for (let loss = latestOf(losses); loss; loss = latestOf(losses, loss)) {
+  for (let loss = latestLossBefore(losses); loss; loss = latestLossBefore(losses, loss)) {
     const [currentLoss, point] = [loss, pointsLostIn(loss, reading.segments)];
     const liveNamespaceIds = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
     const names = liveNamespaceIds.filter((id) => mayHaveLost(currentLoss, id)).map(namespaceNameOf);
@@ -170,7 +176,7 @@ async function dropDeletedAndFlagCorrupt({ backup, segments }: BackupReading, ro
 /**
  * The latest disk loss before `last`, as dated by `mark`. Several stores may report it, each with its own namespaces.
  */
-function latestOf(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
+function latestLossBefore(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
   const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));
   const reports = losses.filter((one) => one.mark === mark);
   if (reports.length === 0) return undefined;

@@ -31,7 +31,7 @@ import { flagReplacedDisks } from './replaced-disks.ts';
 /*
  * Reads a backup at a restore point. The rule: a restore uses the latest consistent state of one
  * history, lists the writes that it omits, and fails only if the backup has no such state. Each reading
- * step, and each risk in `merge/restore-risks.ts`, serves one part of this rule:
+ * step, and each *risk* (a recorded reason why the result may be wrong), serves one part of this rule:
  * - **Latest**: each store's last backup (its *copy*) is merged (`points/restore-point.ts`,
  * `read/merge-copies.ts`), except for keys that later copies show to be deleted (`merge/outdated-rows.ts`).
  * - **Consistent**: each key is in enough intact copies (`merge/replica-map.ts`), and the keys of
@@ -43,7 +43,7 @@ import { flagReplacedDisks } from './replaced-disks.ts';
 
 /** A store whose copy is this much older than the newest gets a warning. Continuous backups are closer together. */
 const BEHIND_MS_MAX = 60_000;
-/** An object timestamped further in the future than this was written by a node with a wrong clock. It would hide all later objects. */
+/** An object dated further in the future than this came from a wrong clock. It would hide all later objects. */
 const AHEAD_MS_MAX = 5 * 60_000;
 const TRANSACTION_RISKS = new Set<RiskReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
 
@@ -111,8 +111,8 @@ export async function readBackup(requestedSource: BackupSource, wants: Wants, ob
       requestedSource.withoutStores,
     ),
   };
-  let segments = await chosenSegments(source, listing, observer);
-  const leftOut = new Set<StoreName>();
+  let segments = await selectSegments(source, listing, observer);
+  const omittedStores = new Set<StoreName>();
   // Which copies must be omitted is known only after reading them. The merge is then repeated without those copies.
   for (;;) {
     const reading = {
@@ -121,25 +121,29 @@ export async function readBackup(requestedSource: BackupSource, wants: Wants, ob
       wants,
       observer,
     };
-    const chosen = segments.filter(({ store }) => !leftOut.has(storeNameOf(store)));
-    const read = await withMerged(reading, pointIn(chosen, source), async (rows) => {
+    const chosen = segments.filter(({ store }) => !omittedStores.has(storeNameOf(store)));
+    const read = await withMerged(reading, chooseRestorePoint(chosen, source), async (rows) => {
       await addOldCopies(reading, rows, lastPoints(chosen, restoreTimeOf(source), source.atMs === undefined));
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
       const retired = source.withRetired ? [] : retiredAmong(rows.copies, layout);
+      // Copies from before a rollback of the cluster, and of stores that have left the layout or lost their disks.
       const abandonedCopies = undoneAmong(rows.copies, segments, layout);
       const departedOrLostCopies = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
       if (retired.length + abandonedCopies.length + departedOrLostCopies.length === 0) {
         const neverCopied = storesOf(layout).filter(
           (name) => !listing.segments.some(({ store }) => storeNameOf(store) === name),
         );
-        for (const warning of [...warningsAbout(chosen, rows, neverCopied), ...(await finish(reading, rows, listing))])
+        for (const warning of [
+          ...storeWarnings(chosen, rows, neverCopied),
+          ...(await finishMerge(reading, rows, listing)),
+        ])
           await observer.warn(warning);
-        return withChecks(reading, listing, rows, observer);
+        return attachChecks(reading, listing, rows, observer);
       }
       for (const { point } of retired) await observer.warn({ kind: 'store-retired', store: point.store });
       for (const { point } of abandonedCopies) await observer.warn({ kind: 'store-undone', store: point.store });
-      for (const { point } of [...abandonedCopies, ...departedOrLostCopies]) leftOut.add(point.store);
+      for (const { point } of [...abandonedCopies, ...departedOrLostCopies]) omittedStores.add(point.store);
       if (retired.length > 0) segments = segments.filter(({ store }) => !retirementOf(layout, store));
       await rows.close();
       return undefined;
@@ -158,7 +162,7 @@ export async function ensureMoment(requestedSource: BackupSource, observer: Obse
     restoreTimeOf(requestedSource),
     requestedSource.clusterNumber,
   );
-  pointIn(await chosenSegments({ ...requestedSource, backup }, listing, observer), requestedSource);
+  chooseRestorePoint(await selectSegments({ ...requestedSource, backup }, listing, observer), requestedSource);
 }
 
 /** Adds the layout's stores that were last backed up long ago, if the other stores lack keys without them. */
@@ -173,7 +177,11 @@ async function addOldCopies(reading: BackupReading, rows: MergedRows, all: reado
 }
 
 /** Completes the merged rows: removes deleted keys, recovers lost writes, switches to cuts, and records rollbacks. */
-async function finish(reading: BackupReading, rows: MergedRows, listing: BackupListing): Promise<readonly Warning[]> {
+async function finishMerge(
+  reading: BackupReading,
+  rows: MergedRows,
+  listing: BackupListing,
+): Promise<readonly Warning[]> {
   const lossWarnings = await settle(reading, rows);
   await flagReplacedDisks(reading, rows);
   const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
@@ -206,7 +214,7 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
 
 const restoreTimeOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
 
-async function chosenSegments(
+async function selectSegments(
   source: BackupSource,
   { segments }: BackupListing,
   observer: Observer,
@@ -227,7 +235,7 @@ async function chosenSegments(
   return openedAt(backup.target, chosen, restoreTimeOf(source));
 }
 
-function pointIn(segments: readonly Segment[], source: BackupSource): readonly StorePoint[] {
+function chooseRestorePoint(segments: readonly Segment[], source: BackupSource): readonly StorePoint[] {
   const atMs = restoreTimeOf(source);
   const point = pointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
@@ -243,7 +251,7 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
 }
 
 /** Names the stores whose writes a restore of this point may lack. */
-function warningsAbout(
+function storeWarnings(
   segments: readonly Segment[],
   rows: MergedRows,
   neverCopied: readonly StoreName[],
@@ -263,7 +271,7 @@ function warningsAbout(
 /**
  * Returns `rows` with the checks that decide whether a namespace, or the roles and tokens, may be restored from them.
  */
-async function withChecks(
+async function attachChecks(
   source: BackupSource & BackupReading,
   listing: BackupListing,
   rows: MergedRows,
@@ -281,6 +289,7 @@ async function withChecks(
     (storesWithoutCompleteCopy.length > 0 && storesWithoutCompleteCopy.every((store) => withoutStores.includes(store)));
   const firstSegments = rows.point.flatMap(({ segments }) => segments.slice(0, 1));
   const settings = await Promise.all(firstSegments.map((first) => settingsOf(backup.target, first, listing)));
+  // Set if the target is restricted to the namespaces of one region.
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
   const rejectionWithCandidates = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
@@ -302,15 +311,15 @@ async function withChecks(
     }
     if (hasEveryKey) await warnOfLostRows(source, rows, from);
     const all = rows.sourceOf(id).risks.about(id);
-    // `doubts` are the risks that reject a restore. `leftOut` are those that only warn, since their writes are omitted.
+    // `doubts` are the risks that reject a restore. `warningRisks` only warn, since their writes are omitted.
     const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && TRANSACTION_RISKS.has(reason)));
-    const leftOut = all.filter(({ isLeftOut }) => isLeftOut);
-    if (leftOut.length > 0) {
+    const warningRisks = all.filter(({ isLeftOut }) => isLeftOut);
+    if (warningRisks.length > 0) {
       const caveat: Caveat = {
         kind: 'left-out',
         namespace,
-        doubts: leftOut,
-        leads: candidatesFrom(rows, leftOut, listing.segments),
+        doubts: warningRisks,
+        leads: candidatesFrom(rows, warningRisks, listing.segments),
       };
       rows.caveats.push(caveat);
       await observer.warn(caveat);

@@ -19,21 +19,25 @@ import { type BackupReading, withMerged } from './merge-copies.ts';
  * It consists of objects called *segments*, and ends with a *summary* that includes the store's claims.
  */
 
-/** Records a risk for the keys with writes that only the last copy of a replaced disk has. It changes no row. */
+/**
+ * Records a risk, to warn the operator, for the keys with writes that only the last copy of a replaced disk has. `rows`
+ * are the merged copies that will be restored. No row changes.
+ */
 export async function flagReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
   // Without claims, a lost write looks like a deleted key.
   if (!rows.copies.every(({ summary }) => summary)) return;
   const eventualNamespaces = (await rows.namespaces()).filter(({ definition }) => definition.mode !== 'strong');
   for (const tail of unreplicatedTails(reading, rows))
-    await withMerged(reading, [tail], async (replaced) => {
-      for (const namespace of eventualNamespaces) await flagUnreplicatedIn(namespace, rows, replaced, tail);
-      await replaced.close();
+    await withMerged(reading, [tail], async (replacedDiskRows) => {
+      for (const namespace of eventualNamespaces) await flagUnreplicatedIn(namespace, rows, replacedDiskRows, tail);
+      await replacedDiskRows.close();
     }).catch(async (error: unknown) => {
       if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
       await reading.observer.warn({ kind: 'disk-locked', store: tail.id });
     });
 }
 
+/** The sequence up to which the copy's store had merged the writes of the store `id`. */
 const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims[id] ?? 0;
 
 /** Per replaced disk, the segments starting at the first write that its successor, or another store, has not merged. */
@@ -54,7 +58,7 @@ function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows)
 async function flagUnreplicatedIn(
   { id, definition }: BackupNamespace,
   rows: MergedRows,
-  replaced: MergedRows,
+  replacedDiskRows: MergedRows,
   disk: StorePoint,
 ): Promise<void> {
   const map = await rows.replicaMap(id);
@@ -64,7 +68,7 @@ async function flagUnreplicatedIn(
   const view = { nowMs: rows.atMs, isLww: definition.conflict === 'lww', decompress };
   const visibleValues = (row: Uint8Array | undefined): ReadonlySet<string> =>
     new Set(row && shownValues(decodeRecord(row), view).map(({ body }) => Buffer.from(body ?? []).toString('latin1')));
-  for await (const page of replaced.table.pages(id)) {
+  for await (const page of replacedDiskRows.table.pages(id)) {
     const found = await rows.table.get(page.map(([key]) => key));
     for (const [at, [key, row]] of page.entries()) {
       const replicas = map.of(key);
@@ -83,7 +87,7 @@ async function flagUnreplicatedIn(
         restoredValues.size !== valuesWithOldDisk.size ||
         [...valuesWithOldDisk].some((value) => !restoredValues.has(value))
       )
-        rows.flagRisk('replaced-disk', key, replaced.copies);
+        rows.flagRisk('replaced-disk', key, replacedDiskRows.copies);
     }
   }
   rows.risks.markLeftOut(id, 'replaced-disk');
