@@ -1,4 +1,7 @@
-/** Limits the bytes that are in use concurrently. Callers that exceed the limit wait in FIFO order. */
+/**
+ * Limits the bytes that are in use concurrently. Callers that exceed the limit wait in FIFO order. The Redis front end
+ * uses it to bound the memory of large values, per connection and per node.
+ */
 export class ByteSemaphore {
   readonly #bytesMax: number;
   #bytes = 0;

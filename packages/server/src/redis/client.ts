@@ -30,7 +30,7 @@ export interface Watched {
   readonly namespace: string;
   /** Each key's version at the time of `WATCH`. */
   readonly versions: Map<string, string>;
-  /** The number of `WATCH` commands that have not succeeded. If there are any, `EXEC` must not run as if their keys were not watched. */
+  /** The number of `WATCH` commands that have not succeeded. If there are any, `EXEC` is rejected. */
   unconfirmed: number;
 }
 
@@ -73,6 +73,7 @@ export class Client {
     this.budget = new Budget(frontEnd);
     this.options = {
       ...caller,
+      // Redis clients cannot name a consistency level.
       level: 'eventual',
       isDefaultLevel: true,
       isOrderedWithUpdates: true,
@@ -154,6 +155,7 @@ export class Client {
     this.#identity = identity;
   }
 
+  /** An identity has a `service`, the node's API with the client's permissions, only if it is authenticated. */
   get isLoggedIn(): boolean {
     return this.#identity.service !== undefined;
   }

@@ -14,17 +14,17 @@ import { RedisError, Rejection } from './protocol/replies.ts';
 /** The most commands started before yielding to other connections. The connection yields earlier if the commands are slow. */
 const COMMANDS_PER_SLICE = 128;
 /** The clock is read once per this many commands. Reading it for every command would add 3% to a small read. */
-const CLOCK_EVERY = 4;
+const COMMANDS_PER_CLOCK_READ = 4;
 /** How much input is read ahead while earlier commands run. */
 const READ_AHEAD_BYTES = 256 * 1024;
 /** Replies are written in chunks of this size, so that the progress of a slow reader is visible. */
-const WRITTEN_BYTES = 256 * 1024;
+const WRITE_CHUNK_BYTES = 256 * 1024;
 /** How long a closed connection still accepts input. Otherwise the client's operating system might drop the last replies. */
 const LINGER_MS = 1_000;
 const HTTP_RESPONSE =
   'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port of Meridian speaks the Redis protocol. The HTTP API is on a different port.\n';
 
-const LEFT_DURING_PAUSE = new Rejection(
+const CLIENT_CLOSED_DURING_PAUSE = new Rejection(
   'left during a pause',
   'TRYAGAIN The node was stalled, and the client closed its side of the connection meanwhile. This command and the following ones were not run.',
 );
@@ -39,7 +39,10 @@ export interface ConnectionHost {
   hold(bytes: number): void;
 }
 
-/** Reads one client's commands, and writes their replies. It applies backpressure when the node or the client cannot keep up. */
+/**
+ * One Redis client's socket. Input is parsed into commands, which run in the `Pipeline`, and its replies are written
+ * back. The connection applies backpressure when the node or the client cannot keep up.
+ */
 export class Connection implements LimitedConnection, Outlet {
   readonly address: string;
   /** The memory that this connection holds for input, commands and replies. */
@@ -51,10 +54,10 @@ export class Connection implements LimitedConnection, Outlet {
   readonly #pipeline: Pipeline;
   /** The output part that is being written, and how much of it the socket has accepted. */
   #part: OutputPart = '';
-  #partAt = 0;
+  #partOffset = 0;
   /** Whether the connection is waiting to be scheduled, or for a token check. */
   #isScheduled = false;
-  /** The size of the command whose arguments are being checked, if any. */
+  /** The size of the command whose arguments are being checked asynchronously. 0 if there is none. */
   #bytesBeingChecked = 0;
   #isFlushDue = false;
   /** Whether the parser has no complete command. */
@@ -73,7 +76,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#parser = new CommandParser(client.frontEnd.limits);
     const onProgress = (): void => {
       this.#flushSoon();
-      this.#wake();
+      this.#scheduleIfReady();
     };
     this.#pipeline = new Pipeline(client, onProgress, this.#abort);
     client.budget.onChange = () => this.#flushSoon();
@@ -97,6 +100,7 @@ export class Connection implements LimitedConnection, Outlet {
     return this.#pipeline.backlog;
   }
 
+  /** The time since the last command, for the connection limits. 0 while the connection is busy or subscribed. */
   get idleMs(): number {
     return this.#isIdle && !this.#isScheduled && !this.#client.isSubscribed ? this.#quietMs : 0;
   }
@@ -161,15 +165,15 @@ export class Connection implements LimitedConnection, Outlet {
   /** Closes the connection if a transfer has stalled. Called periodically, with the time since the previous call. */
   watch(sinceMs: number): void {
     this.#quietMs += sinceMs;
-    const isHalfSent = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
-    this.#stalledMs = isHalfSent || this.#isBlocked ? this.#stalledMs + sinceMs : 0;
+    const hasPartialCommand = this.#needsInput && this.#parser.hasInput && !this.#isEnding;
+    this.#stalledMs = hasPartialCommand || this.#isSocketFull ? this.#stalledMs + sinceMs : 0;
     if (this.#stalledMs <= this.#client.frontEnd.limits.stallTimeoutMs) return;
-    if (this.#isBlocked) this.#dropSlowReader();
-    else this.#fail(new ProtocolError('the rest of the command has not arrived in time'));
+    if (this.#isSocketFull) this.#dropSlowReader();
+    else this.#replyAndClose(new ProtocolError('the rest of the command has not arrived in time'));
   }
 
   /** Whether the client reads its replies more slowly than they are produced. */
-  get #isBlocked(): boolean {
+  get #isSocketFull(): boolean {
     return this.#socket.writableNeedDrain;
   }
 
@@ -179,36 +183,36 @@ export class Connection implements LimitedConnection, Outlet {
     this.#needsInput = false;
     this.#stalledMs = 0;
     this.#flushSoon();
-    this.#wake();
+    this.#scheduleIfReady();
   }
 
-  get #canBegin(): boolean {
+  get #canStartCommand(): boolean {
     return (
       !this.#needsInput &&
       !this.#isEnding &&
-      !this.#isBlocked &&
+      !this.#isSocketFull &&
       this.#bytesBeingChecked === 0 &&
       this.#pipeline.hasRoom
     );
   }
 
-  #wake(): void {
-    if (this.#isScheduled || !this.#canBegin) return;
+  #scheduleIfReady(): void {
+    if (this.#isScheduled || !this.#canStartCommand) return;
     this.#isScheduled = true;
-    // After a stall of this process, first let the event loop report whether the client has closed its side meanwhile.
+    // After a pause of this process, first let the event loop report whether the client has closed its side meanwhile.
     if (!this.#client.frontEnd.pauses.wasPaused()) this.#host.schedule(this);
     else afterNextTurn(() => (this.#socket.readableEnded ? this.#dropAfterPause() : this.#host.schedule(this)));
   }
 
   /**
-   * Drops the waiting commands of a client that closed its side of the connection while this process was stalled: the
-   * client has probably given up on them. It may still read, so it is sent an error, unless it could mistake the error
-   * for the reply to a command that has run.
+   * Drops the waiting commands of a client that closed its side of the connection while this process was paused: the
+   * client has probably given up on them. The client may still read, so it gets an error reply. If earlier commands
+   * still lack their replies, it could mistake the error for one of those, so the socket is only closed.
    */
   #dropAfterPause(): void {
-    const error = this.#client.failed(LEFT_DURING_PAUSE);
+    const error = this.#client.failed(CLIENT_CLOSED_DURING_PAUSE);
     this.#isScheduled = false;
-    if (this.#isIdle) this.#fail(error);
+    if (this.#isIdle) this.#replyAndClose(error);
     else this.destroy();
   }
 
@@ -216,34 +220,34 @@ export class Connection implements LimitedConnection, Outlet {
   work(isOverloaded: boolean): void {
     try {
       const checking = this.#client.identify();
-      if (checking) checking.then(() => this.#begin(isOverloaded)).catch(this.#abort);
-      else this.#begin(isOverloaded);
+      if (checking) checking.then(() => this.#startCommands(isOverloaded)).catch(this.#abort);
+      else this.#startCommands(isOverloaded);
     } catch (thrown) {
       this.#abort(thrown);
     }
   }
 
-  #begin(isOverloaded: boolean): void {
+  #startCommands(isOverloaded: boolean): void {
     this.#isScheduled = false;
     let untilMs = Infinity;
     try {
-      for (let count = 0; count < COMMANDS_PER_SLICE && this.#canBegin; count++) {
+      for (let count = 0; count < COMMANDS_PER_SLICE && this.#canStartCommand; count++) {
         // The time slice (`TURN_MS`) starts at the second command, so that a single command never reads the clock.
         if (count === 1) untilMs = performance.now() + TURN_MS;
-        else if (count % CLOCK_EVERY === 1 && performance.now() >= untilMs) break;
+        else if (count % COMMANDS_PER_CLOCK_READ === 1 && performance.now() >= untilMs) break;
         const command = this.#parser.next(this.#client.isLoggedIn);
-        if (command instanceof RedisError || command?.length) this.#run(command, isOverloaded);
+        if (command instanceof RedisError || command?.length) this.#dispatchCommand(command, isOverloaded);
         this.#needsInput = !command || this.#parser.unreadBytes === 0;
         this.#isEnding ||= this.#client.isLeaving;
       }
     } catch (thrown) {
-      this.#fail(this.#client.failed(thrown));
+      this.#replyAndClose(this.#client.failed(thrown));
     }
     this.#pipeline.begin();
     this.#flushSoon();
   }
 
-  #run(command: readonly string[] | RedisError, isOverloaded: boolean): void {
+  #dispatchCommand(command: readonly string[] | RedisError, isOverloaded: boolean): void {
     this.#quietMs = 0;
     this.#client.frontEnd.statistics.commands += 1;
     const bytes = command instanceof RedisError ? 0 : bytesOfCommand(command);
@@ -263,7 +267,7 @@ export class Connection implements LimitedConnection, Outlet {
       .catch(this.#abort);
   }
 
-  #fail(error: RedisError): void {
+  #replyAndClose(error: RedisError): void {
     if (error instanceof HttpInput && this.#socket.bytesWritten === 0) this.#part = HTTP_RESPONSE;
     else this.#pipeline.add(replying(error), 0);
     this.end();
@@ -292,16 +296,16 @@ export class Connection implements LimitedConnection, Outlet {
   #afterWrite(): void {
     const socket = this.#socket;
     this.#updateHeldBytes();
-    const isOver = this.#isEnding || (socket.readableEnded && this.#needsInput);
-    if (isOver && this.#isIdle && this.#unsentBytes === 0) {
+    const hasNoMoreCommands = this.#isEnding || (socket.readableEnded && this.#needsInput);
+    if (hasNoMoreCommands && this.#isIdle && this.#unsentBytes === 0) {
       this.#close();
       return;
     }
     // A client that sends a whole pipeline before it reads would wait forever if the node stopped reading.
-    const bytesMax = this.#isBlocked ? this.#client.frontEnd.limits.unreadBytesMax : READ_AHEAD_BYTES;
+    const bytesMax = this.#isSocketFull ? this.#client.frontEnd.limits.unreadBytesMax : READ_AHEAD_BYTES;
     if (!this.#needsInput && this.#parser.unreadBytes > bytesMax) socket.pause();
     else if (socket.isPaused()) socket.resume();
-    this.#wake();
+    this.#scheduleIfReady();
   }
 
   /** An output part stays in memory until all of it is written. */
@@ -311,20 +315,20 @@ export class Connection implements LimitedConnection, Outlet {
 
   #write(): number {
     let bytes = 0;
-    while (this.#unsentBytes > 0 && !this.#isBlocked) {
+    while (this.#unsentBytes > 0 && !this.#isSocketFull) {
       // Yield explicitly, because a client that reads as fast as the node writes never blocks the socket.
       if (bytes >= TURN_WRITTEN_BYTES) {
         this.#flushSoon();
         break;
       }
       if (this.#part.length === 0) this.#part = this.#pipeline.ready.take();
-      const [part, at] = [this.#part, this.#partAt];
+      const [part, at] = [this.#part, this.#partOffset];
       const piece =
-        typeof part === 'string' ? part.slice(at, at + WRITTEN_BYTES) : part.subarray(at, at + WRITTEN_BYTES);
+        typeof part === 'string' ? part.slice(at, at + WRITE_CHUNK_BYTES) : part.subarray(at, at + WRITE_CHUNK_BYTES);
       this.#socket.write(piece, 'latin1');
       bytes += piece.length;
-      this.#partAt += piece.length;
-      if (this.#partAt === part.length) [this.#part, this.#partAt] = ['', 0];
+      this.#partOffset += piece.length;
+      if (this.#partOffset === part.length) [this.#part, this.#partOffset] = ['', 0];
     }
     return bytes;
   }

@@ -53,17 +53,17 @@ function errorReplyFor(client: Client, command: readonly string[] | RedisError, 
 /** Returns `work`, or an error reply in its place if the node is overloaded or the client is over its rate limit. */
 function admitOrReject(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
   // `ALONE` marks a command that lists no keys, and that must not overlap with the connection's other commands.
-  const keys = work.keys === ALONE ? 0 : work.keys.length;
-  if (isOverloaded && keys > 0) {
+  const keyCount = work.keys === ALONE ? 0 : work.keys.length;
+  if (isOverloaded && keyCount > 0) {
     client.frontEnd.rejectedForLoad += 1;
     return replying(client.failed(overloaded()));
   }
-  const rejection = overLimit(client, Math.max(1, keys));
+  const rejection = countAgainstRateLimits(client, Math.max(1, keyCount));
   return rejection ? replying(client.failed(rejection)) : work;
 }
 
 /** Counts a command against the rate limits, as one request per key. Returns the error if a limit is exceeded. */
-function overLimit(client: Client, count: number): Error | undefined {
+function countAgainstRateLimits(client: Client, count: number): Error | undefined {
   const { requestLimits } = client.frontEnd;
   if (!requestLimits) return undefined;
   const { address } = client.options;

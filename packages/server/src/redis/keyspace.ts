@@ -26,12 +26,16 @@ import { hasCode, RedisError } from './protocol/replies.ts';
 export type OnCopy<Result> = (copy: WorkingCopy, head: ResultHead) => Result | Coroutine<Result>;
 
 /** The fields of a hash take about this many times the memory of its stored form. */
-const FIELDS_GROWTH = 8;
+const DECODED_FIELDS_FACTOR = 8;
 /** A string that a command builds is in memory four times: as text, as bytes, in the compression thread, and in its record. */
 const COPIES_PER_BUILT_STRING = 4;
 const DISCONNECTED_ERROR = new RedisError('ERR The connection has ended.');
 
-/** One client's access to the keys of one namespace. Commands reach the node only through this class. */
+/**
+ * One Redis client's access to the keys of one namespace. Commands reach the node only through this class.
+ * Work on values runs inside `budget.withMemory`, and calls `reserve` with the bytes that it needs. If they are not
+ * available, `reserve` throws, and the work is rerun once they are.
+ */
 export class Keyspace {
   readonly frontEnd: FrontEnd;
   /** The connection's share of memory and of event loop time. */
@@ -71,7 +75,7 @@ export class Keyspace {
     if (this.budget.isGone) throw DISCONNECTED_ERROR;
   }
 
-  /** The owner of the cache entries that the node keeps for this client. */
+  /** The name under which this client's `SCAN` cursors are counted in the node's cache. */
   get owner(): string {
     return `${this.name} ${this.service.client?.name ?? ''}`;
   }
@@ -108,13 +112,16 @@ export class Keyspace {
 
   #read(key: string, reserve: Reserve): KeyReadResult | Promise<KeyReadResult> {
     return this.#reserveMemoryAfterRead(
-      this.service.keyValues.get(this.name, key, this.#optionsOfRead(reserve)),
+      this.service.keyValues.get(this.name, key, this.#readOptions(reserve)),
       reserve,
     );
   }
 
-  /** The fields are listed one by one, because a spread would take a tenth of the time of a read. */
-  #optionsOfRead(onDecompress: Reserve, isTentative = false): RequestOptions {
+  /**
+   * The options are listed one by one, because a spread would cost a tenth of the time of a read. `isTentative` keeps a
+   * rejection out of the metrics, because the caller retries in smaller parts.
+   */
+  #readOptions(onDecompress: Reserve, isTentative = false): RequestOptions {
     const { requestId, address, level, isDefaultLevel, timeoutMs, isOrderedWithUpdates, lastWrites } = this.options;
     const scheduleDecode = this.#inWorkQueue;
     return {
@@ -154,7 +161,7 @@ export class Keyspace {
     if (typeof winner?.fields !== 'object') return winner?.body.length ?? 0;
     const bytes = winner.fields.storedBytes;
     // The number of entries is limited, so a long value consists mostly of long strings, which do not grow when decoded.
-    return Math.max(bytes, Math.min(FIELDS_GROWTH * bytes, this.frontEnd.limits.connectionBytesMax));
+    return Math.max(bytes, Math.min(DECODED_FIELDS_FACTOR * bytes, this.frontEnd.limits.connectionBytesMax));
   }
 
   /** Creates a working copy of a key. A read-only copy needs no `namespace`, which only supplies the default TTL. */
@@ -194,7 +201,7 @@ export class Keyspace {
         reserve(readResults.reduce((sum, readResult) => sum + this.memoryOf(readResult), 0));
         return use(readResults);
       };
-      const readResults = this.service.severalKeys.get(this.name, keys, this.#optionsOfRead(reserve, true));
+      const readResults = this.service.severalKeys.get(this.name, keys, this.#readOptions(reserve, true));
       return readResults instanceof Promise ? readResults.then(reserveAndUse) : reserveAndUse(readResults);
     });
   }
@@ -216,7 +223,7 @@ export class Keyspace {
     return this.budget.withMemory((reserve) => {
       this.ensureConnected();
       reserve(writtenBytes);
-      const options = this.#optionsOfRead((readBytes) => reserve(writtenBytes + readBytes), true);
+      const options = this.#readOptions((readBytes) => reserve(writtenBytes + readBytes), true);
       return this.service.severalKeys.commit(this.name, operations, options).then(use);
     });
   }
@@ -238,7 +245,7 @@ export class Keyspace {
     });
   }
 
-  /** Reads a key once the client's earlier work is done, and lets `onCopy` work on it. */
+  /** Like `inspect`, for a caller that already has a `reserve`. The read waits for the client's earlier work. */
   load<Result>(key: string, reserve: Reserve, onCopy: OnCopy<Result>): Result | Promise<Result> {
     const { queue } = this.budget;
     const { statistics } = this.frontEnd;

@@ -1,10 +1,10 @@
 import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-rejections';
 
-/** Limits of the Redis protocol (docs/reference/limits.md). */
+// The limits of the Redis front end, whose protocol is called RESP (docs/reference/limits.md).
 
 const MIB = 1024 * 1024;
 
-/** The settings of a node that apply to both front ends. */
+/** The settings of a node that apply to both front ends, HTTP and Redis. */
 export interface RespSettings {
   readonly valueBytesMax: number;
   readonly connectionsMax: number;

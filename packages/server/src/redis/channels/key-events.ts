@@ -1,4 +1,6 @@
 // Redis's "keyspace notifications". They are built on a watch, so they report changes that were made in any region.
+// `SET cart` in database 0 publishes `set` to the channel `__keyspace@0__:cart`, and `cart` to `__keyevent@0__:set`.
+// A *topic* is what a client subscribes to: a channel, a shard channel or a pattern.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { WatchScope } from '@meridian/core/replication/watch/scope';
@@ -12,12 +14,12 @@ import { binaryOfKey, keyOf, utf8StartOf } from '../protocol/values.ts';
 /** The event classes that are always enabled, as flags of Redis's `notify-keyspace-events` setting. */
 export const KEY_EVENT_FLAGS = 'g$xKE';
 
-const CHANNEL = /^__key(space|event)@(0|[1-9]\d?)__:(.*)$/s;
+const KEY_EVENT_CHANNEL = /^__key(space|event)@(0|[1-9]\d?)__:(.*)$/s;
 /**
  * Recognizes patterns that explicitly ask for key events. A general pattern such as `*` gets none, as it would need a watch on all keys.
  */
-const PATTERN = /^__(?:key(?:space|event|[*?[])|\*)/;
-const DATABASE = /@(\d\d?)__/;
+const KEY_EVENT_PATTERN = /^__(?:key(?:space|event|[*?[])|\*)/;
+const DATABASE_NUMBER = /@(\d\d?)__/;
 /** Subscribing to `evicted` is allowed, although that event never occurs: Meridian evicts nothing, so no event is missed. */
 const EVENTS = ['set', 'del', 'expired', 'evicted'];
 /** The interval of the watch's progress reports. Each report rechecks the client's permissions, even if no key changes. */
@@ -30,7 +32,7 @@ export interface WatchedKeys {
 }
 
 export function isAboutKeys({ kind, name }: Topic): boolean {
-  return kind !== 'shard' && (kind === 'pattern' ? PATTERN : CHANNEL).test(name);
+  return kind !== 'shard' && (kind === 'pattern' ? KEY_EVENT_PATTERN : KEY_EVENT_CHANNEL).test(name);
 }
 
 /**
@@ -39,8 +41,9 @@ export function isAboutKeys({ kind, name }: Topic): boolean {
  */
 export function watchedBy(topic: Topic, selected: number): WatchedKeys {
   // A pattern's `start` is its literal prefix, before the first wildcard.
-  const [, channelKind, , keyOrEvent = ''] = CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
-  const database = Number(DATABASE.exec(topic.name.split(':', 1)[0] as string)?.[1] ?? selected);
+  const [, channelKind, , keyOrEvent = ''] =
+    KEY_EVENT_CHANNEL.exec(topic.kind === 'pattern' ? topic.start : topic.name) ?? [];
+  const database = Number(DATABASE_NUMBER.exec(topic.name.split(':', 1)[0] as string)?.[1] ?? selected);
   if (channelKind === 'space') {
     const isPrefix = topic.kind === 'pattern';
     return { database, scope: { text: isPrefix ? utf8StartOf(keyOrEvent) : keyOf(keyOrEvent), isPrefix } };
@@ -69,6 +72,7 @@ export function checkKeyEventFlags(flags: string): void {
  * Turns a watch into keyspace notifications. A connection's subscriptions to the same keys share one watch, so their events stay in order.
  */
 export class KeyEvents implements WatchSink {
+  /** Authenticates the client again, because a subscription can outlive its token. */
   readonly reidentify: WatchSink['reidentify'];
   readonly #sink: ChannelSink;
   readonly #database: number;

@@ -1,3 +1,5 @@
+// Encodes what the Redis server pushes to a subscriber: pub/sub messages, and confirmations of its subscriptions.
+
 import type { Delivery } from '../../node/service/channels.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { binaryOfBytes, type OutputPart } from '../protocol/output.ts';
@@ -11,22 +13,22 @@ export interface Outlet {
   end(): void;
 }
 
-const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+const bulkString = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const pushHeader = (protocol: Protocol, length: number): string => `${protocol === 3 ? '>' : '*'}${length}\r\n`;
 
 /** Encodes the confirmation that a command such as `SUBSCRIBE` sends for each name. `count` is the client's number of subscriptions. */
 export function confirmation(protocol: Protocol, command: string, name: string | undefined, count: number): string {
   const nullReply = protocol === 3 ? '_\r\n' : '$-1\r\n';
-  return `${pushHeader(protocol, 3)}${bulk(command)}${name === undefined ? nullReply : bulk(name)}:${count}\r\n`;
+  return `${pushHeader(protocol, 3)}${bulkString(command)}${name === undefined ? nullReply : bulkString(name)}:${count}\r\n`;
 }
 
 /** Encodes a batch of messages. Large bodies become separate output parts, so that they are not copied. */
 function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delivery): readonly OutputPart[] {
   const kind =
     pattern === undefined
-      ? pushHeader(protocol, 3) + bulk(channel.kind === 'shard' ? 'smessage' : 'message')
-      : pushHeader(protocol, 4) + bulk('pmessage') + bulk(pattern);
-  const head = kind + bulk(channel.name);
+      ? pushHeader(protocol, 3) + bulkString(channel.kind === 'shard' ? 'smessage' : 'message')
+      : pushHeader(protocol, 4) + bulkString('pmessage') + bulkString(pattern);
+  const head = kind + bulkString(channel.name);
   const parts: OutputPart[] = [];
   let texts: string[] = [];
   for (const body of bodies) {

@@ -29,9 +29,9 @@ export function subscriptionsOf(client: Client): Subscriptions {
 }
 
 /**
- * The subscriptions of one connection. Channels belong to the user's namespace, so, as in Redis, the selected database does not matter. A
- * confirmation is pushed like a message, synchronously with the change that it confirms. So no message arrives before a subscription is
- * confirmed, or after its end is confirmed.
+ * The pub/sub subscriptions of one Redis connection. Channels belong to the namespace that the Redis user name names,
+ * so, as in Redis, the selected database does not matter. A confirmation is pushed like a message, synchronously with
+ * the change that it confirms. So no message arrives before a subscription is confirmed, or after its end is confirmed.
  */
 class Subscriptions implements ChannelSink {
   readonly reidentify: ChannelSink['reidentify'];
@@ -41,6 +41,7 @@ class Subscriptions implements ChannelSink {
     pattern: new Map(),
     shard: new Map(),
   };
+  /** The watches behind keyspace notifications: one per user, database and watched key or prefix. */
   readonly #keyEvents = new Map<string, KeyEvents>();
 
   constructor(client: Client) {
@@ -49,6 +50,7 @@ class Subscriptions implements ChannelSink {
   }
 
   get count(): number {
+    // The count for `channel` includes the patterns.
     return this.#countOf('channel') + this.#countOf('shard');
   }
 
@@ -62,7 +64,7 @@ class Subscriptions implements ChannelSink {
   async subscribe(kind: Kind, names: readonly string[]): Promise<void> {
     // `budget.queue` runs work in time slices, and `budget.isGone` says that the connection has closed.
     const { budget } = this.#client;
-    await budget.queue.run(eachWithPauses(names, (name) => this.#checkAhead(topicOf(kind, name))));
+    await budget.queue.run(eachWithPauses(names, (name) => this.#checkPermissions(topicOf(kind, name))));
     try {
       for (const name of names)
         if (!budget.isGone) await budget.queue.call(() => this.#add(topicOf(kind, copyOf(name))));
@@ -74,7 +76,7 @@ class Subscriptions implements ChannelSink {
     }
   }
 
-  #checkAhead(topic: Topic): void {
+  #checkPermissions(topic: Topic): void {
     const { user, database: selected, options } = this.#client;
     const { service } = this.#client.keyspace();
     const keys = isAboutKeys(topic) ? watchedBy(topic, selected) : undefined;
@@ -88,7 +90,7 @@ class Subscriptions implements ChannelSink {
   #add(topic: Topic): void | Promise<void> {
     const client = this.#client;
     const { kind, name } = topic;
-    const keep = (subscription: Subscription): void => {
+    const recordAndConfirm = (subscription: Subscription): void => {
       this.#openByKind[kind].set(name, subscription);
       if (client.budget.isGone) this.close();
       else this.#confirm(kind, 'subscribe', name);
@@ -96,12 +98,12 @@ class Subscriptions implements ChannelSink {
     const subscription =
       this.#openByKind[kind].get(name) ??
       (isAboutKeys(topic)
-        ? this.#watch(topic)
+        ? this.#subscribeToKeyEvents(topic)
         : client.keyspace().service.channels.subscribe(client.user, topic, this, client.options));
-    return subscription instanceof Promise ? subscription.then(keep) : keep(subscription);
+    return subscription instanceof Promise ? subscription.then(recordAndConfirm) : recordAndConfirm(subscription);
   }
 
-  #watch(topic: Topic): Subscription | Promise<Subscription> {
+  #subscribeToKeyEvents(topic: Topic): Subscription | Promise<Subscription> {
     const { user, database: selected, options, frontEnd } = this.#client;
     const { database, scope } = watchedBy(topic, selected);
     const id = JSON.stringify([user, database, scope]);

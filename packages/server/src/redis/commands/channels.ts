@@ -16,28 +16,28 @@ import { type Command, type Commands, quoted, withoutKey, wrongArity } from './c
 import { globOf, nameMatcherOf } from './glob.ts';
 
 /** The empty reply of a command that has already pushed its confirmations. */
-const NOTHING = new ReplyOutput();
+const EMPTY_REPLY = new ReplyOutput();
 
-function subscribing(kind: Kind): Command {
+function subscribeCommand(kind: Kind): Command {
   return withoutKey(-2, (names, client) =>
     alone(async () => {
       await subscriptionsOf(client).subscribe(kind, names);
-      return NOTHING;
+      return EMPTY_REPLY;
     }),
   );
 }
 
-function unsubscribing(kind: Kind): Command {
+function unsubscribeCommand(kind: Kind): Command {
   return withoutKey(-1, (names, client) =>
     alone(async () => {
       await client.budget.queue.run(subscriptionsOf(client).unsubscribe(kind, names));
-      return NOTHING;
+      return EMPTY_REPLY;
     }),
   );
 }
 
 /** Publishing waits for the connection's earlier commands to finish, because a message often announces that a key has changed. */
-function publishing(kind: Channel['kind']): Command {
+function publishCommand(kind: Channel['kind']): Command {
   return withoutKey(3, ([name = '', message = ''], client) => {
     const { user, options } = client;
     const { channels } = client.keyspace().service;
@@ -91,25 +91,30 @@ async function publishOrLog(client: Client, publish: () => unknown): Promise<voi
 
 type PubsubSubcommand = (args: readonly string[], client: Client, name: string) => CommandWork;
 
-function count(client: Client, request: CountRequest): Promise<ReadonlyMap<string, number>> {
+/** Counts the subscribers per topic: of the requested `names`, or else of all topics with the prefix `start`. */
+function countSubscribers(client: Client, request: CountRequest): Promise<ReadonlyMap<string, number>> {
   return client.keyspace().service.channels.count(client.user, request, client.options);
 }
 
-function listing(kind: Kind): PubsubSubcommand {
+function listChannelsSubcommand(kind: Kind): PubsubSubcommand {
   return ([pattern = '*', ...more], client, name) => {
     if (more.length > 0)
       throw new RedisError(`ERR unknown subcommand or wrong number of arguments for ${quoted(name)}. Try PUBSUB HELP.`);
     return alone(async () => {
-      const subscriberCounts = await count(client, { kind, names: undefined, start: nameMatcherOf(pattern).start });
+      const subscriberCounts = await countSubscribers(client, {
+        kind,
+        names: undefined,
+        start: nameMatcherOf(pattern).start,
+      });
       return client.budget.queue.run(globOf(pattern).matching([...subscriberCounts.keys()]));
     });
   };
 }
 
-function counting(kind: Kind): PubsubSubcommand {
+function countSubscribersSubcommand(kind: Kind): PubsubSubcommand {
   return (names, client) =>
     alone(async () => {
-      const subscriberCounts = await count(client, { kind, names, start: '' });
+      const subscriberCounts = await countSubscribers(client, { kind, names, start: '' });
       return (
         await client.budget.queue.run(mapWithPauses(names, (name): Reply[] => [name, subscriberCounts.get(name) ?? 0]))
       ).flat();
@@ -117,29 +122,29 @@ function counting(kind: Kind): PubsubSubcommand {
 }
 
 const PUBSUB_SUBCOMMANDS: ReadonlyMap<string, PubsubSubcommand> = new Map([
-  ['channels', listing('channel')],
-  ['numsub', counting('channel')],
+  ['channels', listChannelsSubcommand('channel')],
+  ['numsub', countSubscribersSubcommand('channel')],
   [
     'numpat',
     (args, client) => {
       if (args.length > 0) throw wrongArity('pubsub|numpat');
-      return alone(async () => (await count(client, { kind: 'pattern', names: undefined, start: '' })).size);
+      return alone(async () => (await countSubscribers(client, { kind: 'pattern', names: undefined, start: '' })).size);
     },
   ],
-  ['shardchannels', listing('shard')],
-  ['shardnumsub', counting('shard')],
+  ['shardchannels', listChannelsSubcommand('shard')],
+  ['shardnumsub', countSubscribersSubcommand('shard')],
   ['help', () => replying([...PUBSUB_SUBCOMMANDS.keys()].map((name) => `PUBSUB ${name.toUpperCase()}`))],
 ]);
 
 export const CHANNELS: Commands = {
-  publish: publishing('channel'),
-  subscribe: subscribing('channel'),
-  unsubscribe: unsubscribing('channel'),
-  psubscribe: subscribing('pattern'),
-  punsubscribe: unsubscribing('pattern'),
-  spublish: publishing('shard'),
-  ssubscribe: subscribing('shard'),
-  sunsubscribe: unsubscribing('shard'),
+  publish: publishCommand('channel'),
+  subscribe: subscribeCommand('channel'),
+  unsubscribe: unsubscribeCommand('channel'),
+  psubscribe: subscribeCommand('pattern'),
+  punsubscribe: unsubscribeCommand('pattern'),
+  spublish: publishCommand('shard'),
+  ssubscribe: subscribeCommand('shard'),
+  sunsubscribe: unsubscribeCommand('shard'),
   pubsub: {
     ...withoutKey(-2, ([name = '', ...args], client) => {
       const subcommand = PUBSUB_SUBCOMMANDS.get(name.toLowerCase()) as PubsubSubcommand;
@@ -149,14 +154,14 @@ export const CHANNELS: Commands = {
   },
 };
 
-const WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
+const ALLOWED_WHILE_SUBSCRIBED = /^(?:[ps]?(?:un)?subscribe|ping|quit|reset)$/;
 
 /**
  * Rejects most commands on a subscribed RESP2 connection, whose client could not distinguish their replies from messages.
  * @throws RedisError
  */
 export function checkWhileSubscribed(name: string, { subcommands }: Command, [, second]: readonly string[]): void {
-  if (WHILE_SUBSCRIBED.test(name)) return;
+  if (ALLOWED_WHILE_SUBSCRIBED.test(name)) return;
   const fullName = subcommands && second !== undefined ? `${name}|${second.toLowerCase()}` : name;
   throw new RedisError(
     `ERR Can't execute ${quoted(fullName)}: only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,

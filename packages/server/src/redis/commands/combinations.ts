@@ -1,6 +1,7 @@
 // The Redis commands that operate on several sets, such as `SUNION`, `SINTERSTORE` and `SMOVE`. They run atomically on
 // *working copies*: in-memory copies of their keys, which are committed together. If that is impossible, the read-only
-// commands read their sets one by one.
+// commands read their sets one by one. A working copy has no `type` if its key does not exist. An `arity` of -3 means
+// at least three words, as in Redis.
 
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
@@ -13,18 +14,18 @@ import { type Reply, rejection } from '../protocol/replies.ts';
 import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
 import { addFields } from './hashes.ts';
 
-type Kind = 'union' | 'intersection' | 'difference';
+type SetOperation = 'union' | 'intersection' | 'difference';
 
 /** The approximate memory overhead per member of the result. */
 const MEMBER_BYTES = 64;
 
 export const COMBINATIONS: Commands = {
-  sunion: combining('union'),
-  sinter: combining('intersection'),
-  sdiff: combining('difference'),
-  sunionstore: storing('union'),
-  sinterstore: storing('intersection'),
-  sdiffstore: storing('difference'),
+  sunion: combineCommand('union'),
+  sinter: combineCommand('intersection'),
+  sdiff: combineCommand('difference'),
+  sunionstore: combineAndStoreCommand('union'),
+  sinterstore: combineAndStoreCommand('intersection'),
+  sdiffstore: combineAndStoreCommand('difference'),
   smove: onTwoKeys(4, (client, from, to, [member = '']) =>
     changingAll(client, [from, to], function* (copies) {
       const [source, target] = [copies.of(from), copies.of(to)];
@@ -39,20 +40,20 @@ export const COMBINATIONS: Commands = {
   ),
 };
 
-function combining(kind: Kind): Command {
+function combineCommand(kind: SetOperation): Command {
   return onKeys('readonly', (keys, client) => {
     const onCopies = (copies: WorkingCopies): Coroutine<Reply> => combineSets(client, kind, keys, copies);
     const atomically = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
     return {
       keys,
-      run: () => atomicallyOr(keys, atomically, (obstacle) => combinedKeyByKey(client, kind, keys, obstacle)),
+      run: () => atomicallyOr(keys, atomically, (obstacle) => combineKeyByKey(client, kind, keys, obstacle)),
       onCopies,
       reads: client.keyspace(),
     };
   });
 }
 
-function storing(kind: Kind): Command {
+function combineAndStoreCommand(kind: SetOperation): Command {
   const command = onKeys('write', (keys, client) =>
     changingAll(client, keys, function* (copies) {
       const target = copies.of(keys[0] as string);
@@ -69,7 +70,7 @@ function storing(kind: Kind): Command {
 
 function* combineSets(
   client: Client,
-  kind: Kind,
+  kind: SetOperation,
   keys: readonly string[],
   copies: WorkingCopies,
 ): Coroutine<ReadonlySet<string>> {
@@ -88,9 +89,9 @@ function* combineSets(
  * The non-atomic fallback. `obstacle` is the error that prevented an atomic read. Each set is merged into the result as
  * soon as it is read, so only a few sets are in memory at a time.
  */
-async function combinedKeyByKey(
+async function combineKeyByKey(
   client: Client,
-  kind: Kind,
+  kind: SetOperation,
   keys: readonly string[],
   obstacle: unknown,
 ): Promise<Reply> {
@@ -110,11 +111,11 @@ async function combinedKeyByKey(
 class Combination {
   readonly members = new Set<string>();
   readonly #client: Client;
-  readonly #kind: Kind;
+  readonly #kind: SetOperation;
   readonly #memoryAccount: ReplyGathering;
   #isFirst = true;
 
-  constructor(client: Client, kind: Kind) {
+  constructor(client: Client, kind: SetOperation) {
     this.#client = client;
     this.#kind = kind;
     this.#memoryAccount = new ReplyGathering(client);
@@ -124,15 +125,16 @@ class Combination {
   *add(copy: WorkingCopy): Coroutine<null> {
     const { members } = this;
     const set = copy.fields('set');
+    // `eachWithPauses` is a loop that yields now and then, so that other clients get CPU time.
     if (this.#isFirst || this.#kind === 'union')
-      yield* eachWithPauses(yield* set.names(), (member) => this.#keep(member));
+      yield* eachWithPauses(yield* set.names(), (member) => this.#addMember(member));
     else if (this.#kind === 'difference') yield* eachWithPauses(yield* set.names(), (member) => members.delete(member));
     else yield* eachWithPauses(members, (member) => set.has(member) || members.delete(member));
     this.#isFirst = false;
     return null;
   }
 
-  #keep(member: string): void {
+  #addMember(member: string): void {
     if (this.members.has(member)) return;
     const { unionMembersMax } = this.#client.frontEnd.limits;
     if (this.members.size >= unionMembersMax)

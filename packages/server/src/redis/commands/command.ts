@@ -30,7 +30,7 @@ export interface Command {
 /** Commands by lower-case name. */
 export type Commands = Readonly<Record<string, Command>>;
 
-/** `args` has the arguments after the key. The command's arity determines how many there are. */
+/** Plans a single-key command. `args` has the arguments after the key. The arity determines how many there are. */
 export type KeyWork = (
   space: Keyspace,
   key: string,
@@ -52,14 +52,14 @@ export function onKeys(
   effect: Command['effect'],
   work: (keys: readonly string[], client: Client) => CommandWork,
 ): Command {
-  function* withMany(args: readonly string[], client: Client): Coroutine<CommandWork> {
+  function* planForManyKeys(args: readonly string[], client: Client): Coroutine<CommandWork> {
     return work(yield* mapWithPauses(args, keyOf), client);
   }
   return {
     arity: -2,
     keys: [1, -1, 1],
     effect,
-    work: (args, client) => (args.length === 1 ? work(args.map(keyOf), client) : withMany(args, client)),
+    work: (args, client) => (args.length === 1 ? work(args.map(keyOf), client) : planForManyKeys(args, client)),
   };
 }
 

@@ -22,18 +22,18 @@ const publicCommand = (arity: number, work: Command['work']): Command => ({
   isPublic: true,
 });
 /** Marks a command that may change the client's identity or database. */
-const switching = (command: Command): Command => ({ ...command, changesKeyspace: true });
+const withKeyspaceChange = (command: Command): Command => ({ ...command, changesKeyspace: true });
 
 export const CONNECTION: Commands = {
-  auth: switching(
+  auth: withKeyspaceChange(
     publicCommand(-2, (args, client) => {
       if (args.length > 2) throw syntaxError();
       client.logIn(args.at(-2) ?? DEFAULT_NAMESPACE, args.at(-1) as string);
       return alone(() => checkLogin(client).then(() => OK));
     }),
   ),
-  hello: switching(publicCommand(-1, hello)),
-  select: switching(
+  hello: withKeyspaceChange(publicCommand(-1, hello)),
+  select: withKeyspaceChange(
     withoutKey(2, ([index = ''], client) => {
       const database = Number(integerOf(index));
       if (database < 0 || database >= DATABASES) throw new RedisError('ERR DB index is out of range');
@@ -52,7 +52,7 @@ export const CONNECTION: Commands = {
     client.isLeaving = true;
     return replying(OK);
   }),
-  reset: switching(
+  reset: withKeyspaceChange(
     publicCommand(1, (_args, client) => {
       client.reset();
       return alone(async () => {
@@ -64,7 +64,7 @@ export const CONNECTION: Commands = {
   ),
   client: withSubcommands('client', {
     setname: ([name = ''], client) => {
-      client.name = nameOf(name);
+      client.name = parseClientName(name);
       return OK;
     },
     getname: (_args, { name }) => name || null,
@@ -79,7 +79,7 @@ export const CONNECTION: Commands = {
   readwrite: withoutKey(1, () => replying(OK)),
 };
 
-function nameOf(name: string): string {
+function parseClientName(name: string): string {
   if (name.length > NAME_LENGTH_MAX)
     throw rejection('VALUE_TOO_LARGE', `The name of a client may have at most ${NAME_LENGTH_MAX} bytes.`);
   if (!/^[!-~]*$/.test(name))
@@ -113,10 +113,11 @@ function* hello([version, ...options]: readonly string[], client: Client) {
   let isLogin = false;
   for (let at = 0; at < options.length; ) {
     const [option = '', first = '', second = ''] = options.slice(at, at + 3);
+    // The option's number of words: `AUTH user token`, or `SETNAME name`.
     const length = { auth: 3, setname: 2 }[option.toLowerCase()];
     if (typeof length !== 'number' || at + length > options.length)
       throw new RedisError(`ERR Syntax error in HELLO option ${quoted(option)}`);
-    if (length === 2) name = nameOf(first);
+    if (length === 2) name = parseClientName(first);
     else client.logIn(first, second);
     isLogin ||= length === 3;
     at += length;
@@ -141,8 +142,8 @@ function* hello([version, ...options]: readonly string[], client: Client) {
 }
 
 /**
- * Creates the database's namespace if it is missing. It copies the settings of the user's namespace,
- * so that its data stays in the same regions.
+ * Creates the selected database's namespace if it is missing: `shop-3` for database 3 of the user `shop`. It gets the
+ * settings of the namespace `shop`, so that its data stays in the same regions.
  */
 async function ensureDatabase(client: Client): Promise<Reply> {
   const space = client.keyspace();
@@ -159,6 +160,7 @@ async function ensureDatabase(client: Client): Promise<Reply> {
       await service.namespaces.put(name, changeLike(userNamespace), options);
       return OK;
     } catch (rejection) {
+      // A client that may not create the namespace gets the original error: that it does not exist.
       throw hasCode(rejection, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : rejection;
     }
   }

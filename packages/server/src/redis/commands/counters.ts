@@ -1,6 +1,7 @@
 // The Redis counter commands: `INCR`, `DECR` and their variants. `changing` builds a command from a function that edits
 // an in-memory `copy` of the key, and optionally a direct call to the node, which is used outside transactions and
 // scripts. `copy.count` records an increment and the resulting text. An *amount* is an exact decimal number.
+// A command's number is its arity: its count of words, including its name.
 
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import { type CommandWork, changing } from '../execution/work.ts';
@@ -11,16 +12,16 @@ import { type Commands, onKey } from './command.ts';
 import { decimalOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
 
 export const COUNTERS: Commands = {
-  incr: onKey('write', 2, (space, key) => incrementing(space, key, 1n)),
-  decr: onKey('write', 2, (space, key) => incrementing(space, key, -1n)),
-  incrby: onKey('write', 3, (space, key, [by]) => incrementing(space, key, integerOf(by))),
-  decrby: onKey('write', 3, (space, key, [by]) => {
+  incr: onKey('write', 2, (keyspace, key) => incrementWork(keyspace, key, 1n)),
+  decr: onKey('write', 2, (keyspace, key) => incrementWork(keyspace, key, -1n)),
+  incrby: onKey('write', 3, (keyspace, key, [by]) => incrementWork(keyspace, key, integerOf(by))),
+  decrby: onKey('write', 3, (keyspace, key, [by]) => {
     const step = -integerOf(by);
     if (!fits64Bits(step)) throw new RedisError('ERR decrement would overflow');
-    return incrementing(space, key, step);
+    return incrementWork(keyspace, key, step);
   }),
-  incrbyfloat: onKey('write', 3, (space, key, [by]) =>
-    changing(space, key, (copy) => {
+  incrbyfloat: onKey('write', 3, (keyspace, key, [by]) =>
+    changing(keyspace, key, (copy) => {
       const currentValue = decimalOf(copy.text() ?? '0');
       const step = decimalOf(by);
       const sum = amountText(currentValue + step);
@@ -30,37 +31,38 @@ export const COUNTERS: Commands = {
   ),
 };
 
-function incrementing(space: Keyspace, key: string, by: bigint): CommandWork {
+function incrementWork(keyspace: Keyspace, key: string, by: bigint): CommandWork {
   const onCopy = (copy: WorkingCopy): Reply => {
     const sum = sumOf(integerOf(copy.text() ?? '0'), by);
     copy.count(amountOfWhole(by), String(sum), false);
     return sum;
   };
-  // A larger increment is likely to overflow, so the sum is checked before it is written.
-  if (!Number.isSafeInteger(Number(by))) return changing(space, key, onCopy);
-  return changing(space, key, onCopy, () =>
-    incrementCounter(space, key, Number(by)).catch((thrown: unknown) => {
+  // An increment beyond 2^53 is likely to overflow, so the key is read, and the sum is checked before it is written.
+  if (!Number.isSafeInteger(Number(by))) return changing(keyspace, key, onCopy);
+  return changing(keyspace, key, onCopy, () =>
+    incrementCounter(keyspace, key, Number(by)).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'WRONG_TYPE')) throw thrown;
       // Clients expect different errors for a hash and for a string, and the node's error does not distinguish them.
-      return space.update(key, onCopy);
+      // Repeating the command on a copy of the key produces the right one.
+      return keyspace.update(key, onCopy);
     }),
   );
 }
 
 /** Increments a CRDT counter on the node, which sums the increments of all regions. */
-async function incrementCounter(space: Keyspace, key: string, by: number): Promise<bigint> {
-  const { counter = '0' } = await space.edit(key, { kind: 'increment', by, needsWhole: true });
+async function incrementCounter(keyspace: Keyspace, key: string, by: number): Promise<bigint> {
+  const { counter = '0' } = await keyspace.edit(key, { kind: 'increment', by, needsWhole: true });
   const sum = BigInt(counter);
-  const wasInteger = fits64Bits(sum - BigInt(by));
-  if (wasInteger && fits64Bits(sum)) return sum;
+  const didOldValueFit = fits64Bits(sum - BigInt(by));
+  if (didOldValueFit && fits64Bits(sum)) return sum;
   // The node's counters have a larger range than Redis's, so the increment is undone.
-  await space.edit(key, { kind: 'increment', by: -by }).catch(() => {
+  await keyspace.edit(key, { kind: 'increment', by: -by }).catch(() => {
     throw rejection(
       'OUTCOME_UNKNOWN',
       'The number does not fit 64 bits, and the increment could not be undone. Read the key to check its value.',
     );
   });
   throw new RedisError(
-    wasInteger ? 'ERR increment or decrement would overflow' : 'ERR value is not an integer or out of range',
+    didOldValueFit ? 'ERR increment or decrement would overflow' : 'ERR value is not an integer or out of range',
   );
 }

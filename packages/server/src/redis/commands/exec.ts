@@ -11,15 +11,15 @@ import { ALONE, type CommandWork, runAll, runEach } from '../execution/work.ts';
 import type { WorkingCopies } from '../execution/working-copies.ts';
 import { hasCode, NO_LIST, RedisError, type Reply } from '../protocol/replies.ts';
 
-/** The commands between `MULTI` and `EXEC`, with their arguments checked. */
-interface Planned {
+/** The commands between `MULTI` and `EXEC`. Each has been checked, and turned into *work*: its keys and its code. */
+interface PlannedTransaction {
   readonly works: readonly CommandWork[];
   readonly watched: Watched | undefined;
   readonly mayWrite: boolean;
 }
 
 /** Plans the work of `EXEC`: collects the watched keys and the keys of all queued commands. */
-export function* executing(client: Client, planned: Planned): Coroutine<CommandWork> {
+export function* executing(client: Client, planned: PlannedTransaction): Coroutine<CommandWork> {
   const { works, watched } = planned;
   const allKeys = [...(watched?.versions.keys() ?? [])];
   const distinctKeys = new Set(allKeys);
@@ -35,9 +35,10 @@ export function* executing(client: Client, planned: Planned): Coroutine<CommandW
   const mayPublish = works.some((work) => work.mayPublish);
   const run = (): Promise<Reply> => execute(client, planned, [...distinctKeys]);
   if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
+  // With `onCopies`, the whole transaction can share an atomic step with other commands of the client's pipeline.
   const onCopies = (copies: WorkingCopies): Promise<Reply> => {
-    const gathering = new ReplyGathering(client);
-    return runEach(client, works, copies, gathering).finally(() => gathering.end());
+    const replySize = new ReplyGathering(client);
+    return runEach(client, works, copies, replySize).finally(() => replySize.end());
   };
   return {
     keys,
@@ -52,9 +53,9 @@ export function* executing(client: Client, planned: Planned): Coroutine<CommandW
 /**
  * Runs the queued commands as one atomic step. If that is impossible, a strong namespace rejects the
  * transaction. An eventual namespace falls back to running the commands as a pipeline, but also rejects
- * the transaction if keys are watched or if the namespace is `atomicOnly`.
+ * the transaction if keys are watched, or if its setting `atomicOnly` forbids that (`runNonAtomic` checks this).
  */
-async function execute(client: Client, planned: Planned, keys: readonly string[]): Promise<Reply> {
+async function execute(client: Client, planned: PlannedTransaction, keys: readonly string[]): Promise<Reply> {
   const { works, watched, mayWrite } = planned;
   const space = client.keyspace();
   // `unconfirmed` counts the `WATCH` commands that have not succeeded.
@@ -70,14 +71,14 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
       : runAsPipeline();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
-  let gathering = new ReplyGathering(client);
+  let replySize = new ReplyGathering(client);
   const onCopies = (copies: WorkingCopies): Reply | Promise<Reply> => {
     hasRead = true;
-    gathering.end();
-    gathering = new ReplyGathering(client);
+    replySize.end();
+    replySize = new ReplyGathering(client);
     const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => copies.versionOf(key) !== version);
     // `NO_LIST` is the null reply with which `EXEC` reports that a watched key has changed.
-    return hasChanged ? NO_LIST : runEach(client, works, copies, gathering);
+    return hasChanged ? NO_LIST : runEach(client, works, copies, replySize);
   };
   try {
     if (!canBeAtomic) throw KEYLESS_COMMAND_ERROR;
@@ -87,10 +88,10 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     const isImpossible =
       thrown instanceof NotAtomic || thrown === KEYLESS_COMMAND_ERROR || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
-    for (const work of works) await rejectBetweenStores(client, work);
+    for (const work of works) await rejectIfKeysSpanStores(client, work);
     return space.runNonAtomic('multi', thrown, runAsPipeline);
   } finally {
-    gathering.end();
+    replySize.end();
   }
 }
 
@@ -98,7 +99,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
  * Throws if a command needs all its keys on one store, but they are on several. This is checked before a non-atomic
  * transaction starts. Otherwise `DEL live` would run, and the following `RENAME new live` would be rejected.
  */
-async function rejectBetweenStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
+async function rejectIfKeysSpanStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
   if (!(needsOneStore || hasScript) || keys === ALONE || keys.length < 2) return;
   await inAtomicBatch(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {
     if (thrown instanceof NotAtomic && thrown.obstacle === 'placement') throw thrown;

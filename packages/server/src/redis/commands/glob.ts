@@ -1,3 +1,5 @@
+// Compiles Redis glob patterns, such as `user:*`, for key listings and pub/sub. `partsOf` parses a pattern.
+
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import { Matcher, partsOf, startOf } from '@meridian/core/base/glob';
 import { KEY_BYTES_MAX } from '../../admission/check-key.ts';

@@ -16,35 +16,35 @@ import { scanOptionsOf } from './listings.ts';
 import { decimalOf, integerOf, sumOf } from './numbers.ts';
 
 export const HASHES: Commands = {
-  hset: onKey('write', -4, (space, key, args) => {
+  hset: onKey('write', -4, (keyspace, key, args) => {
     const [names, values] = pairsOf('hset', args);
-    return changing(space, key, (copy) => addFields(copy, 'hash', names, values));
+    return changing(keyspace, key, (copy) => addFields(copy, 'hash', names, values));
   }),
-  hmset: onKey('write', -4, (space, key, args) => {
+  hmset: onKey('write', -4, (keyspace, key, args) => {
     const [names, values] = pairsOf('hmset', args);
-    return changing(space, key, function* (copy) {
+    return changing(keyspace, key, function* (copy) {
       yield* addFields(copy, 'hash', names, values);
       return OK;
     });
   }),
-  hsetnx: onKey('write', 4, (space, key, [name, value]) =>
-    changing(space, key, function* (copy) {
+  hsetnx: onKey('write', 4, (keyspace, key, [name, value]) =>
+    changing(keyspace, key, function* (copy) {
       return copy.fields('hash').has(name) ? 0 : yield* addFields(copy, 'hash', [name], [value]);
     }),
   ),
   hdel: removing('hash'),
-  hincrby: onKey('write', 4, (space, key, [name, step]) => {
+  hincrby: onKey('write', 4, (keyspace, key, [name, step]) => {
     const by = integerOf(step);
-    return changing(space, key, function* (copy) {
+    return changing(keyspace, key, function* (copy) {
       const sum = sumOf(integerOf(copy.fields('hash').get(name) ?? '0', 'hash value is not an integer'), by);
       yield* copy.ensureRoomForFields('hash', [name]);
       copy.fields('hash').count(name, amountOfWhole(by), String(sum));
       return sum;
     });
   }),
-  hincrbyfloat: onKey('write', 4, (space, key, [name, by]) => {
+  hincrbyfloat: onKey('write', 4, (keyspace, key, [name, by]) => {
     const step = decimalOf(by, { ifInfinite: 'value is NaN or Infinity' });
-    return changing(space, key, function* (copy) {
+    return changing(keyspace, key, function* (copy) {
       const currentValue = decimalOf(copy.fields('hash').get(name) ?? '0', { ifInvalid: 'hash value is not a float' });
       const sum = amountText(currentValue + step);
       yield* copy.ensureRoomForFields('hash', [name]);
@@ -53,7 +53,7 @@ export const HASHES: Commands = {
     });
   }),
   hget: readingFields('hash', 3, (fields, [name]) => fields.get(name) ?? null),
-  hmget: readingFields('hash', -3, valuesOf),
+  hmget: readingFields('hash', -3, getFieldValues),
   hgetall: readingFields('hash', 2, (fields) => fields.all()),
   hkeys: readingFields('hash', 2, (fields) => fields.names()),
   hvals: readingFields('hash', 2, function* (fields) {
@@ -74,7 +74,7 @@ export const HASHES: Commands = {
   }),
 };
 
-function valuesOf(fields: WorkingFields, names: readonly string[]): Coroutine<Reply> {
+function getFieldValues(fields: WorkingFields, names: readonly string[]): Coroutine<Reply> {
   return mapWithPauses(names, (name) => fields.get(name) ?? null);
 }
 
@@ -82,11 +82,11 @@ function valuesOf(fields: WorkingFields, names: readonly string[]): Coroutine<Re
 export function readingFields(
   type: Collection,
   arity: number,
-  read: (fields: WorkingFields, args: readonly [string, ...string[]], space: Keyspace) => Reply | Coroutine<Reply>,
+  read: (fields: WorkingFields, args: readonly [string, ...string[]], keyspace: Keyspace) => Reply | Coroutine<Reply>,
 ): Command {
-  return onKey('readonly', arity, (space, key, args) =>
-    reading(space, key, function* (copy) {
-      return yield* stepsOf(read(copy.fields(type), args, space));
+  return onKey('readonly', arity, (keyspace, key, args) =>
+    reading(keyspace, key, function* (copy) {
+      return yield* stepsOf(read(copy.fields(type), args, keyspace));
     }),
   );
 }
@@ -106,7 +106,9 @@ export function* addFields(
 }
 
 export function removing(type: Collection): Command {
-  return onKey('write', -3, (space, key, names) => changing(space, key, (copy) => removeFields(copy, type, names)));
+  return onKey('write', -3, (keyspace, key, names) =>
+    changing(keyspace, key, (copy) => removeFields(copy, type, names)),
+  );
 }
 
 /** Removes fields, and returns how many existed. */

@@ -53,7 +53,7 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
   Replication: () => ({ role: 'master', connected_slaves: 0 }),
   CPU: (_client, { mayMonitor }) => (mayMonitor ? cpuSeconds() : {}),
   Cluster: () => ({ cluster_enabled: 0 }),
-  Keyspace: keyspace,
+  Keyspace: keyspaceFields,
 };
 
 /**
@@ -62,7 +62,7 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
  */
 export function info(wanted: readonly string[], client: Client): string {
   const { service, options } = client.keyspace();
-  const usage = service.status.usage(databasesOf(client), options);
+  const usage = service.status.usage(databaseNamespaces(client), options);
   const names = new Set(wanted.map((name) => name.toLowerCase()));
   const isAll = names.size === 0 || EVERY_SECTION.some((name) => names.has(name));
   return Object.entries(SECTIONS)
@@ -74,13 +74,13 @@ export function info(wanted: readonly string[], client: Client): string {
     .join('\r\n');
 }
 
-function databasesOf({ user }: Client): readonly string[] {
+function databaseNamespaces({ user }: Client): readonly string[] {
   return Array.from({ length: DATABASES }, (_none, database) => namespaceOf(user, database));
 }
 
 /** As in Redis, an empty database has no line, and an `avg_ttl` of 0 means that there is no estimate. */
-function keyspace(client: Client, { namespaces }: StoreUsage): Fields {
-  const databases = databasesOf(client);
+function keyspaceFields(client: Client, { namespaces }: StoreUsage): Fields {
+  const databases = databaseNamespaces(client);
   return Object.fromEntries(
     namespaces
       .filter(({ keys }) => keys > 0)

@@ -40,13 +40,17 @@ export const LISTINGS: Commands = {
     (_args, client) =>
       alone(async () => {
         let count = 0;
-        for await (const items of pagesOf(client, '')) count += items.length;
+        for await (const items of listPages(client, '')) count += items.length;
         return count;
       }),
     'readonly',
   ),
-  flushdb: withoutKey(-1, (args, client) => flushing(args, client, () => [client.keyspace().name]), 'write'),
-  flushall: withoutKey(-1, (args, client) => flushing(args, client, () => databasesOf(client)), 'write'),
+  flushdb: withoutKey(-1, (args, client) => flushWork(args, client, () => [client.keyspace().name]), 'write'),
+  flushall: withoutKey(
+    -1,
+    (args, client) => flushWork(args, client, () => existingDatabaseNamespaces(client)),
+    'write',
+  ),
 };
 
 export interface ScanOptions {
@@ -74,13 +78,13 @@ export function scanOptionsOf(
     if (value === undefined) throw syntaxError();
     if (word === 'match') options.pattern = checkPattern(value);
     else if (word === 'count' && integerOf(value) > 0n) options.count = Number(value);
-    else if (word === extraOption) options.type = typeNamed(value);
+    else if (word === extraOption) options.type = parseTypeName(value);
     else throw syntaxError();
   }
   return options;
 }
 
-function typeNamed(word: string): string {
+function parseTypeName(word: string): string {
   if (!/^(?:string|hash|set|list|zset|stream)$/i.test(word))
     throw new RedisError(`ERR unknown type name ${quoted(word)}`);
   return word.toLowerCase();
@@ -109,7 +113,7 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
     page = await service.listing.list(name, { ...range, cursor: page.cursor }, options);
   // Of a key's concurrent values, Redis clients see only the first, the `winner`.
   const ofType = page.items.filter(({ values: [winner] }) => type === undefined || (winner && typeOf(winner) === type));
-  const keys = await space.budget.queue.run(glob.matching(namesOf(ofType)));
+  const keys = await space.budget.queue.run(glob.matching(binaryKeyNames(ofType)));
   if (page.cursor === undefined) return ['0', keys];
   const nextCursor = String(randomInt(1, CURSOR_MAX));
   // Appending a zero byte gives the next possible key.
@@ -117,7 +121,7 @@ async function scan(space: Keyspace, cursor: string, { pattern, count, type }: S
   return [nextCursor, keys];
 }
 
-function namesOf(items: readonly ListItem[]): readonly string[] {
+function binaryKeyNames(items: readonly ListItem[]): readonly string[] {
   return items.map(({ key }) => binaryOfKey(key));
 }
 
@@ -131,9 +135,9 @@ export async function allKeys(
   const keys: string[] = [];
   const replyMemory = new ReplyGathering(client);
   try {
-    for await (const items of pagesOf(client, glob.prefix)) {
+    for await (const items of listPages(client, glob.prefix)) {
       const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && typeOf(winner))) : items;
-      for (const key of await client.budget.queue.run(glob.matching(namesOf(wanted)))) {
+      for (const key of await client.budget.queue.run(glob.matching(binaryKeyNames(wanted)))) {
         replyMemory.count(key.length);
         keys.push(key);
       }
@@ -146,7 +150,7 @@ export async function allKeys(
   }
 }
 
-async function* pagesOf(client: Client, prefix: string): AsyncGenerator<readonly ListItem[]> {
+async function* listPages(client: Client, prefix: string): AsyncGenerator<readonly ListItem[]> {
   let cursor: string | undefined;
   do {
     const { service, name, options } = await yieldAndRecheckClient(client);
@@ -171,8 +175,8 @@ async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   return client.keyspace();
 }
 
-/** The namespaces that `SELECT` can reach. */
-function databasesOf(client: Client): readonly string[] {
+/** The namespaces that `SELECT` can reach. For the user `shop`, database 0 is `shop`, and database 3 is `shop-3`. */
+function existingDatabaseNamespaces(client: Client): readonly string[] {
   const existingNamespaces = client
     .keyspace()
     .service.namespaces.all()
@@ -182,7 +186,7 @@ function databasesOf(client: Client): readonly string[] {
 }
 
 /** Even with `ASYNC`, the reply is sent only after the keys are deleted. */
-function flushing(args: readonly string[], client: Client, namespaces: () => readonly string[]) {
+function flushWork(args: readonly string[], client: Client, namespaces: () => readonly string[]) {
   if (args.length > 1 || !/^a?sync$/i.test(args[0] ?? 'sync')) throw syntaxError();
   return alone(async () => {
     const [space, names] = [client.keyspace(), namespaces()];

@@ -11,10 +11,11 @@ import { integerOf } from './numbers.ts';
 
 /**
  * The commands that move or copy a value to another key. They edit in-memory working `copies` of both keys, which are
- * committed together. A copy has no `type` if its key does not exist.
+ * committed together. A working copy has no `type` if its key does not exist. A command's number is its arity, as in
+ * Redis: -3 means at least three words.
  */
 export const MOVES: Commands = {
-  rename: onTwoKeys(3, renaming),
+  rename: onTwoKeys(3, planRename),
   renamenx: onTwoKeys(3, (client, from, to) =>
     changingAll(client, [from, to], (copies) => {
       if (!copies.of(from).type) throw noSuchKey();
@@ -24,7 +25,7 @@ export const MOVES: Commands = {
     }),
   ),
   copy: onTwoKeys(-3, (client, from, to, options) => {
-    const mayReplace = mayReplaceBy(client, options);
+    const mayReplace = parseCopyOptions(client, options);
     if (from === to) throw new RedisError('ERR source and destination objects are the same');
     return changingAll(client, [from, to], (copies) => {
       const [source, target] = [copies.of(from), copies.of(to)];
@@ -39,7 +40,7 @@ export const MOVES: Commands = {
  * `RENAME`. It changes in-memory working copies of both keys, and commits them as one atomic step. If the step is
  * impossible, it falls back to `copyAndDelete`, unless the reason is that the keys are on different stores.
  */
-function renaming(client: Client, from: string, to: string): CommandWork {
+function planRename(client: Client, from: string, to: string): CommandWork {
   const space = client.keyspace();
   const onCopies = (copies: WorkingCopies): Reply => {
     if (!copies.of(from).type) throw noSuchKey();
@@ -50,6 +51,7 @@ function renaming(client: Client, from: string, to: string): CommandWork {
     if (from === to) return inAtomicBatch(client, [from], onCopies, { isReadOnly: true });
     space.checkAhead('write', to);
     space.checkAhead('delete', from);
+    // The target is overwritten without being read. The obstacle `placement` means keys on different stores.
     return inAtomicBatch(client, [from], onCopies, { replaced: [to] }).catch((thrown: unknown) => {
       if (!(thrown instanceof NotAtomic) || thrown.obstacle === 'placement') throw thrown;
       return space.runNonAtomic('rename', thrown, () =>
@@ -81,7 +83,7 @@ async function copyAndDelete(space: Keyspace, from: string, to: string, reserve:
 }
 
 /** Parses the options of `COPY`, and returns whether `REPLACE` is among them. */
-function mayReplaceBy({ database }: Client, options: readonly string[]): boolean {
+function parseCopyOptions({ database }: Client, options: readonly string[]): boolean {
   let mayReplace = false;
   for (let at = 0; at < options.length; at++) {
     const word = (options[at] as string).toLowerCase();

@@ -15,14 +15,14 @@ import { type CommandReply, OK, RedisError, type Reply, rejection } from '../pro
 const KEY_BYTES = 128;
 
 /**
- * Handles the keys that a script deletes, but neither names in `KEYS` nor uses otherwise. Cache libraries do this to
- * invalidate a *tag* (a set that lists cached keys), often with more keys than one atomic step can hold.
+ * Handles the keys that a script deletes, but neither names in `KEYS` nor uses otherwise. For example, a cache library
+ * reads the set `tag:news`, and deletes each key listed in it: often more keys than one atomic step can hold.
  * 1. One attempt finds all these keys, because `DEL` replies as if they were empty instead of aborting the attempt.
  * 2. The step is retried with these keys, and is atomic as usual.
  * 3. If that step is too large, the keys are looked up one by one, and the script runs again with accurate replies. Its
  *    step is committed without these keys. They are deleted afterwards, key by key, as in a non-atomic `DEL`.
- * The keys must not be deleted before the commit. The script might decide differently in its next attempt. And a value
- * that was cached again in between would remain after the commit had deleted its tag.
+ * The keys must not be deleted before the commit, because the script might decide differently in its next attempt.
+ * Also, a key that a client cached again in between would survive, while the commit deletes `tag:news`, which lists it.
  */
 export class ScriptDeletes {
   /** The keys that the current attempt deletes and its step has not read. */
@@ -30,9 +30,12 @@ export class ScriptDeletes {
   readonly #client: Client;
   /** The deleted keys that were added to the step's read set. */
   #keysAddedToStep: string[] = [];
-  /** The number of deleted keys at which a step becomes too large. */
-  #keysLimit = Number.POSITIVE_INFINITY;
-  /** Whether each deleted key had a value. Until this is set, replies assume that the keys are empty. */
+  /**
+   * From this many deleted keys on, they stay out of the step. Unlimited at first. After one step was too large, it is
+   * about the number of deleted keys in that step. After a second, it is 0.
+   */
+  #tooLargeKeyCount = Number.POSITIVE_INFINITY;
+  /** Whether each deleted key had a value. Looked up in stage 3. Until then, `DEL` assumes that the keys are empty. */
   #hadValueByKey: Map<string, boolean> | undefined;
   /** The pub/sub messages of the current attempt, if they must wait for its deletes. */
   #deferredMessages: WorkingCopies['effects'] = [];
@@ -50,7 +53,7 @@ export class ScriptDeletes {
   async run(declaredKeys: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
     const onCopies = async (copies: WorkingCopies): Promise<Reply> => {
       this.unread.clear();
-      // The node discards an attempt that ran on stale values, together with the keys that the attempt requested.
+      // An attempt on stale values is discarded, and the keys that it requested are never read. Forget those keys.
       if (this.#keysAddedToStep.length > 0)
         this.#keysAddedToStep = this.#keysAddedToStep.filter((key) => copies.byKey.has(key));
       try {
@@ -64,7 +67,7 @@ export class ScriptDeletes {
       for (;;) {
         try {
           const reply = await inAtomicBatch(this.#client, declaredKeys, onCopies);
-          return this.unread.size === 0 ? reply : await this.#deleteUnread(reply);
+          return this.unread.size === 0 ? reply : await this.#deleteKeysAfterCommit(reply);
         } catch (thrown) {
           if (!(thrown instanceof NotAtomic && thrown.obstacle === 'size' && this.#keysAddedToStep.length > 0))
             throw thrown;
@@ -91,7 +94,7 @@ export class ScriptDeletes {
     }
     return keysToLookUp.length === 0
       ? count
-      : this.#countNow(keysToLookUp).then((existingCount) => count + existingCount);
+      : this.#countExistingKeys(keysToLookUp).then((existingCount) => count + existingCount);
   }
 
   /**
@@ -102,7 +105,7 @@ export class ScriptDeletes {
     // The step is retried anyway for other keys, so the decision can wait for that attempt.
     if (this.#hadValueByKey && missing.length > 0) return;
     for (const key of missing) this.unread.delete(key);
-    if (this.#keysAddedToStep.length + this.unread.size < this.#keysLimit) {
+    if (this.#keysAddedToStep.length + this.unread.size < this.#tooLargeKeyCount) {
       const keys = [...this.unread];
       this.#keysAddedToStep = this.#keysAddedToStep.concat(keys);
       // One key over the limit is enough for the node to reject the step, so the rest need not be added.
@@ -126,7 +129,7 @@ export class ScriptDeletes {
   async #takeKeysOutOfStep(keyNameMemory: ReplyGathering): Promise<void> {
     const [space, keys] = [this.#client.keyspace(), this.#keysAddedToStep];
     this.#keysAddedToStep = [];
-    this.#keysLimit = this.#hadValueByKey ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
+    this.#tooLargeKeyCount = this.#hadValueByKey ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
     const hadValueByKey = this.#hadValueByKey ?? new Map<string, boolean>();
     this.#hadValueByKey = hadValueByKey;
     keyNameMemory.count(keys.reduce((sum, key) => sum + KEY_BYTES + key.length, 0));
@@ -137,10 +140,11 @@ export class ScriptDeletes {
   }
 
   /**
-   * Looks up keys that earlier attempts did not encounter. Restarting for them would never end while other clients keep
-   * adding such keys. The step holds memory and locks, so this must not wait for memory as other reads do.
+   * Looks up deleted keys that no earlier attempt saw, such as keys that were added to `tag:news` meanwhile. Restarting
+   * the script for them would never end while other clients keep adding keys. The step holds memory and locks, so these
+   * reads must not wait for memory as other reads do.
    */
-  async #countNow(keys: readonly string[]): Promise<number> {
+  async #countExistingKeys(keys: readonly string[]): Promise<number> {
     const [space, valueMemory] = [this.#client.keyspace(), new ReplyGathering(this.#client)];
     let count = 0;
     for (const key of keys) {
@@ -154,7 +158,7 @@ export class ScriptDeletes {
   }
 
   /** Continues even if the client disconnects, because rerunning the script would not find these keys again. */
-  async #deleteUnread(reply: Reply): Promise<Reply> {
+  async #deleteKeysAfterCommit(reply: Reply): Promise<Reply> {
     const space = this.#client.keyspace();
     const failure = await this.#forEach(this.unread, (key) => space.delete(key).then(Number));
     for (const effect of this.#deferredMessages) effect();

@@ -37,7 +37,7 @@ export interface Program {
   readonly isReadOnly: boolean;
 }
 
-/** @throws RedisError, MeridianError */
+/** Looks up a command by its first word, and checks its arity. @throws RedisError, MeridianError */
 export type FindCommand = (client: Client, words: readonly string[]) => readonly [name: string, command: Command];
 
 /** The commands without keys that scripts may use. The others would change the connection's state, or access keys outside the step. */
@@ -64,7 +64,7 @@ const OPTIMISTIC_MS_MAX = 250;
 /** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
 export async function compile(client: Client, program: Program): Promise<Reply> {
   const script = { ...program, keys: [], args: [] };
-  const reply = await replyOf(client, script, { isOnlyCompiled: true, seed: 0 }, () => '');
+  const reply = await runInLuaEngine(client, script, { isOnlyCompiled: true, seed: 0 }, () => '');
   return reply instanceof RedisError ? reply : program.sha;
 }
 
@@ -82,7 +82,7 @@ export function runScript(
 ): Promise<Reply> {
   const { commandBytesMax, argumentsMax, answerBytesMax: replyBytesMax } = client.frontEnd.limits;
   let [count, bytes] = [0, 0];
-  const failed = (thrown: unknown): RedisError => {
+  const toErrorReplyOrRethrow = (thrown: unknown): RedisError => {
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
@@ -98,25 +98,25 @@ export function runScript(
     if (bytes > commandBytesMax) throw tooLarge('What a script sends', commandBytesMax);
     let reply: Reply;
     try {
-      const [name, command] = permittedCommand(client, find, words, script.isReadOnly);
+      const [name, command] = findPermittedCommand(client, find, words, script.isReadOnly);
       const args = words.slice(1);
-      if (name === 'select') return yield* respOf(OK, protocol, replyBytesMax);
+      if (name === 'select') return yield* encodeAsResp(OK, protocol, replyBytesMax);
       const outcome =
         name === 'keys' || name === 'scan'
           ? listInScript(client, name, args, copies, deletes?.unread)
           : execute(yield* stepsOf(command.work(args, client)));
       if (outcome instanceof Promise)
         return outcome
-          .catch(failed)
-          .then((resolvedReply) => client.budget.queue.run(respOf(resolvedReply, protocol, replyBytesMax)));
+          .catch(toErrorReplyOrRethrow)
+          .then((resolvedReply) => client.budget.queue.run(encodeAsResp(resolvedReply, protocol, replyBytesMax)));
       reply = yield* stepsOf(outcome);
     } catch (thrown) {
-      reply = failed(thrown);
+      reply = toErrorReplyOrRethrow(thrown);
     }
-    return yield* respOf(reply, protocol, replyBytesMax);
+    return yield* encodeAsResp(reply, protocol, replyBytesMax);
   }
   const runOptions = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOptimistic: copies.mayBeOutdated };
-  return replyOf(client, script, runOptions, (words, protocol) =>
+  return runInLuaEngine(client, script, runOptions, (words, protocol) =>
     client.budget.queue.run(handleCommand(words, protocol)),
   );
 }
@@ -126,7 +126,7 @@ export function runScript(
  * change the connection's state.
  * @throws RedisError, MeridianError
  */
-function permittedCommand(
+function findPermittedCommand(
   client: Client,
   find: FindCommand,
   words: readonly string[],
@@ -137,7 +137,7 @@ function permittedCommand(
     throw unsupported('script', `A script cannot send ${quoted(name)}: it works only on keys that it names or lists.`);
   if (name === 'select' && words[1] !== String(client.database))
     throw unsupported('script', 'A script can select only the database of its connection. Connect to the other one.');
-  // `keys[0]` is the position of the command's first key, and 0 if it has none.
+  // The position of a command's first key is 0 if it has no keys.
   if (name === 'watch' || (command.keys[0] === 0 && !ALLOWED_KEYLESS_COMMANDS.has(name)))
     throw new RedisError('ERR This command is not allowed from script');
   if (isReadOnly && (command.effect === 'write' || name.endsWith('publish')))
@@ -164,7 +164,7 @@ function lookUpCommand(client: Client, find: FindCommand, words: readonly string
  * @throws `Rejection` if Meridian rejected a command that Redis would have run. That aborts the script, because scripts
  * do not expect such errors, and a script that continued could silently do only half of its work.
  */
-function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<string> {
+function* encodeAsResp(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<string> {
   if (reply instanceof Rejection) throw reply;
   const output = new ReplyOutput();
   const count = (bytes: number): void => {
@@ -180,7 +180,7 @@ function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<
   return resp;
 }
 
-async function replyOf(
+async function runInLuaEngine(
   client: Client,
   { sha, name, source, keys, args }: Program & Pick<Script, 'keys' | 'args'>,
   { isOnlyCompiled, seed, isOptimistic }: Pick<Script, 'isOnlyCompiled' | 'seed'> & { readonly isOptimistic?: boolean },
@@ -201,7 +201,7 @@ async function replyOf(
   // attempt, and does not fail the script.
   if (isOptimistic && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
     throw new EndOfAttempt(undefined, { cause: new OptimisticReadDeclined() });
-  if (end.kind === 'stopped') throw stopped(end.limit, client);
+  if (end.kind === 'stopped') throw stoppedScriptError(end.limit, client);
   if (end.kind === 'invalid') {
     frontEnd.scripts.delete(name);
     return new RedisError(`ERR Error compiling script (new function): ${end.message}`);
@@ -211,6 +211,7 @@ async function replyOf(
       { event: 'redis.script_log', requestId: options.requestId, sha, text },
       'log message from a Lua script',
     );
+  // In RESP, an error is `-<message>\r\n`.
   if (end.reply.startsWith('-')) return new RedisError(end.reply.slice(1, -2));
   const output = new ReplyOutput();
   output.add(end.reply);
@@ -218,7 +219,7 @@ async function replyOf(
 }
 
 /** The error for a stopped script. No message starts with `ERR`, because phpredis hides such errors. Only `busy` is worth a retry. */
-function stopped(limit: ScriptLimit, { frontEnd: { limits } }: Client): Rejection {
+function stoppedScriptError(limit: ScriptLimit, { frontEnd: { limits } }: Client): Rejection {
   if (limit === 'busy')
     return rejection('RATE_LIMITED', 'Too many long scripts are running. Nothing was written. Try again later.');
   const description = {

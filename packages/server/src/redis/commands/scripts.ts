@@ -28,17 +28,17 @@ const FLAGS: ReadonlySet<string> = new Set([
 
 /** Builds the scripting commands. `find` looks up the commands that scripts send. */
 export function scripts(find: FindCommand): Commands {
-  const evalCommand = (shaOf: (client: Client, sent: string) => string, effect: Command['effect']): Command =>
+  const evalCommand = (shaOf: (client: Client, scriptOrHash: string) => string, effect: Command['effect']): Command =>
     withoutKey(
       -3,
-      function* ([sent = '', count = '', ...words], client) {
-        const keys = words.splice(0, countOfKeys(count, words.length));
-        const program = cachedProgram(client, shaOf(client, sent));
+      function* ([scriptOrHash = '', count = '', ...words], client) {
+        const keys = words.splice(0, parseKeyCount(count, words.length));
+        const program = cachedProgram(client, shaOf(client, scriptOrHash));
         if (!program) return replying(new RedisError('NOSCRIPT No matching script.'));
         if (effect === 'readonly' && program.hasShebang && !program.isReadOnly)
           throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
         const call = { ...program, isReadOnly: program.isReadOnly || effect === 'readonly', keys, args: words };
-        const declaredKeys = (yield* mapWithPauses(keys, validKey)).flat();
+        const declaredKeys = (yield* mapWithPauses(keys, keyIfValid)).flat();
         const onCopies: OnCopies = (copies) => runScript(client, find, call, copies);
         const run = (): Promise<Reply> => {
           if (call.isReadOnly) return inAtomicBatch(client, declaredKeys, onCopies, { isReadOnly: true });
@@ -57,12 +57,12 @@ export function scripts(find: FindCommand): Commands {
       },
       effect,
     );
-  const byHash = (_client: Client, sha: string): string => sha.slice(0, 64).toLowerCase();
+  const normalizeHash = (_client: Client, sha: string): string => sha.slice(0, 64).toLowerCase();
   return {
-    eval: evalCommand(load, 'write'),
-    evalsha: evalCommand(byHash, 'write'),
-    eval_ro: evalCommand(load, 'readonly'),
-    evalsha_ro: evalCommand(byHash, 'readonly'),
+    eval: evalCommand(cacheScript, 'write'),
+    evalsha: evalCommand(normalizeHash, 'write'),
+    eval_ro: evalCommand(cacheScript, 'readonly'),
+    evalsha_ro: evalCommand(normalizeHash, 'readonly'),
     script: {
       ...SCRIPT,
       work: (args, client) =>
@@ -97,20 +97,20 @@ const SCRIPT: Command = {
 
 function scriptLoadWork(args: readonly string[], client: Client): CommandWork {
   if (args.length !== 2) throw wrongArity('script|load');
-  const program = cachedProgram(client, load(client, args[1] as string, true)) as Program;
+  const program = cachedProgram(client, cacheScript(client, args[1] as string, true)) as Program;
   const run = (): Promise<Reply> => compile(client, program);
   return { keys: [], run, onCopies: run };
 }
 
-function countOfKeys(sent: string, words: number): number {
-  const count = Number(integerOf(sent));
-  if (count > words) throw new RedisError("ERR Number of keys can't be greater than number of args");
+function parseKeyCount(text: string, wordCount: number): number {
+  const count = Number(integerOf(text));
+  if (count > wordCount) throw new RedisError("ERR Number of keys can't be greater than number of args");
   if (count < 0) throw new RedisError("ERR Number of keys can't be negative");
   return count;
 }
 
 /** Libraries also pass arguments in `KEYS` that are not keys. Such an argument is rejected only if a command uses it as a key. */
-function validKey(word: string): readonly string[] {
+function keyIfValid(word: string): readonly string[] {
   return orUndefined(() => [keyOf(word)]) ?? [];
 }
 
@@ -131,14 +131,14 @@ function cachedProgram(client: Client, sha: string): Program | undefined {
 }
 
 /** Caches a script, and returns the hash by which the client can refer to it. The script is evicted again if it does not compile. */
-function load(client: Client, text: string, isScriptLoad = false): string {
+function cacheScript(client: Client, text: string, isScriptLoad = false): string {
   const { frontEnd, name, service } = permittedKeyspace(client);
   if (text.length > frontEnd.limits.scriptBytesMax) throw tooLarge('A script', frontEnd.limits.scriptBytesMax);
   const sha = createHash('sha1').update(text, 'latin1').digest('hex');
   if (frontEnd.scripts.get(`${name} ${sha}`) !== undefined && !isScriptLoad) return sha;
   parseShebang(text);
-  // The cache divides its space among *owners*, and the owner is the client. With a separate owner per namespace,
-  // one client could evict the scripts of others.
+  // A full cache evicts from the *owner* that holds the most. A client is one owner across all namespaces. Otherwise it
+  // could spread its scripts over many namespaces, and so evict the scripts of other clients.
   const owner = service.client?.name ?? name;
   // `EVAL` scripts have their own owner, so that a flood of them evicts no script loaded with `SCRIPT LOAD`.
   frontEnd.scripts.set(isScriptLoad ? owner : `${owner} EVAL`, `${name} ${sha}`, copyOf(text));

@@ -19,28 +19,31 @@ const NOT_POSITIVE = 'value is out of range, must be positive';
  * in Redis: -3 means at least three words. `reading` and `changing` run a function on an in-memory `copy` of the key.
  */
 export const SETS: Commands = {
-  sadd: onKey('write', -3, (space, key, members) => changing(space, key, (copy) => addFields(copy, 'set', members))),
+  sadd: onKey('write', -3, (keyspace, key, members) =>
+    changing(keyspace, key, (copy) => addFields(copy, 'set', members)),
+  ),
   srem: removing('set'),
-  spop: onKey('write', -2, (space, key, args) => {
-    const count = countOf(args, NOT_POSITIVE);
+  spop: onKey('write', -2, (keyspace, key, args) => {
+    const count = parseOptionalCount(args, NOT_POSITIVE);
     if (count !== undefined && count < 0) throw new RedisError(`ERR ${NOT_POSITIVE}`);
-    return randomPickWork(changing, space, key, function* (copy, random) {
+    return randomPickWork(changing, keyspace, key, function* (copy, random) {
       const poppedMembers = yield* pickDistinct(yield* copy.fields('set').names(), count ?? 1, random);
       yield* removeFields(copy, 'set', poppedMembers);
-      return count === undefined ? (poppedMembers[0] ?? null) : yield* setOf(poppedMembers);
+      return count === undefined ? (poppedMembers[0] ?? null) : yield* toSet(poppedMembers);
     });
   }),
-  srandmember: onKey('readonly', -2, (space, key, args) => {
-    const count = countOf(args);
-    return randomPickWork(reading, space, key, function* (copy, random) {
+  srandmember: onKey('readonly', -2, (keyspace, key, args) => {
+    const count = parseOptionalCount(args);
+    return randomPickWork(reading, keyspace, key, function* (copy, random) {
       const members = yield* copy.fields('set').names();
-      if (count !== undefined && count < 0) return yield* withRepeats(members, -count, space.frontEnd.limits, random);
+      if (count !== undefined && count < 0)
+        return yield* pickWithRepeats(members, -count, keyspace.frontEnd.limits, random);
       const chosen = yield* pickDistinct(members, count ?? 1, random);
       return count === undefined ? (chosen[0] ?? null) : chosen;
     });
   }),
   smembers: readingFields('set', 2, function* (members) {
-    return yield* setOf(yield* members.names());
+    return yield* toSet(yield* members.names());
   }),
   scard: readingFields('set', 2, (members) => members.size),
   sismember: readingFields('set', 3, (members, [member]) => Number(members.has(member))),
@@ -59,17 +62,17 @@ export const SETS: Commands = {
  */
 function randomPickWork(
   workOf: typeof reading,
-  space: Keyspace,
+  keyspace: Keyspace,
   key: string,
   onCopy: (copy: WorkingCopy, random: Draws) => Coroutine<Reply>,
 ): CommandWork {
   return {
-    ...workOf(space, key, (copy) => onCopy(copy, space.frontEnd.random)),
+    ...workOf(keyspace, key, (copy) => onCopy(copy, keyspace.frontEnd.random)),
     onCopies: (copies) => onCopy(copies.of(key), copies.random),
   };
 }
 
-function countOf([count, ...more]: readonly string[], ifInvalid?: string): number | undefined {
+function parseOptionalCount([count, ...more]: readonly string[], ifInvalid?: string): number | undefined {
   if (more.length > 0) throw syntaxError();
   return count === undefined ? undefined : Number(integerOf(count, ifInvalid));
 }
@@ -90,7 +93,7 @@ function pickDistinct(members: readonly string[], count: number, random: Draws):
  * Handles a negative count: exactly this many members, which may repeat.
  * @throws RedisError if the count is too large
  */
-function withRepeats(
+function pickWithRepeats(
   members: readonly string[],
   count: number,
   limits: RespLimits,
@@ -102,7 +105,7 @@ function withRepeats(
   return mapWithPauses(replySlots, () => members[random.uint32() % members.length] as string);
 }
 
-function* setOf(members: readonly string[]): Coroutine<ReadonlySet<string>> {
+function* toSet(members: readonly string[]): Coroutine<ReadonlySet<string>> {
   const set = new Set<string>();
   yield* eachWithPauses(members, (member) => set.add(member));
   return set;

@@ -1,5 +1,6 @@
 // The Redis string commands, such as `GET`, `SET` and `MSET`. A command's *work* can run in two ways: `run` calls the
-// node, and `onCopies` uses the in-memory working copies of a transaction's or script's keys.
+// node, and `onCopies` uses the in-memory working copies of a transaction's or script's keys. A copy has no `type` if
+// its key does not exist. A command's number is its arity, as in Redis: -3 means at least three words.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { KeyReadResult, PutValue, UpdateMutation } from '../../node/service/key-values.ts';
@@ -16,22 +17,26 @@ import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, synt
 import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
 
 export const STRINGS: Commands = {
-  get: onKey('readonly', 2, (space, key) => new GetWork(space, key, true)),
-  set: onKey('write', -3, (space, key, args) => new SetWork(space, key, args[0], setOptionsOf(args))),
+  get: onKey('readonly', 2, (keyspace, key) => new GetWork(keyspace, key, true)),
+  set: onKey('write', -3, (keyspace, key, args) => new SetWork(keyspace, key, args[0], parseSetOptions(args))),
   setex: onKey(
     'write',
     4,
-    (space, key, [time, value]) => new SetWork(space, key, value, { expiry: expiryOf('setex', 'ex', time) }),
+    (keyspace, key, [time, value]) => new SetWork(keyspace, key, value, { expiry: expiryOf('setex', 'ex', time) }),
   ),
   psetex: onKey(
     'write',
     4,
-    (space, key, [time, value]) => new SetWork(space, key, value, { expiry: expiryOf('psetex', 'px', time) }),
+    (keyspace, key, [time, value]) => new SetWork(keyspace, key, value, { expiry: expiryOf('psetex', 'px', time) }),
   ),
-  setnx: onKey('write', 3, (space, key, [value]) => new SetWork(space, key, value, { only: 'nx', returnsCount: true })),
-  getset: onKey('write', 3, (space, key, [value]) => new SetWork(space, key, value, { returnsOld: true })),
-  getdel: onKey('write', 2, (space, key) =>
-    changing(space, key, (copy) => {
+  setnx: onKey(
+    'write',
+    3,
+    (keyspace, key, [value]) => new SetWork(keyspace, key, value, { only: 'nx', returnsCount: true }),
+  ),
+  getset: onKey('write', 3, (keyspace, key, [value]) => new SetWork(keyspace, key, value, { returnsOld: true })),
+  getdel: onKey('write', 2, (keyspace, key) =>
+    changing(keyspace, key, (copy) => {
       const text = copy.text();
       copy.delete();
       return text;
@@ -39,42 +44,42 @@ export const STRINGS: Commands = {
   ),
   getex: onKey('write', -2, getAndExpire),
   mget: onKeys('readonly', (keys, client) => {
-    const space = client.keyspace();
+    const keyspace = client.keyspace();
     return together(client, {
       verb: 'read',
       keys,
-      workOf: (key) => new GetWork(space, key, false),
+      workOf: (key) => new GetWork(keyspace, key, false),
       combine: (values) => values,
     });
   }),
-  mset: onPairs('mset', (keys, texts, client) => {
-    const space = client.keyspace();
+  mset: keyValuePairsCommand('mset', (keys, texts, client) => {
+    const keyspace = client.keyspace();
     return together(client, {
       verb: 'write',
       keys,
-      workOf: (key, at) => new SetWork(space, key, texts[at] as string, NO_OPTIONS),
+      workOf: (key, at) => new SetWork(keyspace, key, texts[at] as string, NO_OPTIONS),
       combine: () => OK,
-      atOnce: () => setAll(space, keys, texts),
+      atOnce: () => setAll(keyspace, keys, texts),
     });
   }),
-  msetnx: onPairs('msetnx', (keys, texts, client) =>
+  msetnx: keyValuePairsCommand('msetnx', (keys, texts, client) =>
     changingAll(client, keys, (copies) => {
       if (keys.some((key) => copies.of(key).type)) return 0;
       for (const [at, key] of keys.entries()) copies.of(key).setText(texts[at] as string);
       return 1;
     }),
   ),
-  append: onKey('write', 3, (space, key, [suffix]) =>
-    changing(space, key, (copy) => replaceText(copy, (copy.text() ?? '') + suffix)),
+  append: onKey('write', 3, (keyspace, key, [suffix]) =>
+    changing(keyspace, key, (copy) => replaceText(copy, (copy.text() ?? '') + suffix)),
   ),
-  strlen: onKey('readonly', 2, (space, key) => reading(space, key, (copy) => copy.length)),
+  strlen: onKey('readonly', 2, (keyspace, key) => reading(keyspace, key, (copy) => copy.length)),
   getrange: onKey('readonly', 4, getRange),
   substr: onKey('readonly', 4, getRange),
   setrange: onKey('write', 4, setRange),
 };
 
 /** A command whose arguments alternate between keys and their values. */
-function onPairs(
+function keyValuePairsCommand(
   name: string,
   workOf: (keys: readonly string[], texts: readonly string[], client: Client) => CommandWork,
 ): Command {
@@ -91,11 +96,11 @@ function onPairs(
   };
 }
 
-async function setAll(space: Keyspace, keys: readonly string[], texts: readonly string[]): Promise<Reply> {
+async function setAll(keyspace: Keyspace, keys: readonly string[], texts: readonly string[]): Promise<Reply> {
   const lastTexts = new Map(keys.map((key, at) => [key, texts[at] as string]));
-  await space.budget.withMemory((reserve) => {
+  await keyspace.budget.withMemory((reserve) => {
     reserve(texts.reduce((sum, text) => sum + text.length, 0));
-    return space.writeAll(
+    return keyspace.writeAll(
       [...lastTexts].map(([key, text]) => ({ key, action: { kind: 'put', value: storedForm(text) } })),
     );
   });
@@ -103,20 +108,20 @@ async function setAll(space: Keyspace, keys: readonly string[], texts: readonly 
 }
 
 /**
- * The work of a `GET`. Unless `isStrict`, a hash or set counts as no value. This is a class because
- * closures would take a tenth of the time of a `GET`.
+ * The work of a `GET`. A hash or set is an error if `rejectsOtherTypes`, and otherwise counts as no value, as in
+ * `MGET`. This is a class because creating closures would cost a tenth of the time of a `GET`.
  */
 class GetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly reads: Keyspace;
   /** A *plain* command maps to a single node operation (`action`), and so needs no working copy. */
   readonly plain: PlainCommand = this;
-  readonly #isStrict: boolean;
+  readonly #rejectsOtherTypes: boolean;
 
-  constructor(space: Keyspace, key: string, isStrict: boolean) {
+  constructor(keyspace: Keyspace, key: string, rejectsOtherTypes: boolean) {
     this.keys = [key];
-    this.reads = space;
-    this.#isStrict = isStrict;
+    this.reads = keyspace;
+    this.#rejectsOtherTypes = rejectsOtherTypes;
   }
 
   run(): CommandReply {
@@ -125,7 +130,7 @@ class GetWork implements CommandWork, PlainCommand {
 
   onCopies(copies: WorkingCopies): Reply {
     const copy = copies.of(this.keys[0]);
-    return this.#isStrict || copy.type === 'string' ? copy.text() : null;
+    return this.#rejectsOtherTypes || copy.type === 'string' ? copy.text() : null;
   }
 
   action(): 'get' {
@@ -137,7 +142,7 @@ class GetWork implements CommandWork, PlainCommand {
     const winner = values[0];
     this.reads.frontEnd.statistics.countRead(winner !== undefined);
     if (winner && typeOf(winner) === 'string') return replyOf(winner.body);
-    if (winner && this.#isStrict) throw wrongType();
+    if (winner && this.#rejectsOtherTypes) throw wrongType();
     return null;
   }
 }
@@ -156,15 +161,15 @@ interface SetOptions {
 const NO_OPTIONS: Readonly<SetOptions> = {};
 
 /** `words` starts with the value. */
-function setOptionsOf(words: readonly string[]): SetOptions {
+function parseSetOptions(words: readonly string[]): SetOptions {
   if (words.length === 1) return NO_OPTIONS;
   const options: SetOptions = {};
-  let ttl: Ttl | undefined;
+  let ttl: TtlOption | undefined;
   for (let at = 1; at < words.length; at++) {
     const word = (words[at] as string).toLowerCase();
     if ((word === 'nx' || word === 'xx') && (options.only ?? word) === word) options.only = word;
     else if (word === 'get') options.returnsOld = true;
-    else ttl = ttlOf(ttl, word, word === 'keepttl' ? null : words[++at]);
+    else ttl = parseTtlOption(ttl, word, word === 'keepttl' ? null : words[++at]);
   }
   if (ttl?.unit) options.expiry = expiryOf('set', ttl.unit, ttl.time);
   else if (ttl) options.keepsTtl = true;
@@ -172,13 +177,13 @@ function setOptionsOf(words: readonly string[]): SetOptions {
 }
 
 /** An option that specifies a TTL. `KEEPTTL` and `PERSIST` have no unit. */
-type Ttl = { readonly unit: ExpiryUnit; readonly time: string } | { readonly unit: undefined };
+type TtlOption = { readonly unit: ExpiryUnit; readonly time: string } | { readonly unit: undefined };
 
 /**
  * As in Redis, an option may be repeated, and only its last occurrence counts. `time` is `null` for an option without an argument.
  * @throws RedisError
  */
-function ttlOf(earlierTtl: Ttl | undefined, word: string, time: string | null | undefined): Ttl {
+function parseTtlOption(earlierTtl: TtlOption | undefined, word: string, time: string | null | undefined): TtlOption {
   const ttl = time === null ? { unit: undefined } : time !== undefined && isUnit(word) && { unit: word, time };
   if (!ttl || (earlierTtl && earlierTtl.unit !== ttl.unit)) throw syntaxError();
   return ttl;
@@ -196,35 +201,35 @@ function checkLength({ frontEnd }: Keyspace, text: string): void {
 class SetWork implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly plain: PlainCommand | undefined;
-  readonly #space: Keyspace;
+  readonly #keyspace: Keyspace;
   readonly #text: string;
   readonly #options: SetOptions;
 
-  constructor(space: Keyspace, key: string, text: string, options: SetOptions) {
-    checkLength(space, text);
+  constructor(keyspace: Keyspace, key: string, text: string, options: SetOptions) {
+    checkLength(keyspace, text);
     this.keys = [key];
-    this.#space = space;
+    this.#keyspace = keyspace;
     this.#text = text;
     this.#options = options;
     this.plain = this.#needsRead || options.only || options.expiry?.isAbsolute ? undefined : this;
   }
 
   run(): CommandReply {
-    const space = this.#space;
+    const keyspace = this.#keyspace;
     const { expiry } = this.#options;
     // The node rejects a put whose value has already expired, and the expiry may pass while the put waits. So a value
     // that expires soon is written as a read-modify-write.
-    const expiresSoon = expiry?.isAbsolute && expiry.ms <= space.nowMs() + space.options.timeoutMs;
-    if (this.#needsRead || expiresSoon) return space.update(this.keys[0], (copy) => this.#onCopy(copy));
+    const expiresSoon = expiry?.isAbsolute && expiry.ms <= keyspace.nowMs() + keyspace.options.timeoutMs;
+    if (this.#needsRead || expiresSoon) return keyspace.update(this.keys[0], (copy) => this.#applyToCopy(copy));
     if (this.#text.length < LARGE_BYTES) return this.#write();
-    return space.budget.withMemory((reserve) => {
+    return keyspace.budget.withMemory((reserve) => {
       reserve(this.#text.length);
       return this.#write();
     });
   }
 
   onCopies(copies: WorkingCopies): Reply {
-    return this.#onCopy(copies.of(this.keys[0]));
+    return this.#applyToCopy(copies.of(this.keys[0]));
   }
 
   action(): UpdateMutation {
@@ -240,10 +245,11 @@ class SetWork implements CommandWork, PlainCommand {
     return only === 'xx' || returnsOld || keepsTtl;
   }
 
-  #onCopy(copy: WorkingCopy): Reply {
+  #applyToCopy(copy: WorkingCopy): Reply {
     const { only, returnsOld, keepsTtl, expiry } = this.#options;
+    // `NX` prevents the write if the key exists, and `XX` if it does not.
     const isSet = only !== (copy.type ? 'nx' : 'xx');
-    const reply = returnsOld ? copy.text() : this.#replyIf(isSet);
+    const reply = returnsOld ? copy.text() : this.#replyForOutcome(isSet);
     if (!isSet) return reply;
     if (!keepsTtl) copy.delete();
     copy.setText(this.#text);
@@ -253,8 +259,8 @@ class SetWork implements CommandWork, PlainCommand {
 
   #write(): Promise<Reply> {
     if (this.#options.only)
-      return this.#space.create(this.keys[0], this.#value()).then((isSet) => this.#replyIf(isSet));
-    return this.#space.put(this.keys[0], this.#value()).then(() => OK);
+      return this.#keyspace.create(this.keys[0], this.#value()).then((isSet) => this.#replyForOutcome(isSet));
+    return this.#keyspace.put(this.keys[0], this.#value()).then(() => OK);
   }
 
   #value(): PutValue {
@@ -265,21 +271,21 @@ class SetWork implements CommandWork, PlainCommand {
       : { body, contentType, ttlSeconds: expiry && expiry.ms / 1_000 };
   }
 
-  #replyIf(isSet: boolean): SingleReply {
+  #replyForOutcome(isSet: boolean): SingleReply {
     if (this.#options.returnsCount) return Number(isSet);
     return isSet ? OK : null;
   }
 }
 
-function getAndExpire(...[space, key, options]: Parameters<KeyWork>): CommandWork {
-  let ttl: Ttl | undefined;
+function getAndExpire(...[keyspace, key, options]: Parameters<KeyWork>): CommandWork {
+  let ttl: TtlOption | undefined;
   for (let at = 0; at < options.length; at++) {
     const word = (options[at] as string).toLowerCase();
-    ttl = ttlOf(ttl, word, word === 'persist' ? null : options[++at]);
+    ttl = parseTtlOption(ttl, word, word === 'persist' ? null : options[++at]);
   }
-  if (!ttl) return new GetWork(space, key, true);
+  if (!ttl) return new GetWork(keyspace, key, true);
   const expiry = ttl.unit && expiryOf('getex', ttl.unit, ttl.time);
-  return changing(space, key, (copy) => {
+  return changing(keyspace, key, (copy) => {
     const text = copy.text();
     copy.expire(expiry ? endOf(expiry, copy.nowMs) : null, expiry?.isAbsolute);
     return text;
@@ -293,19 +299,19 @@ function replaceText(copy: WorkingCopy, text: string): number {
 }
 
 /** Both ends are inclusive, and negative offsets count from the end. */
-function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): CommandWork {
+function getRange(...[keyspace, key, [start, end]]: Parameters<KeyWork>): CommandWork {
   const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
-  return reading(space, key, (copy) => {
+  return reading(keyspace, key, (copy) => {
     const { length } = copy;
     const positionOf = (at: number): number => (at < 0 ? Math.max(0, length + at) : at);
     return first < 0 && last < first ? '' : copy.range(positionOf(first), positionOf(last) + 1);
   });
 }
 
-function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): CommandWork {
+function setRange(...[keyspace, key, [offset, part]]: Parameters<KeyWork>): CommandWork {
   const at = Number(integerOf(offset));
   if (at < 0) throw new RedisError('ERR offset is out of range');
-  return changing(space, key, (copy) => {
+  return changing(keyspace, key, (copy) => {
     const text = copy.text() ?? '';
     if (part === '') return text.length;
     copy.ensureRoomFor(at + part.length);

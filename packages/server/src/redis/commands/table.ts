@@ -1,3 +1,5 @@
+// The table of all Redis commands that Meridian supports, and the lookup of an incoming command in it.
+
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { Client } from '../client.ts';
 import { CHANNELS } from './channels.ts';
@@ -35,9 +37,9 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map(
 );
 
 /** The commands by their lower-case and upper-case names, the two spellings that clients use. */
-const USUAL_NAMES = new KeyMap<readonly [name: string, command: Command]>();
+const COMMANDS_BY_SPELLING = new KeyMap<readonly [name: string, command: Command]>();
 for (const entry of COMMANDS)
-  for (const sentName of [entry[0], entry[0].toUpperCase()]) USUAL_NAMES.set(sentName, entry);
+  for (const sentName of [entry[0], entry[0].toUpperCase()]) COMMANDS_BY_SPELLING.set(sentName, entry);
 
 /** Longer than the name of any command. */
 const NAME_LENGTH_MAX = 64;
@@ -48,7 +50,7 @@ const NAME_LENGTH_MAX = 64;
  */
 export function commandOf(client: Client, words: readonly string[]): readonly [name: string, command: Command] {
   const sentName = (words[0] as string).slice(0, NAME_LENGTH_MAX);
-  const entryBySpelling = USUAL_NAMES.get(sentName);
+  const entryBySpelling = COMMANDS_BY_SPELLING.get(sentName);
   const name = entryBySpelling?.[0] ?? sentName.toLowerCase();
   const command = entryBySpelling?.[1] ?? COMMANDS.get(name);
   // `keyspace` throws if the client is not logged in.

@@ -105,7 +105,7 @@ export function queued(
   if (NEVER_QUEUED.has(name))
     throw unsupported('not queued', `${quoted(name)} cannot be part of a transaction. Send it before MULTI.`);
   if (transaction.isAborted) return REPLY_QUEUED;
-  checkFirstKey(client, [name, definition], command);
+  checkFirstKeyPermission(client, [name, definition], command);
   const bytes = transaction.bytes + bytesOfCommand(command);
   const { argumentsMax } = frontEnd.limits;
   if (transaction.commands.length >= argumentsMax)
@@ -113,7 +113,7 @@ export function queued(
   if (bytes > frontEnd.limits.commandBytesMax) throw tooLarge('A transaction', frontEnd.limits.commandBytesMax);
   checkKeys(definition, command);
   transaction.bytes = bytes;
-  const words = command.map(retainable);
+  const words = command.map(copyIfSliced);
   transaction.commands.push(words);
   transaction.mayWrite ||= definition.effect === 'write';
   return exceedsKeyLimit(transaction, definition, words)
@@ -136,7 +136,11 @@ function checkKeys({ keys: [first, last, step] }: Command, words: readonly strin
  * always needs on its first key. `EXEC` checks all permissions.
  * @throws FORBIDDEN
  */
-function checkFirstKey(client: Client, [name, definition]: readonly [string, Command], words: readonly string[]): void {
+function checkFirstKeyPermission(
+  client: Client,
+  [name, definition]: readonly [string, Command],
+  words: readonly string[],
+): void {
   if (definition.keys[0] === 0 || definition.effect === 'none') return;
   const key = utf8TextOf(words[definition.keys[0]] as string);
   const verb = FIRST_KEY_PERMISSIONS.get(name) ?? (definition.effect === 'write' ? 'write' : 'read');
@@ -171,10 +175,10 @@ async function rejectIfStrong(client: Client, transaction: MultiTransaction): Pr
 }
 
 /**
- * Copies an argument, because a short slice of the input would retain far more memory than is counted.
- * V8 copies the shortest slices itself.
+ * Copies an argument that stays queued. A 20-byte argument may be a slice of a 64 KiB input string, and would keep all
+ * of that in memory, uncounted. V8 copies the shortest slices itself, and large arguments are not copied.
  */
-function retainable(word: string): string {
+function copyIfSliced(word: string): string {
   return word.length < SLICED_LENGTH_MIN || word.length >= LARGE_BYTES ? word : copyOf(word);
 }
 
@@ -200,11 +204,11 @@ async function watch(client: Client, space: Keyspace, watched: Watched, keys: re
   const newKeys = [...new Set(keys)].filter((key) => !versions.has(key));
   if (versions.size + newKeys.length > STEP_KEYS_MAX)
     throw rejection('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
-  const recordingVersion = (key: string): CommandWork => ({
+  const recordVersionWork = (key: string): CommandWork => ({
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),
   });
-  const failure = (await runAll(client, newKeys.map(recordingVersion))).find((reply) => reply instanceof RedisError);
+  const failure = (await runAll(client, newKeys.map(recordVersionWork))).find((reply) => reply instanceof RedisError);
   if (!failure) watched.unconfirmed -= 1;
   return failure ?? OK;
 }

@@ -1,5 +1,6 @@
-// `reading` and `changing` build a command from a function on an in-memory `copy` of the key, which has no `type` if
-// the key does not exist. `endOf` turns an expiry into an absolute time. A *touch* is a write that sets only the TTL.
+// The Redis TTL commands, such as `EXPIRE`, `PERSIST` and `TTL`. Each is a function on an in-memory `copy` of the key,
+// which has no `type` if the key does not exist. A *touch* is a write that sets only the TTL. A command's number is its
+// arity, as in Redis: -3 means at least three words.
 
 import { changing, reading } from '../execution/work.ts';
 import { touchUntil, type WorkingCopy } from '../execution/working-copy.ts';
@@ -7,31 +8,31 @@ import { RedisError, type Reply } from '../protocol/replies.ts';
 import { type Command, type Commands, onKey } from './command.ts';
 import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
 
-/** The Redis TTL commands. They change only the TTL, so they never restore an old value that another region has replaced meanwhile. */
+/** These change only the TTL, so they never restore an old value that another region has replaced meanwhile. */
 export const TTLS: Commands = {
-  expire: expiring('expire', 'ex'),
-  pexpire: expiring('pexpire', 'px'),
-  expireat: expiring('expireat', 'exat'),
-  pexpireat: expiring('pexpireat', 'pxat'),
-  persist: onKey('write', 2, (space, key) =>
-    changing(space, key, (copy) => {
+  expire: expireCommand('expire', 'ex'),
+  pexpire: expireCommand('pexpire', 'px'),
+  expireat: expireCommand('expireat', 'exat'),
+  pexpireat: expireCommand('pexpireat', 'pxat'),
+  persist: onKey('write', 2, (keyspace, key) =>
+    changing(keyspace, key, (copy) => {
       const wouldExpire = copy.expiresAtMs !== null;
       copy.expire(null);
       return Number(wouldExpire);
     }),
   ),
-  ttl: reportingTtl(1_000, false),
-  pttl: reportingTtl(1, false),
-  expiretime: reportingTtl(1_000, true),
-  pexpiretime: reportingTtl(1, true),
+  ttl: readTtlCommand(1_000, false),
+  pttl: readTtlCommand(1, false),
+  expiretime: readTtlCommand(1_000, true),
+  pexpiretime: readTtlCommand(1, true),
 };
 
-function reportingTtl(unitMs: number, isAbsolute: boolean): Command {
-  return onKey('readonly', 2, (space, key) => reading(space, key, (copy) => ttlIn(copy, unitMs, isAbsolute)));
+function readTtlCommand(unitMs: number, isAbsolute: boolean): Command {
+  return onKey('readonly', 2, (keyspace, key) => reading(keyspace, key, (copy) => ttlReply(copy, unitMs, isAbsolute)));
 }
 
 /** -2 if there is no value, and -1 if it never expires. */
-function ttlIn({ type, expiresAtMs, nowMs }: WorkingCopy, unitMs: number, isAbsolute: boolean): number {
+function ttlReply({ type, expiresAtMs, nowMs }: WorkingCopy, unitMs: number, isAbsolute: boolean): number {
   if (expiresAtMs === null) return type ? -1 : -2;
   return Math.round(Math.max(0, isAbsolute ? expiresAtMs : expiresAtMs - nowMs) / unitMs);
 }
@@ -44,29 +45,33 @@ const CONDITIONS: ReadonlyMap<string, (currentExpiryMs: number, newExpiryMs: num
   ['lt', (currentExpiryMs: number, newExpiryMs: number) => newExpiryMs < currentExpiryMs],
 ]);
 
-function expiring(name: string, unit: ExpiryUnit): Command {
-  return onKey('write', -3, (space, key, [time, ...options]) => {
-    const conditions = conditionsOf(options);
+function expireCommand(name: string, unit: ExpiryUnit): Command {
+  return onKey('write', -3, (keyspace, key, [time, ...options]) => {
+    const conditions = parseConditions(options);
     const expiry = expiryOf(name, unit, time, true);
     const onCopy = (copy: WorkingCopy): Reply => {
       const atMs = endOf(expiry, copy.nowMs);
-      if (!copy.type || !conditions.every((one) => CONDITIONS.get(one)?.(copy.expiresAtMs ?? Infinity, atMs))) return 0;
+      if (
+        !copy.type ||
+        !conditions.every((condition) => CONDITIONS.get(condition)?.(copy.expiresAtMs ?? Infinity, atMs))
+      )
+        return 0;
       copy.expire(atMs, expiry.isAbsolute);
       return 1;
     };
-    if (conditions.length > 0) return changing(space, key, onCopy);
+    if (conditions.length > 0) return changing(keyspace, key, onCopy);
     // Without a condition, the key need not be read first.
-    return changing(space, key, onCopy, () => {
-      const nowMs = space.nowMs();
-      if (endOf(expiry, nowMs) <= nowMs) return space.delete(key).then(Number);
-      return space
+    return changing(keyspace, key, onCopy, () => {
+      const nowMs = keyspace.nowMs();
+      if (endOf(expiry, nowMs) <= nowMs) return keyspace.delete(key).then(Number);
+      return keyspace
         .touch(key, expiry.isAbsolute ? touchUntil(expiry.ms, nowMs) : { kind: 'touch', ttlMs: expiry.ms })
         .then(Number);
     });
   });
 }
 
-function conditionsOf(options: readonly string[]): readonly string[] {
+function parseConditions(options: readonly string[]): readonly string[] {
   const conditions = new Set<string>();
   for (const option of options) {
     const word = option.toLowerCase();

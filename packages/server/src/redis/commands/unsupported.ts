@@ -61,7 +61,7 @@ export function reject(
 /** Clients try these subcommands of `CLIENT` on each connection, and work without them. So their rejections are not counted. */
 const OPTIONAL_SUBCOMMANDS: readonly string[] = ['capa', 'maint_notifications'];
 
-/** @throws RedisError unless `sent` is one of the `subcommands` of the command `name` */
+/** @throws RedisError unless `sentName` is one of the `subcommands` of the command `name` */
 export function checkSubcommand(client: Client, name: string, subcommands: readonly string[], sentName: string): void {
   const word = sentName.toLowerCase();
   if (subcommands.includes(word)) return;

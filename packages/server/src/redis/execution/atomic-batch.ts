@@ -1,7 +1,7 @@
 // Runs a Redis transaction, script or multi-key command as one atomic step: read the keys, compute on
 // in-memory working copies, commit, and retry on conflict. A script may also use keys that it did not name in advance:
 // it reads 7 from `next-id`, and then uses `order:7`. The attempt is then discarded, and repeated with `order:7` read
-// too. Repeating until no key is missing is called a *search*.
+// too. Repeating until no key is missing is called *key discovery*.
 
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
@@ -68,21 +68,22 @@ export async function inAtomicBatch(
   try {
     return await runAndCommit(step);
   } catch (thrown) {
-    addMissing(step, thrown);
+    addMissingKeys(step, thrown);
   }
-  return options.isReadOnly ? search(step) : searchSerialized(step);
+  return options.isReadOnly ? discoverKeys(step) : discoverKeysSerialized(step);
 }
 
 /**
- * Runs searches on the same keys one at a time. The node's locks are released between attempts. Concurrent scripts that
- * derive a key name from a counter would otherwise keep advancing it, so each retry would need yet another key.
+ * Runs key discovery for one step at a time, among steps that share a key. The node's locks are released between
+ * attempts. So while a script retries with `order:7`, a concurrent one could advance `next-id`. The first would then
+ * need `order:8`, and so on without end.
  */
-async function searchSerialized(step: AtomicBatch): Promise<Reply> {
+async function discoverKeysSerialized(step: AtomicBatch): Promise<Reply> {
   const { frontEnd, budget, name, options, service } = step.space;
   const untilMs = frontEnd.clock.wallMs() + options.timeoutMs;
   const keys = step.read.filter((key) => service.mayChange(name, key)).map((key) => `${name} ${key}`);
   const [outcome] = await frontEnd.searches.run(keys, budget.queue, () =>
-    Promise.allSettled([frontEnd.clock.wallMs() < untilMs ? search(step) : Promise.reject(QUEUE_TIMEOUT)]),
+    Promise.allSettled([frontEnd.clock.wallMs() < untilMs ? discoverKeys(step) : Promise.reject(QUEUE_TIMEOUT)]),
   );
   if (outcome.status === 'rejected') throw outcome.reason;
   return outcome.value;
@@ -94,13 +95,14 @@ const QUEUE_TIMEOUT = rejection(
 );
 
 /** Retries a step until it has read all keys that it uses. */
-async function search(step: AtomicBatch): Promise<Reply> {
+async function discoverKeys(step: AtomicBatch): Promise<Reply> {
   const stepWithCachedListings = { ...step, listings: new KeptListings() };
+  // From the second retry on, the results of a script's `KEYS` and `SCAN` are cached, so that they stop changing.
   for (let count = 0; count < SEARCHES_MAX; count++) {
     try {
       return await runAndCommit(count === 0 ? step : stepWithCachedListings);
     } catch (thrown) {
-      addMissing(step, thrown);
+      addMissingKeys(step, thrown);
     }
   }
   throw rejection(
@@ -110,11 +112,11 @@ async function search(step: AtomicBatch): Promise<Reply> {
 }
 
 /**
- * Adds the keys that an attempt was missing. The attempt must not do that itself, because the node may
- * discard it and call again with the same keys.
+ * Adds the keys that an attempt was missing. The attempt must not extend the list itself, because the node may
+ * discard that attempt, and start another with the values of only the original keys.
  * @throws any other failure
  */
-function addMissing({ read }: AtomicBatch, thrown: unknown): void {
+function addMissingKeys({ read }: AtomicBatch, thrown: unknown): void {
   if (!(thrown instanceof MissingKey)) throw thrown;
   read.push(...thrown.keys);
 }
@@ -125,7 +127,7 @@ function addMissing({ read }: AtomicBatch, thrown: unknown): void {
  */
 async function runAndCommit(step: AtomicBatch): Promise<Reply> {
   const { budget } = step.space;
-  const { reply, copies } = await budget.withMemory((reserve) => budget.queue.call(() => attempt(step, reserve)));
+  const { reply, copies } = await budget.withMemory((reserve) => budget.queue.call(() => callNode(step, reserve)));
   for (const effect of copies.effects) effect();
   return reply;
 }
@@ -155,12 +157,13 @@ interface Outcome {
   readonly copies: WorkingCopies;
 }
 
-async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
+/** Has the node read the keys and commit the writes. After a conflict, the node calls `decide` again. */
+async function callNode(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const { space, read } = step;
   const { isReadOnly, replaced, unlocked } = step.options;
   const { severalKeys } = space.service;
   space.ensureConnected();
-  if (read.length === 0 && !replaced?.length) return run(step, [], reserve);
+  if (read.length === 0 && !replaced?.length) return runAttempt(step, [], reserve);
   const scheduleDecode = space.budget.queue.call.bind(space.budget.queue);
   const options = {
     ...space.options,
@@ -170,33 +173,37 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
     isLargeStep: read.length > step.named,
     isTentative: step.options.isTentative,
   };
-  if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
+  if (isReadOnly) return runAttempt(step, await severalKeys.get(space.name, read, options), reserve);
   const decide = async (
-    found: readonly KeyReadResult[],
+    readResults: readonly KeyReadResult[],
     namespace: Namespace,
     isOptimistic = false,
   ): Promise<KeysUpdated<Outcome>> => {
-    const result = await run(step, found, reserve, namespace, isOptimistic);
-    return { result, writes: await space.budget.queue.run(writesOf(result.copies, space.nowMs(), reserve)) };
+    const result = await runAttempt(step, readResults, reserve, namespace, isOptimistic);
+    return { result, writes: await space.budget.queue.run(collectWrites(result.copies, space.nowMs(), reserve)) };
   };
   return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
 }
 
-/** Runs the commands on working copies of the values that were `found`. Writes nothing. */
-async function run(
+/**
+ * Runs the commands on working copies of the values that were read. Writes nothing. `reserve` claims memory from the
+ * connection's budget, and throws if the attempt must wait for it.
+ */
+async function runAttempt(
   { space, read, named, seededRandom, listings, onCopies, options }: AtomicBatch,
-  found: readonly KeyReadResult[],
+  readResults: readonly KeyReadResult[],
   reserve: Reserve,
   namespace?: Namespace,
   mayBeOutdated = false,
 ): Promise<Outcome> {
-  const readBytes = found.reduce((sum, readResult) => sum + space.memoryOf(readResult), 0);
+  const readBytes = readResults.reduce((sum, readResult) => sum + space.memoryOf(readResult), 0);
   reserve(readBytes);
-  if (options.isReadOnly) for (const { values } of found) space.frontEnd.statistics.countRead(values.length > 0);
+  if (options.isReadOnly) for (const { values } of readResults) space.frontEnd.statistics.countRead(values.length > 0);
   // All keys of a step see the same time, as in Redis.
   const nowMs = space.nowMs();
-  // An attempt treats unread keys as empty and continues, to discover several at once. It may then ask for keys that
-  // the real values would not lead to. So it stops after as many as all previous attempts found, or at the key limit.
+  // An attempt treats unread keys as empty and continues, to discover several at once. But that wrong value can lead
+  // the script to keys that it does not really need. So the number of new keys per attempt only doubles (1, 1, 2, 4),
+  // and stops at the key limit.
   const keysUntilLimit =
     (read.length < TRANSACTION_KEYS_MAX ? TRANSACTION_KEYS_MAX : LARGE_STEP_KEYS_MAX) - read.length;
   const missingMax = Math.max(1, Math.min(read.length - named, keysUntilLimit));
@@ -209,7 +216,8 @@ async function run(
   });
   copies.listings = listings;
   copies.mayBeOutdated = mayBeOutdated;
-  for (const [at, key] of read.entries()) copies.add(key, space.copyOf(found[at], namespace, nowMs), found[at]);
+  for (const [at, key] of read.entries())
+    copies.add(key, space.copyOf(readResults[at], namespace, nowMs), readResults[at]);
   for (const key of options.replaced ?? []) copies.add(key, space.copyOf(undefined, namespace, nowMs));
   try {
     const work = onCopies(copies);
@@ -222,7 +230,7 @@ async function run(
   throw new MissingKey(copies.missing);
 }
 
-function* writesOf({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): Coroutine<readonly KeyUpdated[]> {
+function* collectWrites({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): Coroutine<readonly KeyUpdated[]> {
   const writes: KeyUpdated[] = [];
   let bytes = 0;
   for (const [key, copy] of byKey) {

@@ -23,12 +23,12 @@ export interface ReplyReceiver<Command> {
 }
 
 /** A run of local reads blocks the event loop, so both its number of keys and the expected size of its values are limited. */
-const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
+const READ_RUN_LIMITS = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
 
 /**
- * Makes one connection's commands take effect in order. One command, or one run (a batch of consecutive
- * commands), is in progress at a time. Commands that arrive meanwhile form the next run, which is one atomic
- * step (`command-run.ts`), so they still share a disk sync or a round trip.
+ * Makes one Redis connection's commands take effect in order. While `SET a` is being written, `SET b` and `SET c` wait.
+ * They then form one *run*: consecutive commands that are committed together, as one atomic step (`command-run.ts`),
+ * and so share a disk sync or a round trip. Only one command or run is in progress at a time.
  * An atomic step is not always possible, for example in a region that has no replica of the namespace. Order is then
  * kept only per key or hash tag, or the connection could complete only one command per round trip.
  */
@@ -46,7 +46,7 @@ export class CommandOrder<Command extends WaitingCommand> {
    * Whether the previous run consisted of local reads, and did not complete synchronously. The next reads are then
    * batched with the writes that follow them.
    */
-  #hasWaitedForRead = false;
+  #wasLastReadAsync = false;
 
   constructor(client: Client, receiver: ReplyReceiver<Command>) {
     this.#client = client;
@@ -73,14 +73,14 @@ export class CommandOrder<Command extends WaitingCommand> {
   /** Starts a command that need not be queued, and returns its reply. Never throws or rejects. */
   start(work: CommandWork): EncodedReply {
     const keys = work.keys as readonly string[];
-    if (keys.length === 0) return this.#attempt(work);
+    if (keys.length === 0) return this.#runUnlessDisconnected(work);
     const reply = this.#byKey
       ? this.#byKey.run(
           keys.map((key) => hashedPartOf(key, 'tag')),
           this.#client.budget.queue,
-          () => this.#attempt(work),
+          () => this.#runUnlessDisconnected(work),
         )
-      : this.#attempt(work);
+      : this.#runUnlessDisconnected(work);
     if (reply instanceof Promise) {
       this.#runningCount += 1;
       void reply.then(this.#onDone);
@@ -94,12 +94,12 @@ export class CommandOrder<Command extends WaitingCommand> {
     while (this.#runningCount === 0 && this.#waitingCommands.length > 0) {
       const outcome = queue.call(this.#runNext);
       if (!(outcome instanceof Promise)) {
-        this.#settle(outcome);
+        this.#applyOutcome(outcome);
         continue;
       }
       this.#runningCount += 1;
       void outcome.then((runOutcome) => {
-        this.#settle(runOutcome);
+        this.#applyOutcome(runOutcome);
         this.#onDone();
         this.#receiver.onReplied();
       });
@@ -125,6 +125,7 @@ export class CommandOrder<Command extends WaitingCommand> {
     return Math.max(1, this.#runLength);
   }
 
+  /** The number of rejectable commands that have waited too long. 0 or negative if there are none. */
   get #overdueCount(): number {
     return (
       this.#waitingCommands.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRejectableIndex
@@ -132,37 +133,37 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   readonly #runNext = (): CommandRunOutcome | Promise<CommandRunOutcome> => {
-    const works = this.#nextWorks();
+    const works = this.#selectNextRun();
     this.#runLength = works.length;
     const first = works[0] as CommandWork;
     const outcome =
       works.length > 1 && !this.#client.budget.isGone
         ? runTogether(this.#client, works)
-        : outcomeOfReply(this.#attempt(first));
-    this.#hasWaitedForRead = outcome instanceof Promise && !this.#hasWaitedForRead && isLocalRead(first);
+        : outcomeOfReply(this.#runUnlessDisconnected(first));
+    this.#wasLastReadAsync = outcome instanceof Promise && !this.#wasLastReadAsync && isLocalRead(first);
     return outcome;
   };
 
   /** Reads at the front are not batched with later writes, because most reads complete synchronously. */
-  #nextWorks(): readonly CommandWork[] {
+  #selectNextRun(): readonly CommandWork[] {
     const works: CommandWork[] = [];
     for (const { work, beginsRun } of this.#waitingCommands) {
       if (beginsRun && works.length > 0) break;
       works.push(work);
     }
     const first = works[0] as CommandWork;
-    if (!isLocalRead(first) || this.#hasWaitedForRead) return works.slice(0, runLengthOf(works));
+    if (!isLocalRead(first) || this.#wasLastReadAsync) return works.slice(0, runLengthOf(works));
     // A `plain` read is a `GET`. Only those are batched here.
     const readCount = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
-    const readsThatFit = Math.max(1, Math.floor(READ_RUN.bytesMax / (this.#client.expectedBytes + 1)));
-    return works.slice(0, Math.min(readCount < 0 ? works.length : readCount, readsThatFit, READ_RUN.keysMax));
+    const readsThatFit = Math.max(1, Math.floor(READ_RUN_LIMITS.bytesMax / (this.#client.expectedBytes + 1)));
+    return works.slice(0, Math.min(readCount < 0 ? works.length : readCount, readsThatFit, READ_RUN_LIMITS.keysMax));
   }
 
   /**
    * Acts on the outcome of a run: delivers its replies, or splits it into shorter runs (`cut`), or falls back to
    * ordering per key if no atomic step is possible.
    */
-  #settle(outcome: CommandRunOutcome): void {
+  #applyOutcome(outcome: CommandRunOutcome): void {
     const waiting = this.#waitingCommands;
     this.#runLength = 0;
     if (outcome.kind === 'answered') {
@@ -190,7 +191,7 @@ export class CommandOrder<Command extends WaitingCommand> {
   }
 
   /** Skips the work of a disconnected client, which may have resent the command to another node. */
-  #attempt(work: CommandWork): EncodedReply {
+  #runUnlessDisconnected(work: CommandWork): EncodedReply {
     return this.#client.budget.isGone ? null : attempt(this.#client, work);
   }
 
@@ -207,6 +208,7 @@ function outcomeOfReply(reply: EncodedReply): CommandRunOutcome | Promise<Comman
   return reply instanceof Promise ? reply.then(outcomeOfReply) : { kind: 'answered', replies: [reply] };
 }
 
+/** Whether the command only reads, in an eventual namespace, so that it usually needs no other node. */
 function isLocalRead({ reads }: CommandWork): boolean {
   return reads !== undefined && !reads.seemsStrong;
 }

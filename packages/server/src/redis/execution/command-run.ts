@@ -1,6 +1,7 @@
-// Executes a run: consecutive commands of one connection, batched into one atomic step. Unlike a
-// transaction, a run must behave as if each command had run separately. So if the step is rejected, the run
-// is split (`cut`) until each command has the outcome that it would have had alone.
+// Executes a *run*: consecutive commands of one Redis connection, committed together as one atomic step. Unlike a
+// transaction, a run must behave as if each command had run separately. If `SET a`, `SET b` is rejected because the
+// client may not write `b`, then `a` must still be set. So a rejected run is split (`cut`) and retried, until each
+// command has the outcome that it would have had alone.
 // A `plain` command is a `GET`, an unconditional `SET` or a single-key `DEL`: one node operation on one key.
 
 import { MeridianError } from '@meridian/core/base/errors';
@@ -65,7 +66,7 @@ export function runTogether(
   const beganAtMs = client.frontEnd.clock.wallMs();
   const replies: SingleReply[] = [];
   const completed = (): CommandRunOutcome => ({ kind: 'answered', replies });
-  const failed = (thrown: unknown): CommandRunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
+  const failed = (thrown: unknown): CommandRunOutcome => splitOrFail(client, works, thrown, replies.length, beganAtMs);
   try {
     const running = run(client, works, replies);
     return running instanceof Promise ? running.then(completed, failed) : completed();
@@ -88,7 +89,7 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
     });
   // In a strong namespace, it is worth deduplicating keys that are read several times.
   if (!space.seemsStrong && works.every(({ reads }) => reads)) return space.getAll(works.map(onlyKeyOf), addReplies);
-  const plain = plainRunOf(works);
+  const plain = toPlainRun(works);
   if (!plain) return readAndWrite(client, works, replies);
   return space.commit(plain.operations, (outcomes) => addReplies(outcomes, plain.places));
 }
@@ -97,7 +98,7 @@ function run(client: Client, works: readonly CommandWork[], replies: SingleReply
  * Decides whether a failed run is split and retried, or its commands get the error.
  * `failedAt` is the number of commands that had a reply when the run ended.
  */
-function afterFailure(
+function splitOrFail(
   client: Client,
   works: readonly CommandWork[],
   thrown: unknown,
@@ -106,16 +107,17 @@ function afterFailure(
 ): CommandRunOutcome {
   if (thrown instanceof MustSplit) return { kind: 'cut', before: thrown.before };
   if (thrown instanceof NotAtomic && thrown.obstacle !== 'size') return { kind: 'no-steps' };
+  // Split into single commands under contention, around a rejected command, and otherwise in half.
   if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
   if (thrown instanceof Rejection && failedAt < works.length) return { kind: 'cut', before: [failedAt, failedAt + 1] };
   const wroteNothing =
     thrown instanceof RedisError ||
     (thrown instanceof MeridianError && !hasCode(thrown, 'OUTCOME_UNKNOWN', 'INTERNAL'));
   // After a split, each shorter run would wait just as long for the missing replicas.
-  const hasWaited =
+  const hasWaitedForReplicas =
     hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
     client.frontEnd.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
-  if (wroteNothing && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
+  if (wroteNothing && !hasWaitedForReplicas) return { kind: 'cut', before: [works.length >> 1] };
   const failure = client.failed(thrown);
   return {
     kind: 'answered',
@@ -131,7 +133,7 @@ interface PlainRun {
 }
 
 /** A key may repeat only if it is read each time, or set each time. Of several puts, the last wins. */
-function plainRunOf(works: readonly CommandWork[]): PlainRun | undefined {
+function toPlainRun(works: readonly CommandWork[]): PlainRun | undefined {
   const operations: StepOperation[] = [];
   const places: number[] = [];
   const operationIndexByKey = new KeyMap<number>();
@@ -165,29 +167,29 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
       writtenKeys.add(key);
     }
   const keys = [...new Set(works.flatMap(keysOf))];
-  const replaced = onlySetIn(works);
+  const replaced = findOverwrittenKeys(works);
   const read = keys.filter((key) => !replaced.has(key));
   const step = async (unlocked: readonly string[]): Promise<void> => {
-    // Attempts are limited if some keys are unlocked. They are also limited for a single key, which gets no reservation
-    // under contention, unlike the keys of a transaction.
+    // Other writers could force retries without end in two cases, so the attempts are then limited: some keys are
+    // unlocked, or there is a single key. Unlike a transaction's keys, a single key gets no reservation.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
     // Counts the replies' bytes against the size and memory limits.
-    let gathering = new ReplyGathering(client);
+    let replySize = new ReplyGathering(client);
     const onCopies = (copies: WorkingCopies) => {
       if (attemptsLeft-- === 0) throw CONTENDED;
-      gathering.end();
-      gathering = new ReplyGathering(client);
+      replySize.end();
+      replySize = new ReplyGathering(client);
       replies.length = 0;
       return writtenKeys.size > 0
-        ? runChanging(client, works, copies, gathering, replies)
-        : runEach(client, works, copies, gathering, replies);
+        ? runWithWrites(client, works, copies, replySize, replies)
+        : runEach(client, works, copies, replySize, replies);
     };
     await inAtomicBatch(client, read, onCopies, {
       replaced: [...replaced],
       isReadOnly: writtenKeys.size === 0,
       unlocked,
       isTentative: true,
-    }).finally(() => gathering.end());
+    }).finally(() => replySize.end());
   };
   // Read-only keys stay unlocked at first. With a lock on a key that all connections read, their runs would wait for each other's syncs.
   const readOnlyKeys = keys.filter((key) => !writtenKeys.has(key));
@@ -197,43 +199,43 @@ async function readAndWrite(client: Client, works: readonly CommandWork[], repli
 }
 
 /** The keys that need not be read, because nothing but a plain `SET` or an `MSET` uses them. */
-function onlySetIn(works: readonly CommandWork[]): ReadonlySet<string> {
-  const isSet = ({ plain, reads, deletes, replaces }: CommandWork): boolean =>
+function findOverwrittenKeys(works: readonly CommandWork[]): ReadonlySet<string> {
+  const onlyOverwrites = ({ plain, reads, deletes, replaces }: CommandWork): boolean =>
     replaces ?? (plain !== undefined && !reads && !deletes);
-  const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(isSet).flatMap(keysOf));
-  for (const work of works) if (!isSet(work)) for (const key of keysOf(work)) keys.delete(key);
+  const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(onlyOverwrites).flatMap(keysOf));
+  for (const work of works) if (!onlyOverwrites(work)) for (const key of keysOf(work)) keys.delete(key);
   return keys;
 }
 
 /**
- * Runs commands of which some write. A step writes only the net result, so if the commands created a key and deleted
- * it again, or the reverse, `WATCH` and other regions would miss the delete.
- * @throws MustSplit if the commands do that
+ * Runs commands of which some write. A step writes only the net result, so after `DEL k`, `SET k`, or the reverse,
+ * `WATCH` and other regions would miss the delete.
+ * @throws MustSplit if the commands both create and delete a key
  */
-async function runChanging(
+async function runWithWrites(
   client: Client,
   works: readonly CommandWork[],
   copies: WorkingCopies,
-  gathering: ReplyGathering,
+  replySize: ReplyGathering,
   replies: SingleReply[],
 ): Promise<Reply> {
   const hasValue = (key: string): boolean => copies.of(key).type !== undefined;
   const keysWithValue = new Set(works.flatMap(keysOf).filter(hasValue));
-  // A key flips when it is created or deleted. The run must be split before a command that flips a key a second time.
-  const [flippedKeys, cuts, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
-  await runEach(client, works, copies, gathering, replies, (work) => {
+  // Split before a command that creates or deletes a key which an earlier command has already deleted or created.
+  const [createdOrDeletedKeys, splitPoints, hits] = [new Set<string>(), [] as number[], [] as boolean[]];
+  await runEach(client, works, copies, replySize, replies, (work) => {
     if (work.reads) hits.push(...keysOf(work).map(hasValue));
-    const flips = new Set(keysOf(work).filter((key) => hasValue(key) !== keysWithValue.has(key)));
-    if ([...flips].some((key) => flippedKeys.has(key))) {
-      cuts.push(replies.length);
-      flippedKeys.clear();
+    const keysCreatedOrDeletedNow = new Set(keysOf(work).filter((key) => hasValue(key) !== keysWithValue.has(key)));
+    if ([...keysCreatedOrDeletedNow].some((key) => createdOrDeletedKeys.has(key))) {
+      splitPoints.push(replies.length);
+      createdOrDeletedKeys.clear();
     }
-    for (const key of flips) {
-      flippedKeys.add(key);
+    for (const key of keysCreatedOrDeletedNow) {
+      createdOrDeletedKeys.add(key);
       if (!keysWithValue.delete(key)) keysWithValue.add(key);
     }
   });
-  if (cuts.length > 0) throw new MustSplit(cuts);
+  if (splitPoints.length > 0) throw new MustSplit(splitPoints);
   copies.afterCommit(() => hits.map((isHit) => client.frontEnd.statistics.countRead(isHit)));
   return replies;
 }

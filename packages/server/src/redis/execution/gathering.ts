@@ -3,7 +3,10 @@ import type { Client } from '../client.ts';
 import { ReplyOutput } from '../protocol/output.ts';
 import { encodeList, isList, type RedisError, type Reply, rejection, type SingleReply } from '../protocol/replies.ts';
 
-/** Counts the bytes of one reply while it is assembled, for the reply size limit and for the memory limit across all connections. */
+/**
+ * Counts the bytes of one Redis reply while it is assembled, for the reply size limit and for the memory limit across
+ * all connections.
+ */
 export class ReplyGathering {
   readonly #client: Client;
   #bytes = 0;

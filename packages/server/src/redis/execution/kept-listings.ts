@@ -1,8 +1,9 @@
 import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 
 /**
- * Caches the key listings from a script's earlier attempts. If each attempt listed the keys again, a script
- * that uses all matching keys would never finish while other clients create such keys.
+ * Caches the results of `KEYS` and `SCAN` across the attempts of one Redis Lua script. A script is rerun whenever it
+ * uses a key that was not read in advance. If each attempt listed `user:*` again, a script that reads all those keys
+ * would never finish while other clients create more of them.
  */
 export class KeptListings {
   readonly #keysByQuery = new Map<string, readonly string[]>();

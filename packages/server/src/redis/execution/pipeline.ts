@@ -12,10 +12,13 @@ interface ReplySlot extends WaitingCommand {
   readonly bytes: number;
 }
 
-/** A connection's commands that are waiting for its earlier commands. */
+/** A connection's commands that wait for its earlier commands. Under overload, the server rejects the overdue ones. */
 export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'rejectOverdue'>;
 
-/** The commands that have been read from one connection. Their replies are sent in arrival order. */
+/**
+ * The commands that have been read from one Redis connection. `CommandOrder` decides when each runs. This class keeps
+ * their replies in the order in which the commands arrived, and counts their memory.
+ */
 export class Pipeline {
   /** Replies that are ready to send. */
   readonly ready = new ReplyOutput();
@@ -26,9 +29,9 @@ export class Pipeline {
   /** The memory held by running commands, and by replies that wait for earlier replies. */
   #bytes = 0;
   /** Whether a command that must not overlap with any other is running or waiting. */
-  #isAlone = false;
-  /** Starts work that has been waiting to run alone. */
-  #startAloneCommand: (() => void) | undefined;
+  #hasExclusiveCommand = false;
+  /** Starts the exclusive command, which has been waiting for all earlier commands to finish. */
+  #startExclusiveCommand: (() => void) | undefined;
   /** Resolves the promise of `untilIdle`. */
   #resolveIdle: (() => void) | undefined;
   readonly #onFailure: (thrown: unknown) => void;
@@ -37,7 +40,7 @@ export class Pipeline {
   constructor(client: Client, onProgress: () => void, onFailure: (thrown: unknown) => void) {
     this.#client = client;
     this.#order = new CommandOrder(client, {
-      answer: (slot, reply) => this.#reply(slot, reply),
+      answer: (slot, reply) => this.#receiveReply(slot, reply),
       onReplied: this.#onReplied,
     });
     this.#onProgress = onProgress;
@@ -70,7 +73,7 @@ export class Pipeline {
     const { length } = this.#slots;
     const { frontEnd, budget, expectedBytes } = this.#client;
     // `budget.isSpent`: earlier commands are already waiting for event loop time or memory.
-    if (this.#isAlone || length >= frontEnd.limits.pipelinedMax || budget.isSpent) return false;
+    if (this.#hasExclusiveCommand || length >= frontEnd.limits.pipelinedMax || budget.isSpent) return false;
     return this.heldBytes + length * expectedBytes < frontEnd.limits.connectionBytesMax;
   }
 
@@ -81,70 +84,70 @@ export class Pipeline {
   add(work: CommandWork, argumentBytes: number, mayFollow = false): void {
     const client = this.#client;
     const bytes = argumentBytes + (work.bytes ?? 0);
-    const mustBeAlone = isAlone(work);
-    if (!mustBeAlone && this.#order.mustWait(work, mayFollow)) {
-      this.#order.enqueue(this.#slotFor(work, bytes));
+    const mustBeExclusive = isAlone(work);
+    if (!mustBeExclusive && this.#order.mustWait(work, mayFollow)) {
+      this.#order.enqueue(this.#addSlot(work, bytes));
       return;
     }
     // Skip the work of a disconnected client, which may have resent the command to another node.
-    const reply = mustBeAlone
-      ? this.#runAlone(() => (client.budget.isGone ? null : attempt(client, work)))
+    const reply = mustBeExclusive
+      ? this.#runExclusively(() => (client.budget.isGone ? null : attempt(client, work)))
       : this.#order.start(work);
     if (reply instanceof Promise) {
-      const slot = this.#slotFor(work, bytes);
+      const slot = this.#addSlot(work, bytes);
       reply.then((reply) => {
-        this.#reply(slot, reply);
+        this.#receiveReply(slot, reply);
         this.#onReplied();
       }, this.#onFailure);
     } else if (this.isIdle) encodeReply(reply, client.protocol, this.ready);
-    else this.#fill(this.#slotFor(work, 0), reply);
+    else this.#storeReply(this.#addSlot(work, 0), reply);
   }
 
   begin(): void {
     this.#order.begin();
-    this.#advance();
+    this.#encodeReadyReplies();
   }
 
-  #slotFor(work: CommandWork, bytes: number): ReplySlot {
+  #addSlot(work: CommandWork, bytes: number): ReplySlot {
     const slot = { work, beginsRun: false, waitedMs: 0, reply: undefined, bytes };
     this.#slots = appended(this.#slots, slot);
     this.#bytes += bytes;
     return slot;
   }
 
-  #reply(slot: ReplySlot, reply: SingleReply): void {
+  #receiveReply(slot: ReplySlot, reply: SingleReply): void {
     const client = this.#client;
     if (client.budget.isGone) return;
-    this.#fill(slot, reply);
+    this.#storeReply(slot, reply);
     // Estimates the size of the next replies: it follows a large reply at once, and halves with each small one.
     client.expectedBytes = Math.max(bytesOf(reply), client.expectedBytes >>> 1);
   }
 
-  #fill(slot: ReplySlot, reply: SingleReply): void {
+  #storeReply(slot: ReplySlot, reply: SingleReply): void {
     slot.reply = reply;
     this.#bytes += bytesOf(reply) - slot.bytes;
   }
 
   readonly #onReplied = (): void => {
     if (this.#client.budget.isGone) return;
-    this.#advance();
+    this.#encodeReadyReplies();
     this.#onProgress();
   };
 
-  #runAlone(start: () => EncodedReply): EncodedReply {
-    this.#isAlone = true;
+  #runExclusively(start: () => EncodedReply): EncodedReply {
+    this.#hasExclusiveCommand = true;
     if (this.isIdle) {
       const reply = start();
-      this.#isAlone = reply instanceof Promise;
+      this.#hasExclusiveCommand = reply instanceof Promise;
       return reply;
     }
     return new Promise((resolve) => {
-      this.#startAloneCommand = () => resolve(start());
+      this.#startExclusiveCommand = () => resolve(start());
     });
   }
 
   /** Encodes the replies that no longer wait for an earlier reply. */
-  #advance(): void {
+  #encodeReadyReplies(): void {
     const slots = this.#slots;
     let count = 0;
     try {
@@ -155,12 +158,12 @@ export class Pipeline {
       if (count === 0) return;
       slots.splice(0, count);
       if (slots.length === 0) {
-        this.#isAlone = false;
+        this.#hasExclusiveCommand = false;
         this.#resolveIdle?.();
       }
-      if (slots.length === 1 && this.#startAloneCommand) {
-        this.#startAloneCommand();
-        this.#startAloneCommand = undefined;
+      if (slots.length === 1 && this.#startExclusiveCommand) {
+        this.#startExclusiveCommand();
+        this.#startExclusiveCommand = undefined;
       }
     } catch (thrown) {
       this.#onFailure(thrown);
@@ -170,7 +173,7 @@ export class Pipeline {
   /** Releases the replies, once the client can no longer receive them. */
   clear(): void {
     this.#slots.length = 0;
-    this.#startAloneCommand = undefined;
+    this.#startExclusiveCommand = undefined;
     while (this.ready.bytes > 0) this.ready.take();
   }
 }

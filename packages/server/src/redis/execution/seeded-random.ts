@@ -4,8 +4,8 @@ import type { Random } from '../../ports/random.ts';
 export type Draws = Pick<Random, 'uint32'>;
 
 /**
- * The random numbers of one atomic step. Each attempt gets the same numbers, so that a script that
- * derives a key name from them finds that key again.
+ * The random numbers of one Redis script or transaction, which may be run several times before it commits. Each attempt
+ * gets the same numbers, so that a script that derives a key name from them finds that key again.
  */
 export class SeededRandom {
   readonly #random: Draws;

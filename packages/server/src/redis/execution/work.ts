@@ -32,7 +32,7 @@ export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 
 /** What a command does, once its arguments are checked. */
 export interface CommandWork {
-  /** Work without keys does not wait for earlier commands. */
+  /** The keys that the command uses. With an empty list, it does not wait for earlier commands. */
   readonly keys: readonly string[] | typeof ALONE;
   readonly run: () => CommandReply;
   /**
@@ -40,7 +40,7 @@ export interface CommandWork {
    * script, or of a transaction that is one atomic step.
    */
   readonly onCopies?: OnCopies | undefined;
-  /** The command's keyspace, if the command only reads. */
+  /** Set only if the command is read-only: the keyspace that it reads. */
   readonly reads?: Keyspace | undefined;
   /** Whether the command is rejected if its keys are on different stores, as a script is. */
   readonly needsOneStore?: boolean | undefined;
@@ -89,8 +89,9 @@ export function reading(space: Keyspace, key: string, onCopy: CopyWork): Command
 }
 
 /**
- * The work of a command that changes one key. `withoutRead` does the same in one call to the node,
- * which is faster, and needs no agreement from other regions.
+ * The work of a command that changes one key. By default, the key is read, changed by `onCopy`, and written. The
+ * optional `withoutRead` does the same in one call to the node, which is faster, and needs no agreement from other
+ * regions.
  */
 export function changing(
   space: Keyspace,
@@ -140,19 +141,19 @@ export function together(client: Client, command: ForEachKey): CommandWork {
   const { keys, combine, workOf } = command;
   function* onCopies(copies: WorkingCopies): Coroutine<Reply> {
     const replies: Reply[] = [];
-    const gathering = new ReplyGathering(client);
+    const replySize = new ReplyGathering(client);
     try {
       for (const [at, key] of keys.entries()) {
         const reply = yield* encoded(
           client,
           yield* stepsOf(runOn(workOf(key, at), copies) as Reply | Coroutine<Reply>),
         );
-        gathering.count(bytesOf(reply));
+        replySize.count(bytesOf(reply));
         replies.push(reply);
         yield;
       }
     } finally {
-      gathering.end();
+      replySize.end();
     }
     return combine(replies);
   }
@@ -196,9 +197,9 @@ export async function keyByKey(
   const replies = await (obstacle ? space.runNonAtomic(REPORTED_COMMAND_NAMES[verb], obstacle, run) : run());
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
-  const isUntouched = (reply: SingleReply): boolean =>
+  const wroteNothing = (reply: SingleReply): boolean =>
     reply instanceof Rejection && reply.kind !== 'OUTCOME_UNKNOWN' && reply.kind !== 'INTERNAL';
-  return verb === 'read' || replies.every(isUntouched) ? failure : partlyDone(failure);
+  return verb === 'read' || replies.every(wroteNothing) ? failure : partlyDone(failure);
 }
 
 /** A command with more keys runs alone, because tracking the order per key would delay other clients. */
@@ -242,39 +243,39 @@ const CONCURRENCY_MAX = 64;
  */
 export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly SingleReply[]> {
   const { budget } = client;
-  const gathering = new ReplyGathering(client);
+  const replySize = new ReplyGathering(client);
   const countReply = (reply: SingleReply): SingleReply => {
     // The memory of a closed connection is not accounted for, so drop the reply.
     if (budget.isGone) return null;
     try {
-      gathering.count(bytesOf(reply));
+      replySize.count(bytesOf(reply));
       return reply instanceof ReplyOutput ? reply.compact() : reply;
     } catch (thrown) {
       return client.failed(thrown);
     }
   };
   const start = (work: CommandWork): EncodedReply => {
-    if (gathering.rejection) return gathering.rejection;
+    if (replySize.rejection) return replySize.rejection;
     const result = attempt(client, work);
     return result instanceof Promise ? result.then(countReply) : countReply(result);
   };
   const order = new KeyOrder();
   const replies: SingleReply[] = [];
   const running: EncodedReply[] = [];
-  const finish = async (): Promise<void> => {
+  const awaitRunning = async (): Promise<void> => {
     for (const result of running.splice(0)) replies.push(await result);
   };
   try {
     for (const work of works) {
       const runsAlone = isAlone(work) || work.hasScript;
-      if (runsAlone || running.length === CONCURRENCY_MAX || budget.isSpent) await finish();
+      if (runsAlone || running.length === CONCURRENCY_MAX || budget.isSpent) await awaitRunning();
       const begin = (): EncodedReply => budget.queue.call(() => start(work));
       running.push(runsAlone ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
     }
-    await finish();
+    await awaitRunning();
     return replies;
   } finally {
-    gathering.end();
+    replySize.end();
   }
 }
 
@@ -288,11 +289,11 @@ export async function runEach(
   client: Client,
   works: readonly CommandWork[],
   copies: WorkingCopies,
-  gathering: ReplyGathering,
+  replySize: ReplyGathering,
   replies: SingleReply[] = [],
   afterEach?: (work: CommandWork) => void,
 ): Promise<Reply> {
-  const failed = (thrown: unknown): RedisError => {
+  const toErrorReplyOrRethrow = (thrown: unknown): RedisError => {
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
@@ -301,28 +302,28 @@ export async function runEach(
     try {
       reply = yield* encoded(client, yield* stepsOf(result));
     } catch (thrown) {
-      reply = failed(thrown);
+      reply = toErrorReplyOrRethrow(thrown);
     }
     if (reply instanceof Rejection) throw reply;
-    gathering.count(bytesOf(reply));
+    replySize.count(bytesOf(reply));
     afterEach?.(works[replies.length] as CommandWork);
     replies.push(reply);
     yield;
   }
   /** Runs commands until one of them, such as a script, returns a promise. */
-  function* untilWaiting(): Coroutine<void | Promise<void>> {
+  function* runUntilAsync(): Coroutine<void | Promise<void>> {
     while (replies.length < works.length) {
       let result: ReturnType<typeof runOn>;
       try {
         result = runOn(works[replies.length] as CommandWork, copies);
       } catch (thrown) {
-        result = failed(thrown);
+        result = toErrorReplyOrRethrow(thrown);
       }
       // A script's promise rejects if the script was stopped half-way. The rejection aborts the step, so that nothing is written.
       if (result instanceof Promise) return result.then((reply) => client.budget.queue.run(add(reply)));
       yield* add(result);
     }
   }
-  while (replies.length < works.length) await client.budget.queue.run(untilWaiting());
+  while (replies.length < works.length) await client.budget.queue.run(runUntilAsync());
   return replies;
 }

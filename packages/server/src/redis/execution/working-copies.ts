@@ -21,11 +21,12 @@ export class MissingKey extends EndOfAttempt {
 }
 
 /**
- * The in-memory working copies of the keys of one atomic step (a transaction, script or multi-key command). They last
- * for one attempt: the step is retried with new copies after a conflict, or if it needs keys that were not read.
+ * The in-memory working copies of the keys of one atomic step: a Redis transaction, script or multi-key command. They
+ * last for one attempt: the step is retried with new copies after a conflict, or if it needs keys that were not read.
  */
 export class WorkingCopies {
   readonly byKey = new Map<string, WorkingCopy>();
+  /** What to do after the commit, such as publishing a script's pub/sub messages. */
   readonly effects: (() => unknown)[] = [];
   readonly #readResults = new Map<string, KeyReadResult>();
   /** The keys that the attempt asked for, but that had not been read. If there are any, the attempt is never committed. */
@@ -77,7 +78,10 @@ export class WorkingCopies {
     return copy;
   }
 
-  /** A short command can build a maximum-size string, so each string is counted before the next command starts. */
+  /**
+   * Counts how much the previously requested key's string has grown. A short command such as `SETRANGE` can build a
+   * maximum-size string, so each string is counted before the next command starts.
+   */
   #countBuiltBytes(): void {
     const growth = this.#lastRequested ? this.#lastRequested.copy.madeBytes - this.#lastRequested.madeBytes : 0;
     this.#lastRequested = undefined;

@@ -28,8 +28,9 @@ interface ChangedText {
 }
 
 /**
- * An in-memory copy of a key as it was read. Commands read and change it without calling the node. Afterwards `writes` translates
- * their changes into a put or a delete, plus edits. The node is responsible for merging those with other regions' writes.
+ * An in-memory copy of a key as it was read. Redis commands read and change it without calling the node. Afterwards
+ * `writes` translates their changes into a put or a delete, plus *edits*: partial updates, such as an increment, a
+ * changed field or a new TTL (`touch`). The node is responsible for merging those with other regions' writes.
  */
 export class WorkingCopy {
   readonly nowMs: number;
@@ -43,11 +44,15 @@ export class WorkingCopy {
   /** `undefined` if the key has no value. */
   #type: ValueType | undefined;
   /** Whether the value that was read has been deleted, so that the key's current value is a new one. */
-  #isNew = false;
+  #wasDeleted = false;
+  /** `null` if the key never expires. */
   #expiresAtMs: number | null;
   /** When the key would expire if no command had set a TTL. */
   #defaultExpiresAtMs: number | null;
-  /** An absolute expiry never moves. If it passes while the commands run, the next attempt deletes the key. */
+  /**
+   * Whether the client gave a time, as with `EXPIREAT`, and not a TTL. That time is never postponed. If it passes while
+   * the commands run, the node reruns them, and they then delete the key.
+   */
   #isExpiryAbsolute = false;
   #changedText: ChangedText | undefined;
   #fields: WorkingFields | undefined;
@@ -67,9 +72,11 @@ export class WorkingCopy {
     this.#type = read && typeOf(read);
     this.#expiresAtMs = read?.expiresAtMs ?? null;
     this.#defaultExpiresAtMs = this.#expiresAtMs;
+    // `fields` is an object for a valid hash or set that the node has decoded.
     if (typeof read?.fields === 'object') this.#fields = new WorkingFields(read.fields.type, read.fields);
   }
 
+  /** `undefined` if the key has no value. As in Redis, an empty hash or set counts as none. */
   get type(): ValueType | undefined {
     return this.#fields?.hasMoreThan(0) === false ? undefined : this.#type;
   }
@@ -180,7 +187,7 @@ export class WorkingCopy {
   delete(): boolean {
     const existed = this.type !== undefined;
     this.#type = this.#changedText = this.#fields = this.#baseValue = undefined;
-    this.#isNew = true;
+    this.#wasDeleted = true;
     this.#isCopied = false;
     return existed;
   }
@@ -216,7 +223,7 @@ export class WorkingCopy {
       const hasExpired = this.#expiresAtMs !== null && this.#expiresAtMs <= writtenAtMs;
       edits.push(hasExpired ? { kind: 'touch', ttlMs: 1 } : touchUntil(this.#expiresAtMs, this.nowMs));
     }
-    return { mutation: this.#isNew ? deletion : undefined, edits };
+    return { mutation: this.#wasDeleted ? deletion : undefined, edits };
   }
 
   /** The whole value as it was read, with its TTL. The value must exist. */

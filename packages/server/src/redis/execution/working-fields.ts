@@ -11,13 +11,16 @@ import { tooLarge } from '../protocol/parser.ts';
 interface Entry {
   /** `undefined` if the entry was removed. */
   readonly value: string | undefined;
-  /** The value that commands set, before `step` was added. */
+  /** The value that commands set, before any increments were added. */
   readonly set?: string | undefined;
   /** The sum of the increments since the value was read or set. */
   readonly step?: Amount | undefined;
 }
 
-/** The entries of a hash or set as they were read, with what commands have changed since. */
+/**
+ * The entries of a Redis hash or set as they were read, with what commands have changed since. The changes are written
+ * as *edits*: partial updates that merge with those of other regions. An `Amount` is an exact decimal number.
+ */
 export class WorkingFields {
   readonly #type: Collection;
   readonly #storedFields: CollectionFields | undefined;
@@ -145,7 +148,7 @@ export class WorkingFields {
 type Member = readonly [quotedName: string, json: Uint8Array];
 
 /**
- * Whether the node's counters can add `by` to this text, with a total increment of `step`. Redis also accepts
+ * Whether the node's counters can add `by` to this text, if all increments add up to `step`. Redis also accepts
  * numbers such as `+.5` and `1e300`. For those, the sum is written in place of the text.
  */
 export function canCount(text: string | null | undefined, by: Amount, step: Amount): boolean {

@@ -14,7 +14,7 @@ export function binaryOfBytes(bytes: Uint8Array): string {
 export type OutputPart = string | Uint8Array;
 
 /**
- * A buffer of encoded replies. They are kept in parts, because one long string would have to be copied whole
+ * A buffer of encoded Redis replies. They are kept in parts, because one long string would have to be copied whole
  * before its first byte is sent, and would stay in memory until its last byte is sent.
  */
 export class ReplyOutput {
@@ -28,10 +28,10 @@ export class ReplyOutput {
     if (part.length < LARGE_BYTES) {
       this.#text += typeof part === 'string' ? part : binaryOfBytes(part);
       // A string concatenated from many pieces takes several times its length in memory.
-      if (this.#text.length >= LARGE_BYTES) this.#seal();
+      if (this.#text.length >= LARGE_BYTES) this.#moveTextToParts();
       return;
     }
-    this.#seal();
+    this.#moveTextToParts();
     this.#parts.push(part);
   }
 
@@ -49,11 +49,11 @@ export class ReplyOutput {
 
   /** Reduces the memory of a reply that has to wait for other replies. */
   compact(): this {
-    this.#seal();
+    this.#moveTextToParts();
     return this;
   }
 
-  #seal(): void {
+  #moveTextToParts(): void {
     if (this.#text !== '') this.#parts.push(Buffer.from(this.#takeText(), 'latin1'));
   }
 

@@ -1,4 +1,5 @@
-// Incremental parser for Redis commands, in RESP and inline form.
+// Incremental parser for Redis commands, in RESP (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`) and inline form (`GET k\r\n`).
+// `unitAt` returns the character code at an index.
 
 import { unitAt } from '@meridian/core/base/key-map';
 import type { RespLimits } from '../limits.ts';
@@ -44,7 +45,7 @@ export class CommandParser {
   readonly #limits: ParserLimits;
   #text = '';
   #position = 0;
-  /** Joined only when needed, so that a long value is copied once. */
+  /** The input that arrived after `#text`. Joined only when needed, so that a long value is copied once. */
   readonly #pieces: string[] = [];
   #piecesLength = 0;
   /** The arguments of the command being parsed. */
@@ -94,7 +95,7 @@ export class CommandParser {
   next(isLoggedIn: boolean): readonly string[] | RedisError | undefined {
     if (this.#argumentsLeft === 0) {
       if (!this.#hasBytes(1)) return undefined;
-      if (unitAt(this.#text, this.#position) !== STAR) return this.#inlineCommand();
+      if (unitAt(this.#text, this.#position) !== STAR) return this.#readInlineCommand();
       if (!this.#beginArray()) return undefined;
     }
     for (; this.#argumentsLeft > 0; this.#argumentsLeft--) if (!this.#readArgument(isLoggedIn)) return undefined;
@@ -112,7 +113,7 @@ export class CommandParser {
   }
 
   #beginArray(): boolean {
-    const count = this.#header('multibulk');
+    const count = this.#readLengthHeader('multibulk');
     if (count === undefined) return false;
     const { argumentsMax } = this.#limits;
     if (count > argumentsMax)
@@ -144,7 +145,7 @@ export class CommandParser {
     if (!this.#hasBytes(1)) return false;
     if (unitAt(this.#text, this.#position) !== DOLLAR)
       throw new ProtocolError(`expected '$', got '${this.#text[this.#position]}'`);
-    const length = this.#header('bulk');
+    const length = this.#readLengthHeader('bulk');
     if (length === undefined) return false;
     const { valueBytesMax, commandBytesMax, skippedBytesMax, lineBytesMax } = this.#limits;
     if (length > skippedBytesMax) throw new ProtocolError('invalid bulk length');
@@ -159,7 +160,7 @@ export class CommandParser {
   }
 
   /** Reads the number after a `*` or `$`, and the end of its line. */
-  #header(kind: string): number | undefined {
+  #readLengthHeader(kind: string): number | undefined {
     let number = 0;
     for (let offset = 1; offset < HEADER_BYTES_MAX; offset++) {
       if (!this.#hasBytes(offset + 1)) return undefined;
@@ -178,7 +179,7 @@ export class CommandParser {
   }
 
   /** Parses an inline command. An empty line has no arguments. */
-  #inlineCommand(): readonly string[] | undefined {
+  #readInlineCommand(): readonly string[] | undefined {
     if (unitAt(this.#text, this.#position) === TLS_HANDSHAKE) throw new ProtocolError('this port does not accept TLS');
     const { lineBytesMax } = this.#limits;
     let end = this.#text.indexOf('\n', this.#position);

@@ -137,9 +137,10 @@ const REDIS_PREFIXES: Partial<Record<ErrorCode, string>> = {
  * command after `TRYAGAIN`, so only codes that guarantee that nothing was written get that prefix.
  */
 export function rejection(code: ErrorCode, detail: string): Rejection {
+  // `retry` is the advice that this error code gives to clients.
   const { retry } = ERRORS[code];
-  const word = REDIS_PREFIXES[code] ?? (retry === 'retry' || retry === 'later' ? 'TRYAGAIN' : undefined);
-  return new Rejection(code, word ? `${word} ${code}: ${detail}` : `${code} ${detail}`);
+  const prefix = REDIS_PREFIXES[code] ?? (retry === 'retry' || retry === 'later' ? 'TRYAGAIN' : undefined);
+  return new Rejection(code, prefix ? `${prefix} ${code}: ${detail}` : `${code} ${detail}`);
 }
 
 /** The error for an unsupported feature. `kind` is a short name of the feature, for the log. */

@@ -32,13 +32,14 @@ export interface LiveComparison {
 /**
  * Compares all keys of a backup with those of the running cluster, while clients continue writing. It changes neither.
  * `judge-differences.ts` distinguishes a key that is wrong in the backup from a key that has changed since.
+ * In `plan`, each `from` is a namespace of the backup, and `rows` reads the backup's keys, merged across its stores.
  */
 export async function compareLive(
   plan: ComparedBackup,
   cluster: RunningCluster,
   observer: Observer,
 ): Promise<LiveComparison> {
-  const planned = new Map(plan.namespaces.map(({ from }) => [from.name, from]));
+  const backedUpByName = new Map(plan.namespaces.map(({ from }) => [from.name, from]));
   const namespaces: ComparedNamespace[] = [];
   const notCompared: string[] = [];
   const total = plan.namespaces.reduce((sum, { keys }) => sum + keys, 0);
@@ -46,12 +47,15 @@ export async function compareLive(
   let done = 0;
   const onKey = (): void => progress.update(Math.min(++done, total), done);
   try {
-    for (const name of new Set([...planned.keys(), ...(await cluster.namespaceNames())])) {
-      const from = planned.get(name);
+    for (const name of new Set([...backedUpByName.keys(), ...(await cluster.namespaceNames())])) {
+      const from = backedUpByName.get(name);
       // A namespace unknown to the backup counts as empty there, because it may be missing by mistake.
       const id = from?.id ?? ((await plan.rows.hasDefinition(name)) ? undefined : await cluster.namespaceId(name));
-      const isLive = async (): Promise<boolean> => id !== undefined && id === (await cluster.namespaceId(name));
-      const compared = await whileTrue(isLive, () => compareNamespace(name, from, plan.rows, cluster, onKey));
+      const isSameNamespaceLive = async (): Promise<boolean> =>
+        id !== undefined && id === (await cluster.namespaceId(name));
+      const compared = await runIfStillTrue(isSameNamespaceLive, () =>
+        compareNamespace(name, from, plan.rows, cluster, onKey),
+      );
       if (compared) namespaces.push(compared);
       else notCompared.push(name);
     }
@@ -61,8 +65,8 @@ export async function compareLive(
   return { namespaces, notCompared };
 }
 
-/** The result or the error of `work` counts only if the condition holds before and after it. */
-async function whileTrue<Result>(
+/** Returns the result or throws the error of `work`, if the condition holds before and after it. Else `undefined`. */
+async function runIfStillTrue<Result>(
   holds: () => Promise<boolean>,
   work: () => Promise<Result>,
 ): Promise<Result | undefined> {
@@ -91,26 +95,26 @@ async function compareNamespace(
   const backup = { namespace, mayBeStrong, point: source.point, layoutVersion: (await source.layout())?.version };
   const pendingDifferences: Difference[] = [];
   let pendingBytes = 0;
-  const judgePending = async (): Promise<void> => {
+  const classifyPending = async (): Promise<void> => {
     pendingBytes = 0;
     for await (const [key, finding] of judgeDifferences(pendingDifferences.splice(0), backup, cluster))
       recordFinding(key, finding);
   };
   for await (const pair of paired(from && rows.keys(from), cluster.list(namespace))) {
     onKey();
-    const found = differenceOf(pair, source.atMs, cluster.nowMs());
-    if (typeof found === 'string') recordFinding(pair.key, found);
+    const comparison = comparePair(pair, source.atMs, cluster.nowMs());
+    if (typeof comparison === 'string') recordFinding(pair.key, comparison);
     else {
-      pendingDifferences.push(found);
-      pendingBytes += found.bytes;
+      pendingDifferences.push(comparison);
+      pendingBytes += comparison.bytes;
     }
-    if (pendingBytes > PENDING_BYTES_MAX) await judgePending();
+    if (pendingBytes > PENDING_BYTES_MAX) await classifyPending();
   }
-  await judgePending();
+  await classifyPending();
   return { namespace, counts, examples };
 }
 
-/** One key, as it is in the backup (`backed`) and in the running cluster (`live`). */
+/** One key, as it is in the backup and in the running cluster. A side is absent if it lacks the key. */
 interface Pair {
   readonly key: string;
   readonly backed?: BackupKey | undefined;
@@ -118,7 +122,7 @@ interface Pair {
 }
 
 /** Returns `changed` if a later write or an expiry explains the difference, so that the stores need not be asked. */
-function differenceOf(
+function comparePair(
   { key, backed, live }: Pair,
   backedUpAtMs: number,
   nowMs: number,

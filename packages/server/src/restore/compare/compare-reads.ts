@@ -9,7 +9,7 @@ const BATCH_KEYS_MAX = 500;
 /** A batch is sent once its values have reached this size, so that its response stays within the limit. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A value that expires within this time of a read may or may not be present. */
-const SLACK_MS = 1_000;
+const EXPIRY_MARGIN_MS = 1_000;
 
 export type ReadComparison =
   | { readonly isEqual: true; readonly keys: number }
@@ -28,8 +28,9 @@ export interface ReadingCluster {
 }
 
 /**
- * Reads each key of a plan from the cluster into which it was restored. The winner, the concurrent values, their types and their TTLs
- * must be those of the backup. Returns how many keys were compared, or the first key that differs.
+ * Verifies a trial restore, by reading each restored key back from the cluster. The winner (the sibling that a read
+ * returns first), the concurrent values, their types and their TTLs must be those of the backup. Returns how many keys
+ * were compared, or the first key that differs.
  */
 export async function compareReads(
   { namespaces, rows }: ComparedBackup,
@@ -48,7 +49,7 @@ export async function compareReads(
           into,
           batch.map(({ key }) => key),
         );
-        const expiryCutoffMs = cluster.nowMs() + SLACK_MS;
+        const expiryCutoffMs = cluster.nowMs() + EXPIRY_MARGIN_MS;
         for (const [at, { key, values }] of batch.entries()) {
           const isUnexpired = ({ expiresAtMs }: Pick<Sibling, 'expiresAtMs'>): boolean =>
             expiresAtMs === null || expiresAtMs > expiryCutoffMs;

@@ -59,7 +59,7 @@ export async function* judgeDifferences(
   const inFlightKeys = await keysWithWritesInFlight(differences, backup.namespace, [...stores.values()]);
   const keys = new Set(differences.map(({ key }) => key));
   const reporters = new Map<string, Reporter>();
-  for (const [name, store] of stores) reporters.set(name, await reporterOf(store, keys, backup));
+  for (const [name, store] of stores) reporters.set(name, await buildReporter(store, keys, backup));
   // A new cluster stores its first layout only after some seconds, and may be backed up before that.
   const isSameLayout = (await cluster.layoutVersion()) === (backup.layoutVersion ?? 1);
   const findingOf = async (difference: Difference): Promise<DifferenceFinding> => {
@@ -67,14 +67,19 @@ export async function* judgeDifferences(
       new Set([...names].map((name) => reporters.get(name)?.(difference) ?? 'no-answer'));
     const storeReports = reportsOf(stores.keys());
     if (inFlightKeys.has(difference.key) || storeReports.has('written')) return 'changed';
+    // If all stores report the same, there is no need to ask which of them are the key's replicas.
     const replicaReports =
       storeReports.size === 1 ? storeReports : reportsOf(await cluster.replicasOf(backup.namespace, difference.key));
-    return findingBy(replicaReports, difference, isSameLayout);
+    return findingFromReports(replicaReports, difference, isSameLayout);
   };
   for (const difference of differences) yield [difference.key, await findingOf(difference)];
 }
 
-function findingBy(reports: ReadonlySet<Report>, { kind }: Difference, isSameLayout: boolean): DifferenceFinding {
+function findingFromReports(
+  reports: ReadonlySet<Report>,
+  { kind }: Difference,
+  isSameLayout: boolean,
+): DifferenceFinding {
   // Suppose that only the backup has the key (`extra`), replica A reports `removed`, and B reports `unchanged`. A
   // tombstone is removed only once all replicas have it, so B had the delete before its backup: the backup is wrong.
   // That does not follow after a layout change, because B may be a new replica that has never seen the key.
@@ -100,15 +105,16 @@ async function keysWithWritesInFlight(
   return inFlightKeys;
 }
 
-async function reporterOf(
+async function buildReporter(
   store: RunningStore | undefined,
   keys: ReadonlySet<string>,
   { namespace, mayBeStrong, point }: BackedUpNamespace,
 ): Promise<Reporter> {
   if (!store) return () => 'no-answer';
-  const copy = point.find(({ id }) => id === store.id);
-  if (!copy) return () => 'not-copied';
-  const backedUpSequence = copy.segments.reduce((last, { upTo }) => Math.max(last, upTo), 0);
+  const storeBackup = point.find(({ id }) => id === store.id);
+  if (!storeBackup) return () => 'not-copied';
+  // A store's backup consists of segments, each of which covers its writes up to the sequence `upTo`.
+  const backedUpSequence = storeBackup.segments.reduce((last, { upTo }) => Math.max(last, upTo), 0);
   const reportByKey = new Map<string, Report>();
   /** Returns whether the feed could be read to its end. */
   const readFrom = async (since: number): Promise<boolean> => {
@@ -125,6 +131,7 @@ async function reporterOf(
   if (!knowsRemovals && !(await readFrom(0))) return ({ key }) => reportByKey.get(key) ?? 'no-answer';
   const newestMs = Math.max(...point.map(({ atMs }) => atMs));
   return ({ key, kind, writtenMs }) => {
+    // A strong key that was created just before the backup ended may not have been in the change feed yet.
     if (mayBeStrong && kind === 'missing' && writtenMs > newestMs - CHANGE_FEED_DELAY_MS) return 'written';
     return reportByKey.get(key) ?? (kind === 'extra' && !knowsRemovals ? 'forgotten' : 'unchanged');
   };

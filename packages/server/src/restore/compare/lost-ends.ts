@@ -1,7 +1,7 @@
 import type { StorePoint } from '../points/restore-point.ts';
 
 /** A running store's report on its latest backup to the target. */
-interface ReportedCopy {
+interface BackupReport {
   readonly store: string;
   readonly state: string;
   readonly startedAtMs: number | null;
@@ -10,18 +10,18 @@ interface ReportedCopy {
 
 /**
  * Names the stores whose newest backup objects are missing: a store reports that it completed a backup that began at
- * 12:00, but its last restore point that was `read` from the target is from 11:00. Objects that are missing at the end
+ * 12:00, but its last restore point in the backup target is from 11:00. Objects that are missing at the end
  * leave no gap in the backup, so only the store can reveal them.
  * The reports must have been fetched before the backup was listed.
  */
 export function storesWithLostEnd(
-  reports: readonly ReportedCopy[],
-  read: readonly Pick<StorePoint, 'store' | 'atMs'>[],
+  reports: readonly BackupReport[],
+  restorePoints: readonly Pick<StorePoint, 'store' | 'atMs'>[],
 ): readonly string[] {
   return reports
     .filter(({ state, records }) => state === 'done' && records > 0)
     .filter(({ store, startedAtMs }) => {
-      const storePoints = read.filter((point) => point.store === store);
+      const storePoints = restorePoints.filter((point) => point.store === store);
       return storePoints.length > 0 && storePoints.every(({ atMs }) => atMs < (startedAtMs ?? 0));
     })
     .map(({ store }) => store);

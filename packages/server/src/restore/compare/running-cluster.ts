@@ -26,6 +26,7 @@ export interface RunningStore {
 interface ChangePage {
   /** `isRemoved` means that the key was deleted or had expired, and that its row has been removed too. */
   readonly changes: readonly { readonly key: string; readonly sequence: number; readonly isRemoved: boolean }[];
+  /** The sequence number from which the next page continues. */
   readonly upTo: number;
   readonly isComplete: boolean;
 }

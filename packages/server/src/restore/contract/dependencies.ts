@@ -59,7 +59,7 @@ export interface RestoreCluster {
   /** The number of stores per region. */
   regions(): Promise<ReadonlyMap<string, number>>;
   condition(): Promise<ClusterCondition>;
-  /** Whether the cluster supports `localReads: home`, after an upgrade or from the start. */
+  /** Whether the cluster supports the namespace setting `localReads: home`, after an upgrade or from the start. */
   canReadAtHome(): Promise<boolean>;
   /** The store of the queried node. `bytesFree` is unknown if that store is an external database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
@@ -104,7 +104,7 @@ export type Caveat =
   | { readonly kind: 'went-on'; readonly namespace: string }
   /**
    * The restore omits some writes that the backup has, and `doubts` says which and why. `leads` are other restore
-   * points that may include those writes. `ways` are the ones that `plan/alternatives.ts` has tried with success.
+   * points that may include those writes. `ways` are the points that `plan/alternatives.ts` has tried with success.
    */
   | {
       readonly kind: 'left-out';
