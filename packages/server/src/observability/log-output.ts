@@ -1,4 +1,4 @@
-/** The buffer limit for a slow reader: a few thousand lines. */
+/** The most log text that is queued while the log's reader is slow: a few thousand lines. */
 export const WAITING_CHARS_MAX = 1024 * 1024;
 
 export interface LogOutputOptions {
@@ -14,8 +14,8 @@ export interface LogOutputOptions {
 }
 
 /**
- * Writes log lines without blocking. If nobody reads the pipe, or the disk is full, lines are dropped, but the node keeps
- * working. The logging library's own output would block the whole process until somebody reads.
+ * Writes log lines without blocking. If nobody reads the pipe, or the disk is full, lines are dropped, but the node
+ * keeps working. The logging library's own output would block the whole process until somebody reads.
  */
 export class LogOutput {
   readonly #options: LogOutputOptions;

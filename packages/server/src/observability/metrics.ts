@@ -6,7 +6,10 @@ import { OperationTimes } from './operation-times.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
-/** A node's Prometheus metrics. Most values are counted elsewhere, and read at scrape time. Only operations are measured here. */
+/**
+ * A node's Prometheus metrics. Most values are counted elsewhere, and read at scrape time. Only operations are measured
+ * here.
+ */
 export class Metrics {
   readonly #registry = new Registry();
   readonly meter = new OperationTimes();
@@ -28,7 +31,7 @@ export class Metrics {
     labeledMetrics: readonly LabeledMetric[] = [],
   ): void {
     const add = (name: string, help: string, read: (now: NodeMetricsSnapshot) => number): void =>
-      this.#readOne(name, help, () => read(metrics()));
+      this.#registerUnlabeled(name, help, () => read(metrics()));
     add('reads_local_total', 'Reads served from this store alone', (now) => now.readsLocal);
     add('reads_quorum_total', 'Reads served by a majority of replicas', (now) => now.readsQuorum);
     add('read_repairs_total', 'Replicas repaired after a quorum read found them outdated', (now) => now.readRepairs);
@@ -40,13 +43,13 @@ export class Metrics {
     );
     add('outcomes_unknown_total', 'Writes with an unknown outcome', (now) => now.outcomesUnknown);
     add('reads_by_lease_total', 'Strong reads that this store served alone', (now) => now.readsByLease);
-    this.#readEach({
+    this.#registerLabeled({
       name: 'leases_held',
       help: 'How many other stores have granted this one a lease, in a namespace with local reads',
       labels: ['namespace'],
       read: () => metrics().leases.map(({ name, held }) => ({ labels: { namespace: name }, value: held })),
     });
-    this.#readEach({
+    this.#registerLabeled({
       name: 'packed_bytes_total',
       help: 'Bytes of the values that this node has compressed, before and after compression',
       labels: ['form'],
@@ -107,7 +110,7 @@ export class Metrics {
       'Messages that this node has dropped, once for each node or subscriber that they were meant for',
       (now) => now.channels.dropped,
     );
-    for (const metric of jobMetrics(() => metrics().jobs())) this.#readEach(metric);
+    for (const metric of jobMetrics(() => metrics().jobs())) this.#registerLabeled(metric);
     add('records_removed_total', 'Deleted and expired records removed from this store', (now) => now.removal.removed);
     add(
       'removal_lag_seconds',
@@ -124,13 +127,13 @@ export class Metrics {
       'Bytes of the retained deleted and expired keys, with their records',
       (now) => now.removal.waitingBytes,
     );
-    this.#readEach({
+    this.#registerLabeled({
       name: 'removal_waiting_for_keys',
       help: 'Deleted and expired keys whose removal waits for the labeled store',
       labels: ['store'],
       read: () => metrics().removal.waitingFor.map(({ store, keys }) => ({ labels: { store }, value: keys })),
     });
-    this.#readEach({
+    this.#registerLabeled({
       name: 'removal_waiting_since_seconds',
       help: 'When the oldest key whose removal waits for the labeled store was deleted or expired, in seconds since 1970',
       labels: ['store'],
@@ -140,7 +143,7 @@ export class Metrics {
           value: Math.floor(sinceMs / 1_000),
         })),
     });
-    this.#readEach({
+    this.#registerLabeled({
       name: 'backup_covered_until_seconds',
       help: 'The time up to which each backup has the data of this store, in seconds since 1970. It is 0 until a complete copy is known',
       labels: ['target'],
@@ -150,13 +153,13 @@ export class Metrics {
           return { labels: { target }, value: Math.floor(coveredUntilMs / 1_000) };
         }),
     });
-    this.#readEach({
+    this.#registerLabeled({
       name: 'backup_late',
       help: '1 for each backup in the cluster file that is overdue for this store',
       labels: ['target'],
       read: () => metrics().lateBackups.map((target) => ({ labels: { target }, value: 1 })),
     });
-    this.#readEach({
+    this.#registerLabeled({
       name: 'backup_uncovered',
       help: '1 for each namespace that no backup in the cluster file includes',
       labels: ['namespace'],
@@ -171,7 +174,7 @@ export class Metrics {
       "By how much the node's clock is ahead of the median of all nodes' clocks; 0 within a second",
       (now) => now.clockAheadMs,
     );
-    this.#readEach({
+    this.#registerLabeled({
       name: 'info',
       help: '1, with the version of the program as a label',
       labels: ['version'],
@@ -195,7 +198,7 @@ export class Metrics {
       metrics,
       (peer) => peer.lagMs,
     );
-    this.#watchLinks(metrics);
+    this.#registerLinkMetrics(metrics);
     const sizes = () => metrics().namespaces;
     const quotas = () => metrics().quotas;
     this.#namespaceGauge('namespace_keys', 'Keys with a value in this store', sizes, ({ keys }) => keys);
@@ -209,16 +212,16 @@ export class Metrics {
     );
     // A value that only grows is exported twice: as a counter, and as a gauge that older dashboards still use.
     for (const { gauge: name, counter, help, read } of adapterMetrics)
-      this.#readOne(name, counter === undefined ? help : `Use meridian_${counter}`, read);
+      this.#registerUnlabeled(name, counter === undefined ? help : `Use meridian_${counter}`, read);
     const counterMetrics = adapterMetrics.filter(({ counter }) => counter !== undefined);
     for (const [name = '', sources] of Map.groupBy(counterMetrics, ({ counter }) => counter))
-      this.#readCounters(name, sources);
-    for (const labeledMetric of labeledMetrics) this.#readEach(labeledMetric);
+      this.#registerCounters(name, sources);
+    for (const labeledMetric of labeledMetrics) this.#registerLabeled(labeledMetric);
   }
 
   /** Registers the count of rejected requests, labeled by the name of the limit. */
   watchRejections(read: () => Readonly<Record<string, number>>): void {
-    this.#readEach({
+    this.#registerLabeled({
       name: 'requests_refused_total',
       help: 'Requests rejected because a client has sent too many, or because the node had too many (nodeLoad)',
       labels: ['limit'],
@@ -226,14 +229,14 @@ export class Metrics {
     });
   }
 
-  #readOne(name: string, help: string, read: () => number): void {
-    this.#readEach({ name, help, labels: [], read: () => [{ labels: {}, value: read() }] });
+  #registerUnlabeled(name: string, help: string, read: () => number): void {
+    this.#registerLabeled({ name, help, labels: [], read: () => [{ labels: {}, value: read() }] });
   }
 
   /** Registers several counters with the same name and different labels. */
-  #readCounters(name: string, sources: readonly AdapterMetric[]): void {
+  #registerCounters(name: string, sources: readonly AdapterMetric[]): void {
     const [first] = sources;
-    this.#readEach({
+    this.#registerLabeled({
       name,
       help: first?.help ?? '',
       labels: Object.keys(first?.labels ?? {}),
@@ -255,7 +258,7 @@ export class Metrics {
     });
   }
 
-  #watchLinks(metrics: () => NodeMetricsSnapshot): void {
+  #registerLinkMetrics(metrics: () => NodeMetricsSnapshot): void {
     this.#peerGauge('link_full', '1 while bulk data has to wait for the link', metrics, ({ link }) =>
       Number(link.fullForMs > 0),
     );
@@ -271,7 +274,7 @@ export class Metrics {
       metrics,
       ({ link }) => link.queuedBytes,
     );
-    this.#readEach({
+    this.#registerLabeled({
       name: 'link_sent_bytes_total',
       help: 'Bytes sent to each other node before compression, by the kind of traffic',
       labels: ['peer', 'peer_region', 'kind'],
@@ -293,7 +296,7 @@ export class Metrics {
         const value = read(peer);
         return value === null ? [] : [{ labels: { peer: peer.node, peer_region: peer.region }, value }];
       });
-    this.#readEach({ name, help, labels: ['peer', 'peer_region'], read: readPeers });
+    this.#registerLabeled({ name, help, labels: ['peer', 'peer_region'], read: readPeers });
   }
 
   #namespaceGauge<Usage extends { readonly name: string }>(
@@ -307,11 +310,11 @@ export class Metrics {
         const value = read(usage);
         return value === null ? [] : [{ labels: { namespace: usage.name }, value }];
       });
-    this.#readEach({ name, help, labels: ['namespace'], read: readAll });
+    this.#registerLabeled({ name, help, labels: ['namespace'], read: readAll });
   }
 
   /** Registers a counter if the name ends in `_total`, and a gauge otherwise. */
-  #readEach({ name, help, labels: labelNames, read }: LabeledMetric): void {
+  #registerLabeled({ name, help, labels: labelNames, read }: LabeledMetric): void {
     const Kind = name.endsWith('_total') ? Counter : Gauge;
     const metric: Counter | Gauge = new Kind({
       name: `meridian_${name}`,

@@ -102,13 +102,13 @@ export interface BackupWriter {
    */
   readonly mayBegin: boolean;
   /**
-   * Whether the writer may become the successor at a location used by a former cluster of the same name, or by its
+   * Whether the writer may take over a location that was used by a former cluster of the same name, or by its
    * own cluster under a former name. Only one node at a time may be given this flag.
    */
   readonly maySucceed?: boolean;
   /** Whether another disk with the writer's store name has backed up to this target since the writer last did. */
-  readonly isBehind?: (place: BackupTarget) => Promise<boolean>;
+  readonly isBehind?: (target: BackupTarget) => Promise<boolean>;
 }
 
 /** @throws BackupTargetError, also if another cluster has its backups there */
-export type OpenBackupTarget = (place: BackupPlace, writer: BackupWriter) => Promise<Backup>;
+export type OpenBackupTarget = (destination: BackupPlace, writer: BackupWriter) => Promise<Backup>;

@@ -1,3 +1,6 @@
+// The interface to an external cache, such as Redis, in front of a store. To *fill* is to cache a record that was read
+// from the store. To *write* is to update the cache after a commit.
+
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 
@@ -23,7 +26,10 @@ declare const brand: unique symbol;
 /** Permission to store an entry for a key that had none. It ends as soon as anything else happens to the key. */
 export type CacheLease = string & { readonly [brand]: 'CacheLease' };
 
-/** The result of a lookup: an entry or a lease. If there is neither, the lookup failed for this key, and the cache accepts no entry. */
+/**
+ * The result of a lookup: an entry or a lease. If there is neither, the lookup failed for this key, and the cache
+ * accepts no entry.
+ */
 export interface CacheLookup {
   readonly entry?: CacheEntry;
   readonly lease?: CacheLease;
@@ -33,7 +39,10 @@ export interface CacheLookup {
 export interface CacheFill {
   readonly key: RecordKey;
   readonly entry: CacheEntry;
-  /** The lease that `lookup` returned before the store was read. `undefined` if it returned an entry, which this fill replaces. */
+  /**
+   * The lease that `lookup` returned before the store was read. `undefined` if it returned an entry, which this fill
+   * replaces.
+   */
   readonly lease: CacheLease | undefined;
 }
 
@@ -61,13 +70,14 @@ export class CacheFailedError extends Error {
 export class CacheDemotedError extends CacheFailedError {}
 
 /**
- * A cache that the nodes of a store share. Entries belong to a store id. A store that lost data takes a new id, so its old
- * entries are never used again. `test/conformance/cache.ts` checks each adapter for these guarantees:
+ * A cache that the nodes of a store share. Entries belong to a store id. A store that lost data takes a new id, so its
+ * old entries are never used again. `test/conformance/cache.ts` checks each adapter for these guarantees:
  * - a key without an entry can only be filled with a lease, which ends with the first entry, removal or expiry. So a
  * node that was paused between its read and its fill cannot store a record from before a write
- * - an older entry never replaces a newer one. The higher `sequence` wins, then "no record", then the later claims and time
- * - a record never replaces a cached "no record", even with a higher sequence. The record may have been written and
- * removed again before the key was found absent. The entry is dropped instead
+ * - an older entry never replaces a newer one. The higher `sequence` wins, then "no record", then the later claims and
+ * time
+ * - a record never replaces a cached "no record", even with a higher sequence. Say "no record" has sequence 90. A
+ * record with 95 may have been written and removed again before the key was found absent. The entry is dropped instead
  * - entries may disappear at any time, which only causes a miss
  * Each call is one round trip, however many keys it has, and returns results in the order of the keys.
  * Callers set their own timeouts. An abandoned call may still take effect.
@@ -75,11 +85,11 @@ export class CacheDemotedError extends CacheFailedError {}
 export interface Cache {
   /**
    * Returns each key's entry, or a lease that lasts a few seconds. If another node has a lease for the key, that
-   * lease is returned, and all nodes may use it. `reached` is the store's sequence as the caller knows it. Writes up
-   * to that sequence do not end the lease, because its holder sees them in the store.
+   * lease is returned, and all nodes may use it. `knownSequence` is the store's sequence as the caller knows it.
+   * Writes up to that sequence do not end the lease, because its holder sees them in the store.
    * @throws CacheFailedError if the lookup failed for every key
    */
-  lookup(store: StoreId, reached: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]>;
+  lookup(store: StoreId, knownSequence: Sequence, keys: readonly RecordKey[]): Promise<readonly CacheLookup[]>;
   /** @throws CacheFailedError */
   fill(store: StoreId, fills: readonly CacheFill[]): Promise<readonly CacheOutcome[]>;
   /**

@@ -1,3 +1,6 @@
+// Positions in a store's index of *dead* rows: rows that are deleted, or that expire at a known time. Garbage
+// collection and watches page through that index with `Store.deadRows`.
+
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { DeadPlace } from './store.ts';
 
@@ -7,12 +10,12 @@ export interface DeadOrder {
   readonly sequence: Sequence;
 }
 
-/** An entry in the index of dead rows: a row that is deleted, or that expires at a known time. */
+/** An entry in the index of dead rows. */
 export interface DeadEntry extends DeadOrder {
   readonly key: RecordKey;
 }
 
-/** Encodes a position in that index as a paging cursor (a *place*) for `Store.deadRows`. */
+/** Encodes a position in that index as a paging cursor for `Store.deadRows`. */
 export function deadPlaceOf({ deadFromMs, sequence }: DeadOrder): DeadPlace {
   return `${deadFromMs}/${sequence}`;
 }

@@ -24,7 +24,10 @@ export interface HistoryPeriod {
   readonly refused: number;
   /** The mean latency, or `null` if there were no operations. */
   readonly meanMs: number | null;
-  /** The 99th percentile of latency, rounded up to the bound of a histogram bucket. The highest bound also stands for all longer times. */
+  /**
+   * The 99th percentile of latency, rounded up to the bound of a histogram bucket. The highest bound also stands for
+   * all longer times.
+   */
   readonly p99Ms: number | null;
   /** The highest replication lag to each region. A region is left out if its lag is unknown. */
   readonly lagMs: Readonly<Record<string, number>>;

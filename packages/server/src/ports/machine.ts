@@ -40,7 +40,10 @@ export interface CacheReads {
   readonly hits: number;
 }
 
-/** What `meridian doctor` requests from each node. A value is `null` if it does not apply, or the system does not report it. */
+/**
+ * What `meridian doctor` requests from each node. A value is `null` if it does not apply, or the system does not report
+ * it.
+ */
 export interface MachineStats {
   /** The node's own clock, and not the cluster's. */
   readonly clockMs: number;
@@ -54,7 +57,9 @@ export interface MachineStats {
   readonly hasAlertWebhook: boolean;
   /** Whether the cluster file makes a node that starts with an empty store wait for its cluster. */
   readonly emptyNodesWait: boolean;
-  /** Digests of the settings and the secret with which the node runs, and of the layout currently in its cluster file. */
+  /**
+   * Digests of the settings and the secret with which the node runs, and of the layout currently in its cluster file.
+   */
   readonly files: { readonly settings: string; readonly secret: string; readonly layout: string };
 }
 

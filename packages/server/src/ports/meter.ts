@@ -1,7 +1,8 @@
 /** Measures operations as they end. Must be cheap, because every request calls it. */
 export interface Meter {
   /**
-   * `kind`: such as get, put, list or transaction; `outcome`: ok, or an error code; `count`: the number of operations with this outcome.
+   * Records `count` operations that took `tookMs` each. `kind` is, for example, get, put, list or transaction. `level`
+   * is the consistency level, and `outcome` is `ok` or an error code.
    */
   operation(kind: string, level: string, outcome: string, tookMs: number, count: number): void;
 }

@@ -1,8 +1,11 @@
-/** Runs the Lua scripts of Redis clients. All strings are binary, with one character per byte. Replies are encoded in RESP. */
+/**
+ * Runs the Lua scripts of Redis clients. All strings are binary, with one character per byte. Replies are encoded in
+ * RESP.
+ */
 export interface ScriptEngine {
   /**
-   * Runs a script in a fresh Lua state, so that no state of the interpreter carries over to later scripts. If `host.call` throws, the
-   * script cannot catch the exception, and the promise rejects with it.
+   * Runs a script in a fresh Lua state, so that no state of the interpreter carries over to later scripts. If
+   * `host.call` throws, the script cannot catch the exception, and the promise rejects with it.
    */
   run(script: Script, host: ScriptHost): Promise<ScriptEnd>;
   /** Stops the engine. Scripts that have not finished end with the limit `busy`. */
@@ -32,17 +35,23 @@ export interface ScriptHost {
   /** The script's time limit. */
   readonly msMax: number;
   /**
-   * Runs a command of the script, and returns the reply in the given version of RESP. The engine calls this exactly once for each command,
-   * even if it replays the script.
+   * Runs a command of the script, and returns the reply in the given version of RESP. The engine calls this exactly
+   * once for each command, even if it replays the script.
    */
   call(words: readonly string[], protocol: 2 | 3): string | Promise<string>;
 }
 
-/** Why a script was stopped: it exceeded its time, memory, stack or reply size, or no thread was free to run it (`busy`). */
+/**
+ * Why a script was stopped: it exceeded its time, memory, stack or reply size, or no thread was free to run it
+ * (`busy`).
+ */
 export type ScriptLimit = 'time' | 'memory' | 'stack' | 'reply' | 'busy';
 
 export type ScriptEnd =
-  /** An error raised by the script is also a reply. `logged` has the first messages that the script passed to `redis.log`. */
+  /**
+   * An error raised by the script is also a reply. `logged` has the first messages that the script passed to
+   * `redis.log`.
+   */
   | { readonly kind: 'replied'; readonly reply: string; readonly logged: readonly string[] }
   /** The script does not compile. */
   | { readonly kind: 'invalid'; readonly message: string }

@@ -1,4 +1,7 @@
-/** Signs the tokens that clients send back: contexts, session tokens and cursors. All nodes derive the key from the cluster's secret. */
+/**
+ * Signs the tokens that clients send back: contexts, session tokens and cursors. All nodes derive the key from the
+ * cluster's secret.
+ */
 export interface Seal {
   /** Returns a token of A-Z a-z 0-9 _ - that is valid for `purpose` only. Its holder can read `payload`. */
   seal(purpose: string, payload: Uint8Array): string;

@@ -1,10 +1,14 @@
+// The interface to a store, which the adapters for LevelDB and PostgreSQL implement. Start with `Store`, at the end.
+// Each write gets the store's next *sequence* number. All writes go through `Store.update`, which takes a `decide`
+// function from the current records to the writes.
+
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 
 /**
- * A record as a store holds it. `record` is its encoding (`core/record/codec/record-codec`), and `sequence` is the number that this store gave to
- * the key's last write.
+ * A record as a store holds it. `record` is its encoding (`core/record/codec/record-codec`), and `sequence` is the
+ * number that this store gave to the key's last write.
  */
 export interface StoredRow {
   readonly key: RecordKey;
@@ -16,7 +20,7 @@ export interface RecordWrite {
   readonly key: RecordKey;
   /** The new bytes. `null` removes the record and its index row, and uses no sequence. */
   readonly record: Uint8Array | null;
-  /** How many sequences the write uses, if it has several steps with a dot each. The row gets the last of them. The default is 1. */
+  /** How many sequences the write uses, by default 1. A write with three dots uses three, and the row gets the last. */
   readonly sequences?: number;
 }
 
@@ -25,7 +29,10 @@ export interface UpdateView {
   readonly store: StoreId;
   /** The sequence that the first write of this decision gets; the next gets one more, and so on. */
   readonly nextSequence: Sequence;
-  /** For each store, the sequence up to which this store has merged its writes (its *claim*). For this store itself, its own sequence. */
+  /**
+   * For each store, the sequence up to which this store has merged its writes (its *claim*). For this store itself, its
+   * own sequence.
+   */
   readonly applied: VersionVector;
   /** Returns the record of the key at index `at` in the keys that were passed to `update`. */
   record(at: number): Uint8Array | undefined;
@@ -37,7 +44,10 @@ export interface UpdateView {
 export interface UpdateDecision<Result> {
   /** The records to put or remove. Each key may occur once, and must be one of those passed to `update`. */
   readonly writes: readonly RecordWrite[];
-  /** Replication positions to set, by the store that they follow. They are stored in the same transaction as the records. */
+  /**
+   * Replication positions to set, by the store that they follow. They are stored in the same transaction as the
+   * records.
+   */
   readonly positions?: ReadonlyMap<StoreId, StreamPosition>;
   /** Metadata entries to set, by name. They are stored in the same transaction as the records. */
   readonly notes?: ReadonlyMap<string, string>;
@@ -46,24 +56,35 @@ export interface UpdateDecision<Result> {
    * Like a removal, it then succeeds on a full disk.
    */
   readonly leadsToRemoval?: true;
-  /** Extra CPU work that the decision took, expressed as bytes read. It counts towards the size limit of the group commit. */
+  /**
+   * Extra CPU work that the decision took, expressed as bytes read. It counts towards the size limit of the group
+   * commit.
+   */
   readonly workBytes?: number;
   readonly result: Result;
 }
 
 /**
- * Computes the writes of an update from the current records. It must have no side effects, because it may run more than once. If it throws,
- * only its own update fails.
+ * Computes the writes of an update from the current records. It must have no side effects, because it may run more than
+ * once. If it throws, only its own update fails.
  */
 export type Decide<Result> = (view: UpdateView) => UpdateDecision<Result>;
 
-/** Changes that became durable, made by any node of the store. Each commit starts at the sequence where the previous commit ended. */
+/**
+ * Changes that became durable, made by any node of the store. Each commit starts at the sequence where the previous
+ * commit ended.
+ */
 export interface StoreCommit {
   readonly from: Sequence;
   readonly upTo: Sequence;
-  /** The rows written, in the order of their sequences. A key that was written twice occurs once, with its last value. */
+  /**
+   * The rows written, in the order of their sequences. A key that was written twice occurs once, with its last value.
+   */
   readonly rows: readonly StoredRow[];
-  /** `true` if this commit and the earlier ones together have reported every row that the store holds up to `upTo`. */
+  /**
+   * `true` if this commit and the earlier ones together have reported every row that the store holds up to `upTo`. If
+   * `false`, keys may have changed that are not in `rows`.
+   */
   readonly isWhole: boolean;
 }
 
@@ -85,7 +106,10 @@ export interface RowPage {
   readonly rows: readonly StoredRow[];
   /** Whether the page ends at the end of the range, not at a limit. */
   readonly isComplete: boolean;
-  /** If the last row that the scan examined was left out (see `MayLeaveOut`), this is its key. The next page continues after it. */
+  /**
+   * If the last row that the scan examined was left out (see `MayLeaveOut`), this is its key. The next page continues
+   * after it.
+   */
   readonly leftOutUpTo?: RecordKey | undefined;
 }
 
@@ -93,7 +117,10 @@ export interface RowPage {
 export type MayLeaveOut = (key: RecordKey, record: Uint8Array) => boolean;
 
 export interface ChangesPage extends RowPage {
-  /** The sequence up to which this page covers the changes: that of its last row, or the store's own sequence if the page is complete. */
+  /**
+   * The sequence up to which this page covers the changes: that of its last row, or the store's own sequence if the
+   * page is complete.
+   */
   readonly upTo: Sequence;
 }
 
@@ -123,7 +150,10 @@ export interface StoreMetrics {
   readonly bytesUsed: number;
   /** The part of `bytesUsed` that is preallocated and holds no data, as in a write-ahead log. */
   readonly bytesPreallocated?: number;
-  /** The free space, including reusable space in the store's own files. `undefined` if unknown, as for a database on another machine. */
+  /**
+   * The free space, including reusable space in the store's own files. `undefined` if unknown, as for a database on
+   * another machine.
+   */
   readonly bytesFree: number | undefined;
 }
 
@@ -181,9 +211,8 @@ export const CLUSTER_ID_METADATA = 'cluster-id';
 export const SALVAGE_METADATA = 'salvage';
 
 /**
- * Describes a *salvage*: the rebuilding of a corrupt store from its readable data.
- * The new store has a new id and no replication positions,
- * so it must be bootstrapped again from other replicas.
+ * Describes a *salvage*: the rebuilding of a corrupt store from its readable data. The new store has a new id and no
+ * replication positions, so it must be bootstrapped again from other replicas.
  */
 export interface Salvage {
   /** The recovery stage. The store sets `salvaged`. The node sets `filling` during the bootstrap, then `filled`. */
@@ -201,7 +230,8 @@ export function salvageIn(metadataEntry: string | undefined): Salvage | undefine
 }
 
 /**
- * The extra interface of a store that several nodes share, such as one in PostgreSQL. It keeps this process's view of the store current.
+ * The extra interface of a store that several nodes share, such as one in PostgreSQL. It keeps this process's view of
+ * the store current.
  */
 export interface Shared {
   /**
@@ -210,18 +240,27 @@ export interface Shared {
    * @throws StoreFailedError
    */
   refresh(): Promise<void>;
-  /** Whether the database responds to this process. `false` once a query has waited for a second, until a query gets a response. */
+  /**
+   * Whether the database responds to this process. `false` once a query has waited for a second, until a query gets a
+   * response.
+   */
   readonly isResponding: boolean;
   /** Set if a database responds, but must not be used. A message for operators, with the remedy. */
   readonly rejection?: string | undefined;
-  /** Set while another listed server is a primary with a different history of the store. A message for operators, with the remedy. */
+  /**
+   * Set while another listed server is a primary with a different history of the store. A message for operators, with
+   * the remedy.
+   */
   readonly otherPrimary?: string | undefined;
   /**
-   * The monotonic time before which `onCommit` has been called for every commit. It advances only when the database, or all other nodes of
-   * the store, report the store's current sequence.
+   * The monotonic time before which `onCommit` has been called for every commit. It advances only when the database, or
+   * all other nodes of the store, report the store's current sequence.
    */
   readonly caughtUpAsOfMs: number;
-  /** The monotonic time up to which `metadataEntry` reflects all changes. While the store is in use, it is at most half a second ago. */
+  /**
+   * The monotonic time up to which `metadataEntry` reflects all changes. While the store is in use, it is at most half
+   * a second ago.
+   */
   readonly metadataAsOfMs: number;
   /**
    * Ensures that `metadataAsOfMs` is at most `ageMs` before this call. Unlike `refresh`, it reads no rows.
@@ -237,13 +276,16 @@ export interface Shared {
   readonly wokeAtMs: number;
   /** Tells the store that at the monotonic time `atMs`, no other node had seen a sequence higher than `sequence`. */
   othersReached(sequence: Sequence, atMs: number): void;
-  /** Passes on a commit that another node has reported. This only saves a query, so reports may come late, twice, or never. */
+  /**
+   * Passes on a commit that another node has reported. This only saves a query, so reports may come late, twice, or
+   * never.
+   */
   notice(notice: CommitNotice): void;
   /** Called after each transaction of this process that changed something, so that the other nodes can be notified. */
   onChange(listener: (notice: CommitNotice) => void): void;
   /**
-   * Called if the database is older than what this process has seen of it: it was restored from a backup, or failed over to a
-   * standby that lagged. Updates then fail until `renewId`.
+   * Called if the database is older than what this process has seen of it: it was restored from a backup, or failed
+   * over to a standby that lagged. Updates then fail until `renewId`.
    */
   onRegressed(listener: (seen: Sequence) => void): void;
   /** The latest transaction of any node that this process knows of. */
@@ -259,7 +301,10 @@ export interface Shared {
    * the first failover, or if the engine has no timelines.
    */
   readonly timeline: Timeline | undefined;
-  /** Reports that another node of the store has seen this timeline. No later read or write uses a server that the timeline has replaced. */
+  /**
+   * Reports that another node of the store has seen this timeline. No later read or write uses a server that the
+   * timeline has replaced.
+   */
   followTimeline(timeline: Timeline): void;
   /**
    * Set if a standby was promoted and then vanished, while the previous primary still has every known transaction. It
@@ -272,7 +317,10 @@ export interface Shared {
   readonly warnings: readonly DatabaseWarning[];
 }
 
-/** One primary's period in the history of a replicated database. Each promotion of a standby starts a timeline with a higher number. */
+/**
+ * One primary's period in the history of a replicated database. Each promotion of a standby starts a timeline with a
+ * higher number.
+ */
 export interface Timeline {
   /** Identifies the database cluster. Numbers of different clusters are not comparable. */
   readonly system: string;
@@ -281,13 +329,18 @@ export interface Timeline {
   readonly seenAtMs: number;
 }
 
-/** A timeline whose primary is gone, while the previous primary responds and has every transaction that this process knows of. */
+/**
+ * A timeline whose primary is gone, while the previous primary responds and has every transaction that this process
+ * knows of.
+ */
 export interface UnusedTimeline {
   readonly timeline: Timeline;
   /** The monotonic times at which this process first connected to the database, and first learned of the timeline. */
   readonly connectedAtMs: number;
   readonly learnedAtMs: number;
-  /** Returns to the previous primary, unless already done. Call it only if no node of the store has used the timeline. */
+  /**
+   * Returns to the previous primary, unless already done. Call it only if no node of the store has used the timeline.
+   */
   abandon(): void;
 }
 
@@ -319,13 +372,18 @@ export interface CommitNotice {
   readonly rows: readonly StoredRow[] | undefined;
   /** Whether positions, metadata entries or the id changed too. */
   readonly changesState: boolean;
-  /** Identifies this transaction and its predecessor (`before`). A node that knows the predecessor has missed no commit. */
+  /**
+   * Identifies this transaction and its predecessor (`before`). A node that knows the predecessor has missed no commit.
+   */
   readonly transaction: { readonly version: number; readonly name: string; readonly before: string };
 }
 
 /** This process's updates that are waiting to commit. A backup that falls behind pauses them. */
 export interface UpdateQueue {
-  /** While the queue is paused, no further commit starts, and the updates keep their order. Closing the store ends the pause. */
+  /**
+   * While the queue is paused, no further commit starts, and the updates keep their order. Closing the store ends the
+   * pause.
+   */
   setPaused(isPaused: boolean): void;
   /** Like `Store.update` without keys, but it skips ahead of queued updates, and also runs during a pause. */
   updateFirst(decide: Decide<void>): Promise<void>;
@@ -358,7 +416,10 @@ export interface Store {
   /** Per other store, how far this store has durably replicated that store's writes. */
   readonly positions: ReadonlyMap<StoreId, StreamPosition>;
 
-  /** Reads the record of a key. It returns synchronously if it need not wait. It never throws: a failure is a rejected promise. */
+  /**
+   * Reads the record of a key. It returns synchronously if it need not wait. It never throws: a failure is a rejected
+   * promise.
+   */
   get(key: RecordKey): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Like `get`, but also returns the sequence of the key's last write. */
   getRow(key: RecordKey): Promise<StoredRow | undefined>;
@@ -368,36 +429,48 @@ export interface Store {
    */
   getTogether?(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> | undefined;
   /**
-   * Like `get`, but may return a cached record. `isEnough` decides whether that is fresh enough, from how far this store had merged each
-   * store's writes when the record was cached. Without it, any cached record will do. It returns synchronously if it need not wait, because
-   * most reads come this way and a promise would cost time in every caller. It never throws: a failure is a rejected promise.
+   * Like `get`, but may return a cached record. `isEnough` decides whether that is fresh enough, from how far this
+   * store had merged each store's writes when the record was cached. Without it, any cached record will do. It returns
+   * synchronously if it need not wait, because most reads come this way and a promise would cost time in every caller.
+   * It never throws: a failure is a rejected promise.
    */
   getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): RecentRecord | Promise<RecentRecord>;
   /**
    * Reads `keys`, calls `decide` and writes, atomically. Durable when it resolves. Concurrent calls share a commit.
-   * An update that only removes records, and may set metadata entries, also succeeds on a full disk, because it frees space.
-   * @throws StoreFullError, StoreFailedError, or any error that `decide` throws. Nothing was written then, unless `isDoubtful`.
+   * An update that only removes records, and may set metadata entries, also succeeds on a full disk, because it frees
+   * space.
+   * @throws StoreFullError, StoreFailedError, or any error that `decide` throws. Nothing was written then, unless
+   * `isDoubtful`.
    */
   update<Result>(keys: readonly RecordKey[], decide: Decide<Result>): Promise<Result>;
   /**
-   * Records with `from <= key < to`, in the order of their UTF-8 bytes or in reverse, from one consistent view. A store may leave out rows for
-   * which `mayLeaveOut` is true, if that saves time. They count for `rowsMax`.
+   * Records with `from <= key < to`, in the order of their UTF-8 bytes or in reverse, from one consistent view. A store
+   * may leave out rows for which `mayLeaveOut` is true, if that saves time. They count for `rowsMax`.
    */
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits, mayLeaveOut?: MayLeaveOut): Promise<RowPage>;
   /** Rows above a sequence, in order, from one consistent view. Each key has one row, at its latest sequence. */
   changes(after: Sequence, limits: PageLimits): Promise<ChangesPage>;
   /**
-   * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/replication/stored-record`) defines it. They are ordered
-   * by their time of death and then by sequence, so deleted rows come first. Pages are not one consistent view: a row that is written
-   * during the paging may be missed. So may rows written by an earlier release, until the store has scanned all of its
-   * records. Every other row beyond the cursor `after` is returned.
+   * Pages through the rows that are deleted or expired at `atMs`, as `deadFromMs` (`core/replication/stored-record`)
+   * defines it. They are ordered by their time of death and then by sequence, so deleted rows come first. Pages are not
+   * one consistent view: a row that is written during the paging may be missed. So may rows written by an earlier
+   * release, until the store has scanned all of its records. Every other row beyond the cursor `after` is returned.
    */
   deadRows(atMs: number, after: DeadPlace | undefined, limits: PageLimits): Promise<DeadPage>;
-  /** Gives the store a new id before the next update. Sequences continue, and the store records that it has all writes of its old id. */
+  /**
+   * Gives the store a new id before the next update. Sequences continue, and the store records that it has all writes
+   * of its old id.
+   */
   renewId(): Promise<void>;
-  /** Forgets all replication positions, so that other stores send their changes from the beginning. Durable when it resolves. */
+  /**
+   * Forgets all replication positions, so that other stores send their changes from the beginning. Durable when it
+   * resolves.
+   */
   forgetPositions(): Promise<void>;
-  /** Reads a named entry of the store's metadata: a small durable string, such as the layout under which the store was bootstrapped. */
+  /**
+   * Reads a named entry of the store's metadata: a small durable string, such as the layout under which the store was
+   * bootstrapped.
+   */
   metadataEntry(name: string): string | undefined;
   setMetadataEntry(name: string, text: string): Promise<void>;
   /**
@@ -406,12 +479,13 @@ export interface Store {
    */
   replaceMetadataEntry(name: string, expected: string | undefined, text: string): Promise<boolean>;
   /**
-   * Locks out older releases: after this, only programs that speak this protocol version can open the store. Durable when it resolves.
-   * Calling it again does nothing.
+   * Locks out older releases: after this, only programs that speak this protocol version can open the store. Durable
+   * when it resolves. Calling it again does nothing.
    */
   requireVersion(version: number): Promise<void>;
   /**
-   * Erases every byte of removed records from the disk. Reads and updates continue meanwhile. Stores without files of their own omit it.
+   * Erases every byte of removed records from the disk. Reads and updates continue meanwhile. Stores without files of
+   * their own omit it.
    * @throws StoreFailedError
    */
   eraseRemoved?(): Promise<void>;

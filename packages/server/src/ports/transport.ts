@@ -15,7 +15,10 @@ export interface ConnectionRejection {
   readonly reason: string;
   /** Whether this node's name is missing from the other node's layout. */
   readonly isStranger: boolean;
-  /** Whether the cause is a mismatch of the two nodes' settings, such as their secrets. Other causes may be network problems. */
+  /**
+   * Whether the cause is a mismatch of the two nodes' settings, such as their secrets. Other causes may be network
+   * problems.
+   */
   readonly isOfSettings?: boolean;
 }
 
@@ -28,7 +31,10 @@ export interface SpokenVersions {
 /** Larger than the largest record (node/runtime/limits.ts) with its key, and much smaller than the largest buffer. */
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
 
-/** Each lane has its own connection, so that neither a full buffer nor a lost packet of bulk data delays urgent messages. */
+/**
+ * Each lane has its own connection, so that neither a full buffer nor a lost packet of bulk data delays urgent
+ * messages.
+ */
 export type Lane = 'urgent' | 'bulk';
 
 /** Turns a message into bytes and back, so that the node can send a large one in fragments. */
@@ -40,27 +46,34 @@ export interface MessageCodec {
 
 export interface TransportHandler {
   /**
-   * A connection is open, and both ends have proved that they know the cluster's secret. It uses `version`, the newest protocol
-   * version that both speak. Called again after each reconnect.
+   * A connection is open, and both ends have proved that they know the cluster's secret. It uses `version`, the newest
+   * protocol version that both speak. Called again after each reconnect.
    */
   onUp(node: NodeName, version: number): void;
   /** Called once for each `onUp`. Messages to which the peer has not responded may or may not have arrived. */
   onDown(node: NodeName, reason: string): void;
-  /** Called when the node starts rejecting this node, when the reason changes, and when it stops rejecting (`undefined`). */
+  /**
+   * Called when the node starts rejecting this node, when the reason changes, and when it stops rejecting
+   * (`undefined`).
+   */
   onRejected?(node: NodeName, rejection: ConnectionRejection | undefined): void;
   /** A node's delivery quality: lower is better. The best node is tried first as a relay. */
   gradeOf?(node: NodeName): number;
   /**
-   * A fragment of a large message has arrived. It shows that the peer is alive while its other messages are queued behind the large one.
+   * A fragment of a large message has arrived. It shows that the peer is alive while its other messages are queued
+   * behind the large one.
    */
   onPartialMessage?(from: NodeName): void;
-  /** The messages of one lane arrive in send order. A message may be lost or duplicated. The handler may keep a message's byte arrays. */
+  /**
+   * The messages of one lane arrive in send order. A message may be lost or duplicated. The handler may keep a
+   * message's byte arrays.
+   */
   onMessage(from: NodeName, message: Message): void;
 }
 
 /**
- * Sends messages between the nodes of a cluster. Messages that are sent to a peer in one tick go out together. After `stop` has
- * resolved, the handler is not called.
+ * Sends messages between the nodes of a cluster. Messages that are sent to a peer in one tick go out together. After
+ * `stop` has resolved, the handler is not called.
  */
 export interface Transport {
   /** The newest version of the protocol that this end speaks. */
@@ -76,19 +89,21 @@ export interface Transport {
   /** The third node that relays the connection to `node` while there is no direct link. */
   detourTo(node: NodeName): NodeName | undefined;
   /**
-   * Whether `node` is reachable, but large data does not get through to it or back. Only the end that dials the connections detects this.
+   * Whether `node` is reachable, but large data does not get through to it or back. Only the end that dials the
+   * connections detects this.
    */
   isFailing?(node: NodeName): boolean;
   /**
-   * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that is moving to
-   * another address may be listed with both addresses, which are tried in turn. An open connection is kept, whatever its address.
+   * Connects to these nodes from now on, and to no others. This node may be among them, and is ignored. A node that is
+   * moving to another address may be listed with both addresses, which are tried in turn. An open connection is kept,
+   * whatever its address.
    */
   follow(nodes: readonly TransportNode[]): void;
   /** Disconnects and rejects peers that speak only earlier versions of the protocol. */
   requireVersion(version: number): void;
   /**
-   * Asks the running nodes which versions they speak, without establishing peer connections. Nodes that do not respond quickly
-   * are omitted. It can be called before `start`. The responses are not authenticated by the cluster's secret.
+   * Asks the running nodes which versions they speak, without establishing peer connections. Nodes that do not respond
+   * quickly are omitted. It can be called before `start`. The responses are not authenticated by the cluster's secret.
    */
   askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>>;
   /** The bytes buffered in memory for this peer. The buffer is bounded. */

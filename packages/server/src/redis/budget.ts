@@ -14,20 +14,25 @@ const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, 
  */
 export type Reserve = (bytes: number) => void;
 
-/** Work that reads or builds values. It must change nothing before its last call of `reserve`, because it may be retried. */
+/**
+ * Work that reads or builds values. It must change nothing before its last call of `reserve`, because it may be
+ * retried.
+ */
 export type BudgetedWork<Result> = (reserve: Reserve) => Result | Promise<Result>;
 
 /** The bytes that one attempt holds, and the bytes that it last requested. */
-interface Reservation {
+interface HeldMemory {
   bytes: number;
   wantedBytes: number;
 }
 
 /**
- * The time and memory budget for one connection's commands. A short command can read or build a
- * maximum-size value, so the budget counts values and not commands.
+ * The time and memory budget for the commands of one Redis connection. Even a short command, such as GET, can read or
+ * build a maximum-size value, so the budget counts the bytes of values and not of commands. A large value needs room
+ * both in the connection's memory and in the memory that all connections share (`frontEnd.memory`).
  */
 export class Budget {
+  /** Runs the connection's work in time slices. */
   readonly queue: WorkQueue;
   /** The bytes of replies that are being assembled. */
   gatheredBytes = 0;
@@ -75,64 +80,65 @@ export class Budget {
   }
 
   /**
-   * Runs an attempt, and holds the memory that it reserves until it ends. If the memory is not available, the attempt is retried
-   * once it is. A waiting attempt therefore holds neither a value nor a key lock, so no deadlock is possible.
+   * Runs an attempt, and holds the memory that it reserves until it ends. If the memory is not available, the attempt
+   * is retried once it is. A waiting attempt therefore holds neither a value nor a key lock, so no deadlock is
+   * possible.
    * @throws RATE_LIMITED if the attempt has waited for other connections so long that the client may have given up
    */
   withMemory<Result>(
     attempt: BudgetedWork<Result>,
-    reservation: Reservation = { bytes: 0, wantedBytes: 0 },
+    heldMemory: HeldMemory = { bytes: 0, wantedBytes: 0 },
   ): Result | Promise<Result> {
     let result: Result | Promise<Result>;
     try {
-      result = attempt((bytes) => this.#reserve(reservation, bytes));
+      result = attempt((bytes) => this.#reserve(heldMemory, bytes));
     } catch (thrown) {
-      return this.#retryOrThrow(attempt, reservation, thrown);
+      return this.#retryOrThrow(attempt, heldMemory, thrown);
     }
-    if (!(result instanceof Promise)) return this.#release(reservation, result);
+    if (!(result instanceof Promise)) return this.#release(heldMemory, result);
     return result.then(
-      (resolvedResult) => this.#release(reservation, resolvedResult),
-      (thrown: unknown) => this.#retryOrThrow(attempt, reservation, thrown),
+      (resolvedResult) => this.#release(heldMemory, resolvedResult),
+      (thrown: unknown) => this.#retryOrThrow(attempt, heldMemory, thrown),
     );
   }
 
-  #reserve(reservation: Reservation, bytes: number): void {
-    const extraBytes = bytes - reservation.bytes;
+  #reserve(heldMemory: HeldMemory, bytes: number): void {
+    const extraBytes = bytes - heldMemory.bytes;
     if (bytes < LARGE_BYTES || extraBytes <= 0) return;
-    reservation.wantedBytes = bytes;
+    heldMemory.wantedBytes = bytes;
     if (!this.#connectionMemory.has(extraBytes) || !this.#frontEnd.memory.has(extraBytes)) throw NO_MEMORY;
-    this.#add(reservation, extraBytes);
+    this.#add(heldMemory, extraBytes);
   }
 
-  #add(reservation: Reservation, bytes: number): void {
-    reservation.bytes += bytes;
+  #add(heldMemory: HeldMemory, bytes: number): void {
+    heldMemory.bytes += bytes;
     this.#connectionMemory.add(bytes);
     this.#frontEnd.memory.add(bytes);
   }
 
-  #release<Result>(reservation: Reservation, result: Result): Result {
-    if (reservation.bytes > 0) this.#add(reservation, -reservation.bytes);
+  #release<Result>(heldMemory: HeldMemory, result: Result): Result {
+    if (heldMemory.bytes > 0) this.#add(heldMemory, -heldMemory.bytes);
     return result;
   }
 
-  #retryOrThrow<Result>(attempt: BudgetedWork<Result>, reservation: Reservation, thrown: unknown): Promise<Result> {
-    this.#release(reservation, undefined);
+  #retryOrThrow<Result>(attempt: BudgetedWork<Result>, heldMemory: HeldMemory, thrown: unknown): Promise<Result> {
+    this.#release(heldMemory, undefined);
     if (thrown !== NO_MEMORY) throw thrown;
-    return this.#retryWithMemory(attempt, reservation);
+    return this.#retryWithMemory(attempt, heldMemory);
   }
 
-  async #retryWithMemory<Result>(attempt: BudgetedWork<Result>, reservation: Reservation): Promise<Result> {
+  async #retryWithMemory<Result>(attempt: BudgetedWork<Result>, heldMemory: HeldMemory): Promise<Result> {
     this.#attemptsWaitingForMemory += 1;
     const beganAtMs = performance.now();
-    await this.#connectionMemory.take(reservation.wantedBytes);
+    await this.#connectionMemory.take(heldMemory.wantedBytes);
     const queuedAtMs = performance.now();
-    await this.#frontEnd.memory.take(reservation.wantedBytes);
-    reservation.bytes = reservation.wantedBytes;
+    await this.#frontEnd.memory.take(heldMemory.wantedBytes);
+    heldMemory.bytes = heldMemory.wantedBytes;
     this.#attemptsWaitingForMemory -= 1;
-    // A client that is still connected expects to wait for its own earlier commands, so that time does not count.
+    // The first wait was for the client's own earlier commands. It counts only if the client has disconnected.
     if (performance.now() - (this.isGone ? beganAtMs : queuedAtMs) > this.#frontEnd.limits.operationTimeoutMs)
-      throw this.#release(reservation, tooManyValues());
-    return this.queue.call(() => this.withMemory(attempt, reservation));
+      throw this.#release(heldMemory, tooManyValues());
+    return this.queue.call(() => this.withMemory(attempt, heldMemory));
   }
 }
 

@@ -1,7 +1,8 @@
+// Reads changes for watchers that are behind, until they can join a *feed*: the stream that caught-up watchers share.
 // A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows), and has an *offset*
 // (read position) in each source. A *view* is one choice of sources for a namespace, and a watcher *moves* when its
-// sources change. A watcher that can neither resume nor move is *reset*: it gets the full state again. Watchers that
-// have caught up share the pages of a *feed*. This file reads pages for the other watchers, until they can join a feed.
+// sources change. A watcher that can neither resume nor move is *reset*: it gets the full state again.
+// A *partial expiry* is the time at which part of a key, such as one sibling, expires while the rest remains.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import {
@@ -25,11 +26,13 @@ import { Review } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
-/** The retry delay after a source has failed or requested a reset, and while its clock is behind the watcher's offset. */
+/**
+ * The retry delay after a source has failed or requested a reset, and while its clock is behind the watcher's offset.
+ */
 const RETRY_MS = 100;
 
 /** What a watcher does after one step: keep reading, read again after a pause, wait for its client, or join a feed. */
-type Next = 'again' | 'later' | 'blocked' | 'caught up';
+type StepOutcome = 'again' | 'later' | 'blocked' | 'caught up';
 
 interface CatchUpDependencies {
   readonly clock: Clock;
@@ -49,7 +52,7 @@ export class WatcherCatchUp {
   readonly #dependencies: CatchUpDependencies;
   /** In the order in which they will be served. */
   readonly #waiting = new Set<Watcher>();
-  #readers = 0;
+  #activeReaders = 0;
 
   constructor(dependencies: CatchUpDependencies) {
     this.#dependencies = dependencies;
@@ -58,7 +61,7 @@ export class WatcherCatchUp {
   add(watcher: Watcher): void {
     if (watcher.isOver) return;
     this.#waiting.add(watcher);
-    if (this.#readers < this.#dependencies.readersMax) void this.#read();
+    if (this.#activeReaders < this.#dependencies.readersMax) void this.#read();
   }
 
   addWhenItTakesEvents(watcher: Watcher): void {
@@ -67,7 +70,7 @@ export class WatcherCatchUp {
 
   async #read(): Promise<void> {
     const { clock } = this.#dependencies;
-    this.#readers += 1;
+    this.#activeReaders += 1;
     for (const watcher of this.#waiting) {
       this.#waiting.delete(watcher);
       // A store may respond without yielding to the event loop, which would starve requests.
@@ -77,15 +80,15 @@ export class WatcherCatchUp {
       if (next === 'later') clock.timer(RETRY_MS, () => this.add(watcher));
       if (next === 'blocked') this.addWhenItTakesEvents(watcher);
     }
-    this.#readers -= 1;
+    this.#activeReaders -= 1;
   }
 
   /** Reads one page from each source. */
-  async #step(watcher: Watcher): Promise<Next> {
+  async #step(watcher: Watcher): Promise<StepOutcome> {
     if (!watcher.takesEvents()) return 'blocked';
     const { views, moves, pages } = this.#dependencies;
-    // `own` is the watcher's progress. A watcher without progress has a string instead: the reason why it needs the full
-    // state, or `now` if it wants only future changes.
+    // `own` is the watcher's progress. A watcher without progress has a string instead: the reason why it needs the
+    // full state, or `now` if it wants only future changes.
     // A *detour* is a view whose sources are not the nearest replicas.
     const { namespace, own } = watcher;
     const { scope } = watcher.asked;
@@ -98,16 +101,16 @@ export class WatcherCatchUp {
     const { view, focus } = next;
     watcher.view = view;
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
-    const startProgress = await this.#begin(watcher, view, keys, focus);
+    const startProgress = await this.#resolveOffsets(watcher, view, keys, focus);
     if (!startProgress) return 'later';
-    // New or restarted sources do not know when parts of the watcher's keys, such as single siblings, will expire.
-    // `knownTo` identifies the source processes that do know, and `view.servers` those that serve the watcher now.
+    // A source learns partial expiries only from the rows that it serves, and forgets them when it restarts. So if
+    // other processes serve the watcher now than before, they must first scan its keys.
     if (
       watcher.knownTo !== view.servers &&
       view.of.mode === 'eventual' &&
       awaitsPartialExpiry(startProgress.checkpoint)
     )
-      return this.#review(watcher, view, keys, startProgress);
+      return this.#scanForPartialExpiries(watcher, view, keys, startProgress);
     watcher.knownTo = view.servers;
     watcher.review = undefined;
     const fetchedPages = await Promise.all(
@@ -130,19 +133,24 @@ export class WatcherCatchUp {
       if (mayLackKeys && fetchedPages.some((page) => page?.freshAtMs === null)) return 'later';
       watcher.sendReady(progress);
     }
-    // `shownAtMs` is ahead of the source's clock (`clockMs`) if the watcher's offset came from a faster clock.
-    // Join the feed only once no source's clock is behind the time in the watcher's offset.
+    // Say the watcher has seen the expiries up to 12:00:02 at a source with a fast clock, and its new source's clock
+    // reads 12:00:00. Its TTLs are then evaluated at 12:00:02, so it cannot share the feed's pages until that time.
     if (fetchedPages.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
     if (!watcher.isOver) this.#dependencies.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
 
   /**
-   * Runs one step of a `Review`: a scan of the watcher's keys that sends no events, and from which the sources learn
-   * when parts of these keys expire. The watcher's offsets do not advance meanwhile, so it receives the expiries from
-   * that period afterwards.
+   * Runs one step of a `Review`: a scan of the watcher's keys that sends no events, and from which the
+   * sources learn their partial expiries. The watcher's offsets do not advance meanwhile, so it receives the expiries
+   * from that period afterwards.
    */
-  async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, progress: WatchProgress): Promise<Next> {
+  async #scanForPartialExpiries(
+    watcher: Watcher,
+    view: NamespaceView,
+    keys: WantedKeys,
+    progress: WatchProgress,
+  ): Promise<StepOutcome> {
     const review = watcher.review?.view === view ? watcher.review : new Review(view);
     watcher.review = review;
     if (!(await review.readNextPages(this.#dependencies.pages, keys))) return 'later';
@@ -154,16 +162,16 @@ export class WatcherCatchUp {
   }
 
   /** Finds the watcher's offsets in the sources of this view. Returns `undefined` if a source has not responded. */
-  async #begin(
+  async #resolveOffsets(
     watcher: Watcher,
     view: NamespaceView,
     keys: WantedKeys,
     focus?: Focus,
   ): Promise<WatchProgress | undefined> {
     const { own: progressOrReason } = watcher;
-    if (typeof progressOrReason === 'string') return this.#beginAnew(watcher, view, keys, progressOrReason);
+    if (typeof progressOrReason === 'string') return this.#startFromScratch(watcher, view, keys, progressOrReason);
     const step = cursorActionFor(progressOrReason.checkpoint, view, focus);
-    if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
+    if (step.kind === 'reset') return this.#startFromScratch(watcher, view, keys, step.reason);
     assertValidContinuation(progressOrReason.checkpoint, step, view);
     watcher.own =
       step.kind === 'stays' ? { ...progressOrReason, checkpoint: step.checkpoint } : progressAt(step.checkpoint);
@@ -172,9 +180,10 @@ export class WatcherCatchUp {
   }
 
   /**
-   * Starts the watcher from scratch. The offsets are taken before the first key is read, so that no change during the key scan is missed.
+   * Starts the watcher from scratch. The offsets are taken before the first key is read, so that no change during the
+   * key scan is missed.
    */
-  async #beginAnew(
+  async #startFromScratch(
     watcher: Watcher,
     view: NamespaceView,
     keys: WantedKeys,
@@ -201,7 +210,6 @@ export class WatcherCatchUp {
   /** Returns whether the client accepted the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
     const entries = await this.#dependencies.pages.entriesOf(view, page, keys, watcher.asked.withValues);
-    // `partsUntilMs` is the latest time at which part of a delivered key, such as one sibling, expires.
     const startProgress = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
     const endProgress = afterPage(startProgress, page, view.epoch);
     const progressBefore = (entry: PageEntry): WatchProgress =>

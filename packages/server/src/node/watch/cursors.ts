@@ -25,7 +25,7 @@ const writer = new ByteWriter();
 export class Cursors {
   readonly #seal: Seal;
   readonly #hashes: Hashes;
-  readonly #texts = new WeakMap<Checkpoint, string>();
+  readonly #signedCheckpoints = new WeakMap<Checkpoint, string>();
 
   constructor(seal: Seal, hashes: Hashes) {
     this.#seal = seal;
@@ -37,8 +37,8 @@ export class Cursors {
   }
 
   textOf(checkpoint: Checkpoint, tag: string): string {
-    const text = this.#texts.get(checkpoint) ?? this.#seal.seal(PURPOSE, encoded(checkpoint));
-    this.#texts.set(checkpoint, text);
+    const text = this.#signedCheckpoints.get(checkpoint) ?? this.#seal.seal(PURPOSE, encodeCheckpoint(checkpoint));
+    this.#signedCheckpoints.set(checkpoint, text);
     return `${text}.${tag}`;
   }
 
@@ -49,15 +49,15 @@ export class Cursors {
   open(text: string, tag: string): Checkpoint | undefined {
     const [, signedCheckpoint, tagInCursor] = CURSOR.exec(text) ?? [];
     if (signedCheckpoint === undefined)
-      throw invalid('This is not the cursor of a watch. Send the "id" of an event, or "now".');
+      throw invalidCursor('This is not the cursor of a watch. Send the "id" of an event, or "now".');
     const bytes = this.#seal.open(PURPOSE, signedCheckpoint);
     if (bytes && tagInCursor !== tag)
-      throw invalid('This cursor belongs to a watch of another namespace, prefix or key.');
-    return bytes && decoded(new ByteReader(bytes));
+      throw invalidCursor('This cursor belongs to a watch of another namespace, prefix or key.');
+    return bytes && decodeCheckpoint(new ByteReader(bytes));
   }
 }
 
-function invalid(detail: string): MeridianError {
+function invalidCursor(detail: string): MeridianError {
   return new MeridianError('INVALID_CURSOR', `${detail} Omit the cursor to get the full state.`);
 }
 
@@ -71,7 +71,7 @@ function invalid(detail: string): MeridianError {
  *   leaving a tombstone.
  * - `partsUntilMs`: the latest time at which part of a delivered key, such as one sibling, expires.
  */
-function encoded({
+function encodeCheckpoint({
   namespace,
   isLww,
   file,
@@ -105,7 +105,7 @@ function encoded({
   return writer.take();
 }
 
-function decoded(reader: ByteReader): Checkpoint {
+function decodeCheckpoint(reader: ByteReader): Checkpoint {
   const readOptionalNumber = (): number | null => {
     const number = reader.varint();
     return number === 0 ? null : number - 1;

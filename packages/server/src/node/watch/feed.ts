@@ -1,7 +1,7 @@
+// A *feed* fetches a namespace's changes once, and fans them out to the watchers that have caught up (its *members*).
 // A watcher reads each key from one replica, its *source*, in *pages* (batches of changed rows), and has an *offset*
-// (read position) in each source. A *view* is one choice of sources for a namespace, and a *scope* is a watched key or
-// prefix. Watchers that have caught up on the same view all need the same pages, so a *feed* fetches each page once for
-// them.
+// (read position) in each source. A page is *complete* if it reaches the end of the source's changes. A *view* is one
+// choice of sources for a namespace, and has one feed. A *scope* is a watched key or prefix.
 
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
@@ -50,8 +50,8 @@ interface Member {
 
 /**
  * Tails each source once for all caught-up watchers of a namespace, and shares the events and the cursor among them.
- * A watcher joins at its own offsets, which are slightly behind the feed's or ahead of them. The feed then reads
- * its next page from the earlier offset, and gives each watcher the rows beyond that watcher's offset. A watcher
+ * Say the feed is at offset 100, and a watcher joins at 95. The feed reads its next page from 95, and sends the new
+ * member the rows after 95, and the others the rows after 100. A watcher may also join ahead of the feed. A watcher
  * whose connection buffer is full leaves, and catches up separately later.
  */
 export class Feed {
@@ -69,18 +69,18 @@ export class Feed {
    * `joins` is the number of watchers that had joined when the event was sent.
    */
   #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
-  #joins = 0;
+  #joinCount = 0;
   /** Pages are delivered one at a time, so that a page's cursor never covers another page that is half delivered. */
-  #delivered: Promise<unknown> = Promise.resolve();
+  #lastDelivery: Promise<unknown> = Promise.resolve();
   /** Per source that is waiting for a change, the function that interrupts the wait. */
   readonly #interrupts = new Map<StoreId, () => void>();
   #isOver = false;
 
   constructor(view: NamespaceView, progress: WatchProgress, dependencies: FeedDependencies) {
     this.view = view;
-    // A watermark says where a watcher could resume in other stores. `unrelated` is set only in a view for watchers of
-    // a single partition. There, the first watcher's watermark may omit stores that hold the keys of later watchers, so
-    // the feed starts without one.
+    // The feed starts with its first member's progress, including the *watermark*: where that member could resume in
+    // other stores. In a view for single-partition watchers (only these have `unrelated`), the watermark is dropped,
+    // because it may omit stores that hold the keys of later members.
     this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
     this.#dependencies = dependencies;
   }
@@ -88,7 +88,7 @@ export class Feed {
   /** Call it after the first watcher has joined. */
   start(): void {
     for (const source of this.view.sources)
-      this.#follow(source).catch((error: unknown) => {
+      this.#tailSource(source).catch((error: unknown) => {
         this.#dependencies.log.error(
           { event: 'watch.feed_failed', err: error, reason: (error as Error).message },
           'a change feed failed; its watchers resume from their last positions',
@@ -98,7 +98,7 @@ export class Feed {
   }
 
   join(watcher: Watcher, own: WatchProgress): void {
-    const member: Member = { watcher, number: this.#joins++, own, unserved: new Set(this.view.sources) };
+    const member: Member = { watcher, number: this.#joinCount++, own, unserved: new Set(this.view.sources) };
     const { scope } = watcher.asked;
     this.#members.add(member);
     this.#joining.add(member);
@@ -119,7 +119,7 @@ export class Feed {
     else if (this.#members.size < (this.#scopes?.length ?? 0)) this.#scopes = undefined;
   }
 
-  /** Ends the feed. Each watcher continues alone, and determines whether it must move or needs a reset. */
+  /** Ends the feed. Each watcher continues alone, and may then switch sources or get the full state again. */
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -130,17 +130,17 @@ export class Feed {
     }
   }
 
-  async #follow(source: StoreId): Promise<void> {
+  async #tailSource(source: StoreId): Promise<void> {
     const { pages, clock, isCurrent } = this.#dependencies;
     while (!this.#isOver && isCurrent(this.view)) {
-      // Only the current members get this page. For later members it may start too late, or lack their keys.
+      // A watcher that joins during the fetch does not get this page, which may start too late or lack its keys.
       const joining = new Set(this.#joining);
       let [from, waitMs] = [offsetIn(this.#progress, source), WAIT_MS];
       for (const { own, unserved } of joining) {
         from = earlierOf(from, offsetIn(own as WatchProgress, source));
         if (unserved?.has(source)) waitMs = 0;
       }
-      const keys = this.#keys();
+      const keys = this.#wantedKeys();
       const page = await new Promise<FetchedPage | 'interrupted' | undefined>((resolve, reject) => {
         if (waitMs > 0) this.#interrupts.set(source, () => resolve('interrupted'));
         pages.fetch(this.view, source, keys, from, waitMs).then(resolve, reject);
@@ -152,16 +152,16 @@ export class Feed {
     this.end();
   }
 
-  #keys(): WantedKeys {
+  #wantedKeys(): WantedKeys {
     this.#scopes ??= this.#byScope.covering(WATCH_SCOPES_MAX);
     return { scopes: this.#scopes, has: (key) => this.#byScope.has(key) };
   }
 
   async #processPage(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
-    if (page.reset || isBehind(page, this.#progress)) return this.end();
+    if (page.reset || mayShowExpiredValues(page, this.#progress)) return this.end();
     const entries = await this.#dependencies.pages.entriesOf(this.view, page, keys);
-    const delivered = this.#delivered.then(() => this.#deliver(page, entries, joining));
-    this.#delivered = delivered;
+    const delivered = this.#lastDelivery.then(() => this.#deliver(page, entries, joining));
+    this.#lastDelivery = delivered;
     await delivered;
   }
 
@@ -171,9 +171,9 @@ export class Feed {
     this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
     const endProgress = afterPage(this.#progress, page, this.view.epoch);
     let membersServed = 0;
-    for (const [member, memberEntries] of this.#batchesOf(page, entries, joining)) {
+    for (const [member, memberEntries] of this.#entriesByMember(page, entries, joining)) {
       if (++membersServed % watchersInTurn === 0) await yieldToOthers(clock);
-      if (this.#members.has(member)) this.#serve(member, page, memberEntries, endProgress);
+      if (this.#members.has(member)) this.#deliverToMember(member, page, memberEntries, endProgress);
     }
     this.#progress = endProgress;
     // A joining member that has reached the feed's offsets in all sources shares the feed's progress from now on.
@@ -192,8 +192,8 @@ export class Feed {
     }
   }
 
-  /** The entries that are new to each member. Joining members are listed even without any, because their progress must advance. */
-  #batchesOf(
+  /** The entries that are new to each member. Joining members are listed even without any, so that they advance. */
+  #entriesByMember(
     { source }: FetchedPage,
     entries: readonly PageEntry[],
     joining: ReadonlySet<Member>,
@@ -201,8 +201,9 @@ export class Feed {
     const batches = new Map<Member, PageEntry[]>([...joining].map((member) => [member, []]));
     const offset = offsetIn(this.#progress, source);
     for (const entry of entries) {
-      const firstMemberLacking = isBeyond(entry, offset) ? this.#firstMemberLacking(entry) : this.#joins;
+      const firstMemberLacking = isBeyond(entry, offset) ? this.#firstMemberLacking(entry) : this.#joinCount;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
+        // A joining member is judged by its own offset. For the others, the feed's offset and deduplication decide.
         const isNew = member.number >= firstMemberLacking;
         if (!(member.own ? joining.has(member) && isBeyond(entry, offsetIn(member.own, source)) : isNew)) continue;
         const batch = batches.get(member);
@@ -225,17 +226,22 @@ export class Feed {
     if (version === undefined || list !== WRITTEN) return 0;
     const last = this.#lastEvents.get(key);
     const isRepeated = last?.version === version && last.type === type;
-    if (isRepeated && type === 'put') return this.#joins;
+    if (isRepeated && type === 'put') return this.#joinCount;
     if (this.#lastEvents.size === VERSIONS_MAX) this.#lastEvents = new Map();
-    this.#lastEvents.set(key, { type, version, joins: this.#joins });
+    this.#lastEvents.set(key, { type, version, joins: this.#joinCount });
     return isRepeated ? last.joins : 0;
   }
 
-  #serve(member: Member, page: FetchedPage, entries: readonly PageEntry[], feedEndProgress: WatchProgress): void {
+  #deliverToMember(
+    member: Member,
+    page: FetchedPage,
+    entries: readonly PageEntry[],
+    feedEndProgress: WatchProgress,
+  ): void {
     const { watcher } = member;
     const memberProgress = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
     const startProgress = memberProgress ?? this.#progress;
-    if (memberProgress && isBehind(page, memberProgress)) {
+    if (memberProgress && mayShowExpiredValues(page, memberProgress)) {
       this.#remove(member);
       this.#dependencies.catchUp.add(watcher);
       return;
@@ -265,6 +271,6 @@ function covers(outerScope: WatchScope, scope: WatchScope): boolean {
  * Whether the page may show values that have already expired for a reader, because the source's clock has moved
  * backward. The page's TTLs were evaluated at `shownAtMs`, and the reader has seen all expiries before `timeMs`.
  */
-function isBehind({ source, shownAtMs }: FetchedPage, progress: WatchProgress): boolean {
+function mayShowExpiredValues({ source, shownAtMs }: FetchedPage, progress: WatchProgress): boolean {
   return shownAtMs < offsetIn(progress, source).timeMs - 1;
 }

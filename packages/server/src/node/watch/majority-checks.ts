@@ -11,7 +11,9 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 export type MajorityContext = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'placement' | 'sleeps' | 'status'>;
 
-/** The shortest pause between two checks of a namespace. After a long check, the pause is twice as long as the check. */
+/**
+ * The shortest pause between two checks of a namespace. After a long check, the pause is twice as long as the check.
+ */
 const PAUSE_MS = 2_000;
 const RUNNING_MAX = 8;
 const OPTIONS = { requestId: 'watch', level: 'eventual', timeoutMs: 5_000 } as const;
@@ -26,17 +28,18 @@ interface CheckState {
 
 /**
  * Bounds the staleness reported to watchers of a strong namespace, while one of its stores is down or cannot write.
- * Ignoring that store would be wrong: only its own replication stream carries the values that it proposed. But every
- * majority has each acknowledged value. So a *check* runs anti-entropy (a *comparison*) for the namespace with a
- * majority of its stores. Afterwards the local store has every value that was acknowledged before the check began.
+ * Say store C is down. The local store may lack values that C proposed, because only C's replication stream carries
+ * them, so C cannot be ignored. But every majority has each acknowledged value. So a *check* runs anti-entropy (a
+ * *comparison*) for the namespace with a majority of its stores. Afterwards the local store has every value that was
+ * acknowledged before the check began.
  */
 export class MajorityChecks {
   readonly #context: MajorityContext;
   readonly #comparison: Repair['comparison'];
   /** The check results are valid only for one store id and one layout version (`epoch`). This names both. */
-  #basis = '';
+  #storeAndEpoch = '';
   readonly #checked = new Map<NamespaceId, CheckState>();
-  #running = 0;
+  #runningChecks = 0;
 
   constructor(context: MajorityContext, comparison: Repair['comparison']) {
     this.#context = context;
@@ -51,8 +54,8 @@ export class MajorityChecks {
   freshAtMs(id: NamespaceId): number {
     const { catalog, clock, log, store } = this.#context;
     const basis = `${store.id} ${catalog.layout.epoch}`;
-    if (basis !== this.#basis) this.#checked.clear();
-    this.#basis = basis;
+    if (basis !== this.#storeAndEpoch) this.#checked.clear();
+    this.#storeAndEpoch = basis;
     const checkState = this.#checked.get(id) ?? {
       freshAtMs: Number.NEGATIVE_INFINITY,
       dueAtMs: Number.NEGATIVE_INFINITY,
@@ -60,8 +63,13 @@ export class MajorityChecks {
     this.#checked.set(id, checkState);
     const namespace = catalog.byId(id);
     const isDue =
-      checkState.dueAtMs <= clock.monotonicMs() && this.#running < RUNNING_MAX && !catalog.layout.isChanging;
-    if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#isStreamComplete))
+      checkState.dueAtMs <= clock.monotonicMs() && this.#runningChecks < RUNNING_MAX && !catalog.layout.isChanging;
+    if (
+      isDue &&
+      namespace &&
+      namespace !== 'dropped' &&
+      !this.#otherStorePeers(namespace).every(this.#isStreamComplete)
+    )
       inBackground(log, 'comparing a watched namespace', this.#check(namespace, checkState));
     return checkState.freshAtMs;
   }
@@ -75,11 +83,11 @@ export class MajorityChecks {
     const beganAtMs = clock.monotonicMs();
     const freshAtMs = sleeps.uptimeMs(beganAtMs);
     checkState.dueAtMs = Number.POSITIVE_INFINITY;
-    this.#running += 1;
+    this.#runningChecks += 1;
     try {
       if (await this.#compare(namespace, beganAtMs)) checkState.freshAtMs = freshAtMs;
     } finally {
-      this.#running -= 1;
+      this.#runningChecks -= 1;
       checkState.dueAtMs = clock.monotonicMs() + Math.max(PAUSE_MS, 2 * (clock.monotonicMs() - beganAtMs));
     }
   }
@@ -89,7 +97,7 @@ export class MajorityChecks {
     // It waits up to `OLD_COPY_HELLOS_MS` for its peers to tell it. `upAtMs` is when the peer connected.
     const countsForMajority = (peer: Peer): boolean =>
       this.#isServing(peer) && peer.upAtMs < beganAtMs - OLD_COPY_HELLOS_MS;
-    const queriedPeers = this.#holders(namespace).filter(countsForMajority);
+    const queriedPeers = this.#otherStorePeers(namespace).filter(countsForMajority);
     if (!this.#isMajority(namespace, queriedPeers)) return false;
     const succeeded = await Promise.all(
       queriedPeers.map((peer) => this.#comparison.takeRegistersOf(peer, namespace.id, OPTIONS).catch(() => false)),
@@ -106,8 +114,9 @@ export class MajorityChecks {
   }
 
   /**
-   * A store with a failing disk still serves reads, but its stream no longer delivers the values that it proposed
-   * (`unstreamed.registers`). That matters only if its announcements of chosen values (*notices*) may be missing.
+   * Whether the values that the peer proposes reach this store without a check. They travel in two ways: in the peer's
+   * replication stream, which omits them while its disk is failing (`unstreamed.registers`), and in its announcements
+   * of chosen values (*notices*). One way suffices.
    */
   readonly #isStreamComplete = (peer: Peer): boolean =>
     this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);
@@ -116,7 +125,7 @@ export class MajorityChecks {
     isBootstrapped && this.#context.peers.isStoreServing(storeName);
 
   /** One node of each other store in the namespace's regions. */
-  #holders(namespace: Namespace): readonly Peer[] {
+  #otherStorePeers(namespace: Namespace): readonly Peer[] {
     const { peers } = this.#context;
     const all = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
     return all.filter(({ region }) => replicasPerRegion(namespace, region) > 0);

@@ -1,3 +1,4 @@
+// Chooses the replicas that a watcher reads next. `WatcherCatchUp` asks before it fetches pages (batches of changes).
 // A watcher reads each key from one replica, its *source*. A *view* is one choice of sources for a namespace, and a
 // *detour* is a view whose sources are not the nearest replicas. To *move* to another view, a watcher needs a
 // *watermark* from its current sources: for each other store, a sequence up to which the watcher already has that
@@ -49,20 +50,20 @@ export class Moves {
     // What switching to a view would do to the watcher: it `stays` at its read positions, `moves`, or gets a `reset`.
     const actionFor = ({ view, focus }: ScopedView) => cursorActionFor(checkpoint, view, focus).kind;
     const nearest = this.#views.of(name, scope);
-    const step = actionFor(nearest);
-    const detours = step === 'stays' ? undefined : this.#views.detoursIn(name);
+    const nearestAction = actionFor(nearest);
+    const detours = nearestAction === 'stays' ? undefined : this.#views.detoursIn(name);
     if (!detours) return nearest;
-    const allBut = (ids: readonly StoreId[]) => detours.usable.filter((id) => !ids.includes(id));
-    // Look for a detour on which the watcher keeps its sources. Say it has read store A through another node, and
-    // switching to this node's nearest store B would reset it. It then stays with A, which its cursor names, provided
-    // that this node assigns A the same partitions. Only strong namespaces try this: in an eventual namespace, a store
-    // gets a watermark within seconds unless it lags.
-    const triesCursorSources = !formerView && step === 'reset' && nearest.view.of.mode === 'strong';
+    const usableStoresExcept = (ids: readonly StoreId[]) => detours.usable.filter((id) => !ids.includes(id));
+    // Look for a detour on which the watcher keeps its sources. Normally these are the sources of `formerView`.
+    // A watcher that arrives from another node has only its cursor, which names, say, store A. If this node's nearest
+    // store B would reset the watcher, it stays with A, provided that this node assigns A the same partitions. Only
+    // strong namespaces try this: in an eventual namespace, a store gets a watermark within seconds unless it lags.
+    const triesCursorSources = !formerView && nearestAction === 'reset' && nearest.view.of.mode === 'strong';
     const formerSourcesView = triesCursorSources
-      ? this.#views.avoiding(name, scope, allBut([...checkpoint.offsets.keys()]))
+      ? this.#views.avoiding(name, scope, usableStoresExcept([...checkpoint.offsets.keys()]))
       : formerView && this.#views.keeping(formerView, scope);
     const unchangedView = formerSourcesView && actionFor(formerSourcesView) === 'stays' ? formerSourcesView : undefined;
-    if (step === 'reset') return unchangedView ?? nearest;
+    if (nearestAction === 'reset') return unchangedView ?? nearest;
     // Do not move voluntarily while stores are still coming and going.
     if (unchangedView && !detours.isCalm) return unchangedView;
 
@@ -75,9 +76,11 @@ export class Moves {
     const isSafe = ({ view }: ScopedView) => !view.sources.some((id) => unsafeStores.includes(id));
     if (unchangedView && !isSafe(nearest)) return unchangedView;
     const safest = isSafe(nearest) ? nearest : this.#views.avoiding(name, scope, unsafeStores);
-    // Without safe sources, the watcher cannot move again. It then picks the stores that have no watermark: they have
-    // just restarted, and so are the least likely to stop next.
-    const target = isSafe(safest) ? safest : this.#views.avoiding(name, scope, allBut(storesWith('no watermark')));
+    // Without safe sources, any choice rules out another move. So pick the stores that have no watermark: they have
+    // just restarted, and are the least likely to stop next.
+    const target = isSafe(safest)
+      ? safest
+      : this.#views.avoiding(name, scope, usableStoresExcept(storesWith('no watermark')));
     const runningProbes = target.view.sources.flatMap((id) => {
       const probe = probes.get(id) ?? this.#probe(target.view, id, detours.usable);
       probes.set(id, probe);

@@ -65,7 +65,7 @@ export function keysIn(scopes: readonly WatchScope[]): WantedKeys {
 
 export function callOf({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
   const scopes = keys.scopes.map(({ text, isPrefix }) => [text, isPrefix] as const);
-  return [WATCH, namespace, store, scopes, from && wireOffsetOf(from), waitMs];
+  return [WATCH, namespace, store, scopes, from && encodeOffset(from), waitMs];
 }
 
 /** Fields that are sent next to the call, and not in its tuple. */
@@ -76,7 +76,7 @@ export function extrasOf({ unrelated }: PageRequest): Extras {
 export function requestIn([, namespace, store, scopes, from, waitMs]: WatchCall, request: Request): PageRequest {
   const keys = keysIn(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
   const unrelated = extraOf(request, EXTRA.unrelated, unrelatedStores);
-  return { namespace, store, keys, from: from && offsetIn(from), waitMs, unrelated };
+  return { namespace, store, keys, from: from && decodeOffset(from), waitMs, unrelated };
 }
 
 export function resultOf({
@@ -96,7 +96,7 @@ export function resultOf({
   return [
     reset,
     wireRows,
-    wireOffsetOf(to),
+    encodeOffset(to),
     isComplete,
     clockMs,
     vectorEntries(watermark),
@@ -127,7 +127,7 @@ export function pageIn([
   return {
     reset,
     rows,
-    to: offsetIn(to),
+    to: decodeOffset(to),
     isComplete,
     clockMs,
     watermark: vectorOf(watermark),
@@ -141,10 +141,10 @@ export function pageIn([
  * An offset has a position among the store's writes (`sequence`), among its expiries (`timeMs`, `expiredUpTo`), and in
  * the initial key scan (`walkFrom`). `untraced` changes when the store removes a value without leaving a tombstone.
  */
-function wireOffsetOf({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: SourceOffset): WatchOffset {
+function encodeOffset({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: SourceOffset): WatchOffset {
   return [sequence, timeMs, expiredUpTo, untraced, walkFrom];
 }
 
-function offsetIn([sequence, timeMs, expiredUpTo, untraced, walkFrom]: WatchOffset): SourceOffset {
+function decodeOffset([sequence, timeMs, expiredUpTo, untraced, walkFrom]: WatchOffset): SourceOffset {
   return { sequence, timeMs, expiredUpTo, untraced, walkFrom };
 }

@@ -74,7 +74,7 @@ export class Pages {
     this.#tokens = tokens;
   }
 
-  /** Returns `undefined` if the source has not responded. Get the view again before retrying, because it may have changed. */
+  /** Returns `undefined` if the source has not responded. Before a retry, get the view again: it may have changed. */
   async fetch(
     view: NamespaceView,
     source: StoreId,
@@ -85,7 +85,7 @@ export class Pages {
     const askedAtMs = this.#context.sleeps.uptimeMs();
     // `unrelated` names unavailable stores that hold none of the watched keys. The source ignores how far it lags them.
     const { namespace, unrelated } = view;
-    const page = await this.#ask({ namespace, store: source, keys, from, waitMs, unrelated }).catch(
+    const page = await this.#requestPage({ namespace, store: source, keys, from, waitMs, unrelated }).catch(
       (error: unknown) => {
         const level = error instanceof BrokenInvariant ? 'error' : 'debug';
         this.#context.log[level](
@@ -107,7 +107,7 @@ export class Pages {
     return { ...page, source, from, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
   }
 
-  async #ask(request: PageRequest): Promise<WatchPage> {
+  async #requestPage(request: PageRequest): Promise<WatchPage> {
     const { self, peers, calls, clock } = this.#context;
     const [name, timeoutMs] = [storeNameOf(request.store), request.waitMs + PAGE_MS];
     if (name === self.store) return within(clock, timeoutMs, this.#source.page(request), noneInTime);
@@ -127,7 +127,7 @@ export class Pages {
     const entries = page.rows.flatMap(({ list, key, sequence, timeMs, record: bytes }) => {
       const record = keys.has(plainKeyOf(key)) && view.sourceOf(key) === page.source && decodeStored(bytes);
       if (!record) return [];
-      const event = this.#eventOf(view, key, record, page.shownAtMs);
+      const event = this.#buildEvent(view, key, record, page.shownAtMs);
       const size = valuesOf(event).reduce(
         (sum, { plainBytes, body }) => sum + (plainBytes ?? body.length),
         EVENT_BYTES,
@@ -159,7 +159,7 @@ export class Pages {
   }
 
   /** Builds the put or delete event for a record, with its TTLs evaluated at `nowMs`. */
-  #eventOf({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
+  #buildEvent({ of: namespace }: NamespaceView, key: RecordKey, record: VersionedRecord, nowMs: number): KeyEvent {
     const viewOptions = { ...viewOptionsOf(this.#context, namespace, record), nowMs };
     const values = seenValues(this.#context, this.#tokens, key, record, viewOptions);
     const [firstSibling] = record.siblings;

@@ -40,7 +40,7 @@ export class PartialExpiries {
     this.#byKey.delete(key);
     const endsMs = partialEndsOf(decodeRecord(bytes), bytes);
     if (endsMs.length > 0) this.#byKey.set(key, { sequence, endsMs });
-    if (this.#byKey.size > this.#keysMax) this.#forgetHalf(nowMs);
+    if (this.#byKey.size > this.#keysMax) this.#evictHalf(nowMs);
   }
 
   /** The expiries from `fromMs` to `toMs`, inclusive. Their rows may have changed since. */
@@ -56,7 +56,7 @@ export class PartialExpiries {
   }
 
   /** Evicts half of the keys, keeping those whose next expiry is soonest. */
-  #forgetHalf(nowMs: number): void {
+  #evictHalf(nowMs: number): void {
     const byNextExpiry = [...this.#byKey]
       .map(([key, { endsMs }]) => {
         const nextMs = Math.min(Number.MAX_SAFE_INTEGER, ...endsMs.filter((expiryMs) => expiryMs > nowMs));
@@ -65,7 +65,7 @@ export class PartialExpiries {
       .sort((one, other) => one.nextMs - other.nextMs);
     for (const { key, endsMs } of byNextExpiry.slice(this.#keysMax / 2)) {
       this.#byKey.delete(key);
-      for (const expiryMs of endsMs) this.#resetAt(namespaceIdOf(key), expiryMs, nowMs);
+      for (const expiryMs of endsMs) this.#scheduleReset(namespaceIdOf(key), expiryMs, nowMs);
     }
   }
 
@@ -75,7 +75,7 @@ export class PartialExpiries {
    * evicted, and it is noon. A watcher that has yet to pass 9 must also pass 10. The reset at 13 serves all rows again,
    * so the expiry at 14 is remembered anew.
    */
-  #resetAt(namespace: NamespaceId, expiryMs: number, nowMs: number): void {
+  #scheduleReset(namespace: NamespaceId, expiryMs: number, nowMs: number): void {
     const times = [...(this.#resetsAtMs.get(namespace) ?? []), expiryMs];
     const lastMs = Math.max(...times.filter((atMs) => atMs <= nowMs));
     const nextMs = Math.min(...times.filter((atMs) => atMs > nowMs));

@@ -21,7 +21,7 @@ interface SourceGuarantee {
   readonly freshAtMs: number | null;
 }
 
-/** The position of a watcher, or of all watchers of a feed: the checkpoint for its cursor, and its sources' guarantees. Immutable. */
+/** The immutable position of one watcher, or of a *feed*: a group of caught-up watchers that share their pages. */
 export interface WatchProgress {
   readonly checkpoint: Checkpoint;
   /** The guarantee of each source that has sent a complete page. */
@@ -73,7 +73,7 @@ export function afterPage(startProgress: WatchProgress, page: FetchedPage, epoch
     checkpoint: {
       ...checkpoint,
       epoch: watermarkOfAllSources.epoch,
-      watermark: newerOf(checkpoint.watermark, watermarkOfAllSources),
+      watermark: mergeWatermarks(checkpoint.watermark, watermarkOfAllSources),
     },
     vouched,
   };
@@ -96,7 +96,7 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, s
  * watermark yet, or only a partial one. The previous entries are then kept. They are still valid, because the watcher
  * has only advanced since.
  */
-function newerOf(oldWatermark: Watermark | undefined, newWatermark: Watermark): Watermark {
+function mergeWatermarks(oldWatermark: Watermark | undefined, newWatermark: Watermark): Watermark {
   if (oldWatermark?.epoch === newWatermark.epoch)
     return { ...newWatermark, sequences: new Map([...oldWatermark.sequences, ...newWatermark.sequences]) };
   // The layout version differs, so the two cannot be merged. A watermark with one entry covers only the source itself.

@@ -5,8 +5,9 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self' | 'status'>;
 
 /**
- * The fraction of a namespace's replicas that this node can reach, from 0 to 1, with three decimals. A region is weighted by its
- * replicas per key, not by its number of stores, so the majority side of a network partition has more than half.
+ * The fraction of a namespace's replicas that this node can reach, from 0 to 1, with three decimals. Watchers are told
+ * it, so that a client can look for a better-connected node. A region is weighted by its replicas per key, not by its
+ * number of stores, so the majority side of a network partition has more than half.
  */
 export function reachOf({ placement, catalog, peers, self, status }: Dependencies, namespace: Namespace): number {
   // A store that was retired (declared permanently lost) and has not returned does not count.

@@ -1,9 +1,10 @@
-// Finds the rows for a *page*: a batch of the changes that this store has after a watcher's *offset* (read position). A
-// page draws on three lists. *Written* rows come from the change index, in sequence order. *Expired* rows come from the
-// index of dead (deleted or expired) rows, in time order. *Existing* rows come from a scan in key order, and only while
-// the watcher fetches the full state: `walkFrom` in the offset is then the key at which that scan continues.
-// The offset's `sequence` is the position among written rows. Its `timeMs` is the position among expired rows, and
-// `expiredUpTo` is the last sequence already read among the rows that expire at exactly that time.
+// Finds the rows for a *page*: a batch of the changes that this store has after a watcher's *offset* (read position).
+// A page draws on three lists, and the offset has a position in each:
+// - *Written* rows, from the change index, in sequence order. The position is `sequence`.
+// - *Expired* rows, from the index of dead (deleted or expired) rows, in time order. The position is `timeMs`, and
+//   `expiredUpTo` is the last sequence already read among the rows that expire at exactly that time.
+// - *Existing* rows, from a scan in key order, only while the watcher fetches the full state. The position is the key
+//   `walkFrom`, or `null` if no scan runs.
 
 import {
   endOfNamespace,
@@ -41,10 +42,10 @@ interface ListBatch<Fields extends keyof SourceOffset> {
   readonly isComplete: boolean;
 }
 
-type Written = ListBatch<'sequence'>;
-type Expired = ListBatch<'timeMs' | 'expiredUpTo'>;
+type WrittenBatch = ListBatch<'sequence'>;
+type ExpiredBatch = ListBatch<'timeMs' | 'expiredUpTo'>;
 
-/** The key range of a scope, starting at `fromKey`. */
+/** The key range of a scope (a watched key or prefix), starting at `fromKey`. */
 export function rangeOf(
   { namespace }: PageRequest,
   { text, isPrefix }: WatchScope,
@@ -76,14 +77,15 @@ export class SourceRows {
 
   /** Reads the next rows of all three lists after the offset `from`. */
   async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ListBatch<keyof SourceOffset>> {
-    const [written, fullyExpired] = (await this.#byKey(request, from, nowMs)) ?? [
-      await this.#written(request, from),
-      await this.#expired(request, from, nowMs),
+    const [written, fullyExpired] = (await this.#readKeysDirectly(request, from, nowMs)) ?? [
+      await this.#readWritten(request, from),
+      await this.#readExpired(request, from, nowMs),
     ];
-    const expired = await this.#withPartial(request, from, fullyExpired);
+    const expired = await this.#addPartialExpiries(request, from, fullyExpired);
     const isAtEnd = written.isComplete && expired.isComplete;
-    // The key scan continues only once the index is exhausted. Otherwise garbage collection of tombstones could overtake a long scan.
-    const existing = isAtEnd && from.walkFrom !== null ? await this.#existing(request, from.walkFrom) : undefined;
+    // The key scan continues only once both indexes are exhausted. Otherwise, during a long scan, garbage collection
+    // could remove tombstones that the watcher has not read yet.
+    const existing = isAtEnd && from.walkFrom !== null ? await this.#readExisting(request, from.walkFrom) : undefined;
     const to = { ...from, ...written.to, ...expired.to, ...existing?.to };
     return {
       rows: [...written.rows, ...expired.rows, ...(existing?.rows ?? [])],
@@ -92,12 +94,15 @@ export class SourceRows {
     };
   }
 
-  /** A watcher of few keys that is far behind reads those keys directly, instead of everything that the store has written meanwhile. */
-  async #byKey(
+  /**
+   * A shortcut for a watcher that is far behind, and whose only scope fits in one page: reads its keys directly,
+   * instead of everything that the store has written meanwhile. Returns `undefined` if the shortcut does not apply.
+   */
+  async #readKeysDirectly(
     request: PageRequest,
     from: SourceOffset,
     nowMs: number,
-  ): Promise<readonly [Written, Expired] | undefined> {
+  ): Promise<readonly [WrittenBatch, ExpiredBatch] | undefined> {
     const { sequence } = this.#store;
     const [scope, secondScope] = request.keys.scopes;
     const isBehind = sequence - from.sequence > this.#limits.rowsMax || nowMs - from.timeMs > BEHIND_MS;
@@ -108,16 +113,16 @@ export class SourceRows {
       .filter(({ key }) => isWanted(request, key))
       .sort((one, other) => one.sequence - other.sequence);
     const written = rows.filter((row) => row.sequence > from.sequence).map((row) => listed(WRITTEN, row));
-    const expired = expiredOf(rows.filter((row) => row.sequence <= from.sequence)).filter(
+    const expired = toExpiredRows(rows.filter((row) => row.sequence <= from.sequence)).filter(
       (row) => row.timeMs <= nowMs && isBeyond(row, from),
     );
     return [
       { rows: written, to: { sequence }, isComplete: true },
-      { rows: expired, to: timeAfter(from, nowMs), isComplete: true },
+      { rows: expired, to: expiryPositionAfter(from, nowMs), isComplete: true },
     ];
   }
 
-  async #written(request: PageRequest, from: SourceOffset): Promise<Written> {
+  async #readWritten(request: PageRequest, from: SourceOffset): Promise<WrittenBatch> {
     const rows: PageRow[] = [];
     for (let [sequence, pages] = [from.sequence, 1]; ; pages++) {
       const { upTo, isComplete, rows: changedRows } = await this.#store.changes(sequence, this.#limits);
@@ -135,7 +140,7 @@ export class SourceRows {
     );
   }
 
-  async #expired(request: PageRequest, from: SourceOffset, nowMs: number): Promise<Expired> {
+  async #readExpired(request: PageRequest, from: SourceOffset, nowMs: number): Promise<ExpiredBatch> {
     const { timeMs, expiredUpTo } = from;
     if (nowMs < timeMs + (request.waitMs > 0 && expiredUpTo === NO_SEQUENCE ? EXPIRED_EVERY_MS : 0))
       return { rows: [], to: { timeMs, expiredUpTo }, isComplete: true };
@@ -144,14 +149,14 @@ export class SourceRows {
       deadPlaceOf({ deadFromMs: timeMs, sequence: expiredUpTo }),
       this.#limits,
     );
-    const rows = expiredOf(page.rows.filter(({ key }) => isWanted(request, key)));
-    if (page.next === undefined) return { rows, to: timeAfter(from, nowMs), isComplete: true };
+    const rows = toExpiredRows(page.rows.filter(({ key }) => isWanted(request, key)));
+    if (page.next === undefined) return { rows, to: expiryPositionAfter(from, nowMs), isComplete: true };
     const next = parseDeadPlace(page.next);
     return { rows, to: { timeMs: next.deadFromMs, expiredUpTo: next.sequence }, isComplete: false };
   }
 
   /** Adds the rows of which only a part, such as one sibling, expired in the same interval, and sorts all rows. */
-  async #withPartial(request: PageRequest, from: SourceOffset, expired: Expired): Promise<Expired> {
+  async #addPartialExpiries(request: PageRequest, from: SourceOffset, expired: ExpiredBatch): Promise<ExpiredBatch> {
     const to = { ...from, ...expired.to };
     if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
     const dueExpiries = [...this.#partialExpiries.between(from.timeMs, to.timeMs)].filter(
@@ -169,7 +174,7 @@ export class SourceRows {
    * Continues the key scan. Deleted rows are included, because a watcher needs their versions to recognize an older
    * value that another store sends later.
    */
-  async #existing(request: PageRequest, walkFrom: string): Promise<ListBatch<'walkFrom'>> {
+  async #readExisting(request: PageRequest, walkFrom: string): Promise<ListBatch<'walkFrom'>> {
     const range = rangeOf(request, request.keys.scopes[0] as WatchScope, walkFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
     const last = isComplete ? undefined : rows.at(-1);
@@ -195,12 +200,12 @@ function listed(list: PageRow['list'], { key, sequence, record }: StoredRow, tim
  * Converts dead rows to expired rows. Deleted rows are omitted: the index of dead rows also lists a register's
  * tombstone, at the time when its idempotency keys expire, but no value expires then.
  */
-function expiredOf(rows: readonly StoredRow[]): readonly PageRow[] {
+function toExpiredRows(rows: readonly StoredRow[]): readonly PageRow[] {
   // `unseenFromMs` is 0 for a deleted row, and `undefined` for a row that never expires.
   return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
 }
 
 /** The position among expired rows once all expiries up to `nowMs` have been read. It never moves backward. */
-function timeAfter({ timeMs, expiredUpTo }: SourceOffset, nowMs: number): Expired['to'] {
+function expiryPositionAfter({ timeMs, expiredUpTo }: SourceOffset, nowMs: number): ExpiredBatch['to'] {
   return nowMs < timeMs ? { timeMs, expiredUpTo } : { timeMs: nowMs + 1, expiredUpTo: NO_SEQUENCE };
 }

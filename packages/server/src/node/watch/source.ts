@@ -41,13 +41,13 @@ interface Waiter {
   readonly wake: () => void;
 }
 
-/** Serves pages of this node's store to watchers, on this node and on others. It keeps no per-watcher state between pages. */
+/** Serves pages of this node's store to watchers on any node. It keeps no per-watcher state between pages. */
 export class WatchSource {
   readonly #context: Dependencies;
   readonly #watermarks: Watermarks;
   readonly #chosenFlagWriter: Strong['promptFlags'];
   readonly #limits: WatchLimits;
-  readonly #unshownValues: UnshownValues;
+  readonly #strongStaleness: UnshownValues;
   readonly #partialExpiries: PartialExpiries;
   readonly #rows: SourceRows;
   readonly #waiters = new Set<Waiter>();
@@ -56,13 +56,13 @@ export class WatchSource {
     context: Dependencies,
     watermarks: Watermarks,
     flags: Strong['promptFlags'],
-    unshown: UnshownValues,
+    strongStaleness: UnshownValues,
     limits: WatchLimits,
   ) {
     this.#context = context;
     this.#watermarks = watermarks;
     this.#chosenFlagWriter = flags;
-    this.#unshownValues = unshown;
+    this.#strongStaleness = strongStaleness;
     this.#limits = limits;
     this.#partialExpiries = new PartialExpiries(limits.partialExpiriesMax);
     this.#rows = new SourceRows(
@@ -72,7 +72,10 @@ export class WatchSource {
     );
   }
 
-  /** @throws REPLICA_UNAVAILABLE, STORE_UNAVAILABLE */
+  /**
+   * Reads the page after `request.from`. If nothing is new, first waits up to `request.waitMs` for a change.
+   * @throws REPLICA_UNAVAILABLE, STORE_UNAVAILABLE
+   */
   async page(request: PageRequest): Promise<WatchPage> {
     const { clock, store } = this.#context;
     const beganAtMs = clock.monotonicMs();
@@ -83,11 +86,12 @@ export class WatchSource {
     if (request.waitMs === 0) await flagsWritten;
     try {
       if (!request.from) return await this.#currentOffsetPage(request);
+      // Skip the first read if the watcher has read every write, and has not stopped amid rows that expire together.
       const isAtEnd =
         request.waitMs > 0 && request.from.sequence === store.sequence && request.from.expiredUpTo === NO_SEQUENCE;
       const first = isAtEnd ? undefined : await this.#read(request, request.from, beganAtMs);
       if (first && (request.waitMs === 0 || first.rows.length > 0 || !first.isComplete)) return first;
-      return await this.#read(request, await this.#untilWanted(request, first?.to ?? request.from), beganAtMs);
+      return await this.#read(request, await this.#waitForWatchedCommit(request, first?.to ?? request.from), beganAtMs);
     } catch (error) {
       return asMeridianError(error);
     }
@@ -108,7 +112,7 @@ export class WatchSource {
   }
 
   /** Waits for a commit with a wanted row, and returns the offset before it. */
-  #untilWanted(request: PageRequest, offset: SourceOffset): Promise<SourceOffset> {
+  #waitForWatchedCommit(request: PageRequest, offset: SourceOffset): Promise<SourceOffset> {
     const { clock, store } = this.#context;
     if (store.sequence > offset.sequence) return Promise.resolve(offset);
     return new Promise((resolve) => {
@@ -166,10 +170,13 @@ export class WatchSource {
       epoch: catalog.layout.epoch,
       waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
       stalenessMs:
-        namespace.mode === 'strong' ? this.#unshownValues.stalenessMs(request) : this.#stalenessMs(namespace, request),
+        namespace.mode === 'strong'
+          ? this.#strongStaleness.stalenessMs(request)
+          : this.#eventualStalenessMs(namespace, request),
     };
     const batch = await this.#rows.after(request, from, guarantees.clockMs);
-    // Whether garbage collection has removed rows that the watcher needs, in contrast, must be checked afterwards.
+    // Only after the read, check whether garbage collection has removed rows that the watcher needs. If several nodes
+    // share the store (`shared`), another node may have removed them.
     await store.shared?.refreshMetadata(0);
     this.#ensureServing(request);
     // Two phases of a layout change (`epoch`) have passed during the read, so rows may have moved to other stores.
@@ -177,12 +184,14 @@ export class WatchSource {
     const untracedTimes = this.#untracedTimes(request, guarantees.clockMs);
     const to = { ...batch.to, untraced: sumOf(untracedTimes) };
     const reset =
-      to.sequence < from.sequence ? 'disk' : this.#whyReset(request, from, to, untracedTimes, guarantees.clockMs);
+      to.sequence < from.sequence
+        ? 'disk'
+        : this.#findResetReason(request, from, to, untracedTimes, guarantees.clockMs);
     if (reset) return { ...guarantees, reset, rows: [], to: from, isComplete: false };
     assertInOrder(batch.rows, from);
-    const rows = this.#fitting(batch.rows);
+    const rows = this.#rowsThatFitInPage(batch.rows);
     const next = batch.rows[rows.length];
-    const servedRows = rows.filter((row) => this.#isServed(row, guarantees.clockMs));
+    const servedRows = rows.filter((row) => this.#admitRow(row, guarantees.clockMs));
     return {
       ...guarantees,
       reset,
@@ -193,14 +202,14 @@ export class WatchSource {
   }
 
   /** `unrelated` names stores that hold none of the watched keys. If only replicas write, these stores are ignored. */
-  #stalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
+  #eventualStalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
     if (!unrelated?.length || !isWrittenByReplicasOnly(this.#context, namespace))
       return stalenessMsIn(this.#context, namespace);
     const writers = this.#context.peers.otherStores().flatMap(([name]) => (unrelated.includes(name) ? [] : [name]));
     return stalenessMsIn(this.#context, namespace, writers);
   }
 
-  #whyReset(
+  #findResetReason(
     { namespace }: PageRequest,
     from: SourceOffset,
     to: SourceOffset,
@@ -213,9 +222,9 @@ export class WatchSource {
     if (upTo > from.sequence) return 'removed';
     if (expiredUpToMs >= from.timeMs && expiredUpToMs <= clockMs + CLOCK_SKEW_MS_MAX) return 'removed';
     if (this.#partialExpiries.hasForgotten(namespace, from.timeMs, to.timeMs)) return 'removed';
-    // Some removals leave no trace in the indexes (see `#untracedTimes`). The offset holds the sum of their latest
-    // times, so a different sum reveals a new removal. A watcher that is new to this store has no sum yet (`null`), so
-    // the removal times are compared with its offset's time instead.
+    // The sum of `untracedTimes` (see below) serves as a checksum: if it differs from the sum in the offset, another
+    // untraced removal has happened. A watcher that is new to this store has no sum yet (`null`), and is reset if such
+    // a removal may be later than its offset's time.
     const isUntraced =
       from.untraced === null
         ? Math.max(...untracedTimes) > from.timeMs - CLOCK_SKEW_MS_MAX
@@ -227,7 +236,7 @@ export class WatchSource {
    * An *untraced* removal leaves no sequence or time from which to tell whether a watcher has seen it. Returns when
    * each of three kinds last happened, or 0 for never:
    * 1. The store removed a value without ever holding its tombstone.
-   * 2. It removed a deleted strong key whose row still showed a value (`unshownAtMs`).
+   * 2. It removed a deleted strong key whose row still showed watchers the old value (`unshownAtMs`).
    * 3. It removed a row whose expiry time came from a faulty clock.
    */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
@@ -239,8 +248,8 @@ export class WatchSource {
     ];
   }
 
-  /** Returns the rows that fit in a page. Values count with their uncompressed size, because the watcher's node will decompress them. */
-  #fitting(rows: readonly PageRow[]): readonly PageRow[] {
+  /** Values count with their uncompressed size, because the watcher's node will decompress them. */
+  #rowsThatFitInPage(rows: readonly PageRow[]): readonly PageRow[] {
     let bytes = 0;
     const end = rows.findIndex(({ record }) => {
       const isFull = bytes >= this.#limits.pageBytesMax;
@@ -250,8 +259,11 @@ export class WatchSource {
     return end < 0 ? rows : rows.slice(0, end);
   }
 
-  /** A corrupt row is omitted. It is repaired from the other replicas, and then arrives as a change. */
-  #isServed(row: PageRow, clockMs: number): boolean {
+  /**
+   * Returns whether to serve the row, and if so remembers when its parts, such as single siblings, expire. A corrupt
+   * row is omitted. It is repaired from the other replicas, and then arrives as a change.
+   */
+  #admitRow(row: PageRow, clockMs: number): boolean {
     invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
     const isIntact = isReadable(row.record);
     if (isIntact) this.#partialExpiries.onServed(row, clockMs);

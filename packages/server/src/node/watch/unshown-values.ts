@@ -78,13 +78,14 @@ export class UnshownValues {
     const behindMs = stalenessMs(this.#context, id);
     // While another store is down, a periodic comparison with a majority (`#majority`) can give the later time.
     const storeFreshAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
+    // Unless this node knows all pending keys, any row may lag.
     const freshAtMs = strong.knowsAllPending() ? storeFreshAtMs : UNKNOWN;
-    const doubted = new Map<RecordKey, PendingKey>();
+    const pendingKeys = new Map<RecordKey, PendingKey>();
     for (const key of strong.pendingKeys()) {
-      if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
+      if (namespaceIdOf(key) !== id || pendingKeys.has(key)) continue;
       const keyAtLastScan = lastScan?.doubted.get(key);
-      doubted.set(key, keyAtLastScan ?? { freshAtMs: lastScan?.freshAtMs ?? UNKNOWN });
-      // Most keys are no longer pending by the next scan. A hot key is always pending, and only its row shows that it makes progress.
+      pendingKeys.set(key, keyAtLastScan ?? { freshAtMs: lastScan?.freshAtMs ?? UNKNOWN });
+      // Most keys are no longer pending by the next scan. A hot key is always pending, so read its row to see progress.
       if (keyAtLastScan && this.#reads < READS_MAX)
         inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, keyAtLastScan, freshAtMs));
     }
@@ -93,16 +94,20 @@ export class UnshownValues {
       this.#scans.delete(scannedNamespace);
       this.#majority.forget(scannedNamespace);
     }
-    const scan = { atMs: nowMs, freshAtMs, doubted };
+    const scan = { atMs: nowMs, freshAtMs, doubted: pendingKeys };
     this.#scans.set(id, scan);
     return scan;
   }
 
-  /** Reads a pending key's row, and advances the key's freshness if the row shows the version that was awaited. */
-  async #update(key: RecordKey, doubted: PendingKey, freshAtMs: number): Promise<void> {
+  /**
+   * Reads a pending key's row, and advances the key's freshness. Say the store is fresh as of 12:00, and the row holds
+   * version 8 but shows 7. Version 8 is then `awaited`. Once a later read finds it shown, the key is fresh as of 12:00,
+   * even if version 9 is pending by then.
+   */
+  async #update(key: RecordKey, pendingKey: PendingKey, freshAtMs: number): Promise<void> {
     const flag = this.#dependencies.strong.chosenFlags.of(key);
     this.#reads += 1;
-    const state = await this.#stateOf(key).finally(() => this.#reads--);
+    const state = await this.#readRegister(key).finally(() => this.#reads--);
     if (!state) return;
     const { accepted, committed, missed } = state;
     const shownVersion = committed?.value?.version ?? 0;
@@ -115,16 +120,16 @@ export class UnshownValues {
       committed?.value?.markers?.intent?.next,
     ];
     const version = isMissing ? Number.POSITIVE_INFINITY : Math.max(...candidates.map((value) => value?.version ?? 0));
-    const versionToConfirm = version <= shownVersion ? { version, freshAtMs } : doubted.awaited;
+    const versionToConfirm = version <= shownVersion ? { version, freshAtMs } : pendingKey.awaited;
     if (versionToConfirm && versionToConfirm.version <= shownVersion) {
-      doubted.freshAtMs = versionToConfirm.freshAtMs;
-      doubted.awaited = undefined;
+      pendingKey.freshAtMs = versionToConfirm.freshAtMs;
+      pendingKey.awaited = undefined;
     }
-    if (version > shownVersion && !isMissing) doubted.awaited ??= { version, freshAtMs };
+    if (version > shownVersion && !isMissing) pendingKey.awaited ??= { version, freshAtMs };
   }
 
   /** `undefined` if the row is missing or unreadable. The key's freshness then does not advance. */
-  async #stateOf(key: RecordKey): Promise<RegisterState | undefined> {
+  async #readRegister(key: RecordKey): Promise<RegisterState | undefined> {
     try {
       const row = await this.#context.store.getRow(key);
       return row && decodeRegister(row.record);

@@ -1,7 +1,10 @@
-// A watcher reads each partition from one replica, its *source*, in *pages* (batches of changed rows). When its sources
-// change, the watcher *moves*. That uses up its *watermark*, the positions at which it can resume in other stores. If
-// it must move again before its new sources have provided another watermark, it is *reset*, and receives the full state
-// again. The choice of sources therefore avoids needless changes.
+// Chooses the replicas that watchers read. A watcher reads each partition from one replica, its *source*, in *pages*
+// (batches of changed rows). A *view* is one choice of sources for a namespace, and a *detour* is a view whose sources
+// are not the nearest. Caught-up watchers of the same view object share their pages (a *feed*), so views are cached.
+//
+// The choice avoids needless changes. Say a watcher *moves* from store A to B. That uses up its *watermark*, the
+// positions at which it can resume in other stores. If it must move on to C before B has provided a new watermark, it
+// is *reset*, and receives the full state again.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
@@ -42,7 +45,10 @@ const RESTARTING_MS = 5_000;
  * by one, so the previous change switched to its new replicas this many epochs before the latest change started.
  */
 const LAST_PHASES = 3;
-/** When no store has come or gone for this long, a rolling restart is probably over. Watchers on a detour then try to move back this often. */
+/**
+ * When no store has come or gone for this long, a rolling restart is probably over. Watchers on a detour then try to
+ * move back this often.
+ */
 const CALM_MS = 15_000;
 /**
  * After this long without stores coming or going, all watchers read the nearest sources, even at the
@@ -58,7 +64,10 @@ export interface NamespaceView extends View {
   readonly sourceOf: (key: RecordKey) => StoreId;
   /** Identifies the sources and the processes that serve them. It changes when any of these may have restarted. */
   readonly servers: string;
-  /** Set only in a view for single-partition watchers: the unavailable stores that hold none of their keys, and so must not delay them. */
+  /**
+   * Set only in a view for single-partition watchers: the unavailable stores that hold none of their keys, and so must
+   * not delay them.
+   */
   readonly unrelated?: readonly StoreName[];
 }
 
@@ -68,7 +77,7 @@ export interface ScopedView {
   readonly focus?: Focus;
 }
 
-/** A *detour* is a view whose sources are not the nearest. Detours last until the nearest sources are chosen again, or for `CALM_MS`. */
+/** A namespace's detours. They are discarded when its nearest sources are recomputed, or after at most `CALM_MS`. */
 export interface Detours {
   /** The stores that can currently serve as sources. */
   readonly usable: readonly StoreId[];
@@ -93,7 +102,9 @@ interface Sourcing {
   readonly absent: readonly StoreName[];
   /** The view of all partitions, unless a partition has no source. */
   readonly whole: NamespaceView | undefined;
-  /** The single-partition views. Partitions share a view if they have the same source and the same unavailable replicas. */
+  /**
+   * The single-partition views. Partitions share a view if they have the same source and the same unavailable replicas.
+   */
   readonly focused: Map<string, NamespaceView>;
   readonly usable: readonly StoreId[];
   /** Identifies the processes of the usable stores, which have been the same since `serversSinceMs`. */
@@ -102,7 +113,7 @@ interface Sourcing {
   detours?: Detours;
 }
 
-/** Chooses the stores that the watchers of a namespace read (a *view*): for each partition, its nearest healthy replica. */
+/** Computes and caches the views of each namespace. Normally a partition's source is its nearest healthy replica. */
 export class Views {
   readonly #context: ViewDependencies;
   readonly #startedAtMs: number;
@@ -132,11 +143,12 @@ export class Views {
     const { namespace, assigned, whole } = sourcing;
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
     if (onlyPartition === undefined && whole) return { view: whole };
+    // From here on, either the watcher needs one partition, or some partition has no source and an error is thrown.
     const partition = onlyPartition ?? (assigned.indexOf(undefined) as Partition);
     const replicas = catalog.replicasAt(namespace, partition, this.#servingSide());
     const source = assigned[partition];
     if (!source) throw noSourceReached(replicas);
-    // The stores that hold the partition. They are left open while a layout change (`catalog.change`) runs.
+    // The stores that hold the partition. `undefined` during a layout change, when any store may hold it.
     const names = catalog.change ? undefined : replicas.map(({ store }) => store);
     const unrelated = names ? sourcing.absent.filter((store) => !names.includes(store)) : [];
     const cacheKey = cacheKeyOf([source], unrelated);
@@ -150,12 +162,12 @@ export class Views {
     const { catalog, clock } = this.#context;
     const sourcing = this.#sourcingOf(name);
     const mustUseNearest = clock.monotonicMs() - sourcing.serversSinceMs >= DETOURS_MS_MAX;
-    return catalog.change || mustUseNearest ? undefined : this.#detoursOf(sourcing);
+    return catalog.change || mustUseNearest ? undefined : this.#currentDetours(sourcing);
   }
 
   /** The detour that keeps the sources of an earlier view, unless one of them is no longer a healthy replica. */
   keeping(formerChoice: NamespaceView, scope: WatchScope): ScopedView | undefined {
-    return this.#detour(
+    return this.#findDetour(
       formerChoice.of.name,
       scope,
       `keeping ${formerChoice.assignment}`,
@@ -170,7 +182,7 @@ export class Views {
 
   /** The detour that reads the `avoided` stores only for partitions that have no other healthy replica. */
   avoiding(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
-    return this.#detour(name, scope, `avoiding ${avoided.join()}`, (sourcing, healthyIds) => {
+    return this.#findDetour(name, scope, `avoiding ${avoided.join()}`, (sourcing, healthyIds) => {
       const preferredSources = this.#assign(
         sourcing.namespace,
         healthyIds.filter((id) => !avoided.includes(id)),
@@ -180,7 +192,7 @@ export class Views {
     }) as ScopedView;
   }
 
-  #detour(
+  #findDetour(
     name: string,
     scope: WatchScope,
     detourName: string,
@@ -189,7 +201,7 @@ export class Views {
     const { view: nearest, focus } = this.of(name, scope);
     const sourcing = this.#sourcingOf(name);
     const { namespace, ids, usable } = sourcing;
-    const { found, views } = this.#detoursOf(sourcing);
+    const { found, views } = this.#currentDetours(sourcing);
     const onlyPartition = this.#onlyPartitionOf(namespace, scope);
     const cacheKey = `${detourName} ${onlyPartition}`;
     if (found.has(cacheKey)) return found.get(cacheKey);
@@ -202,12 +214,13 @@ export class Views {
     const newView = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
     const view = views.get(detourCacheKeyOf(newView)) ?? newView;
     views.set(detourCacheKeyOf(view), view);
-    // An all-partitions cursor holds this partition's offset in its nearest source, not in the detour's source.
+    // `wholeAssignment` lets a single-partition watcher resume from a cursor that was made for all partitions. Such a
+    // cursor has this partition's position in its nearest source, and not in the detour's source.
     found.set(cacheKey, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
     return found.get(cacheKey);
   }
 
-  #detoursOf(sourcing: Sourcing): Detours {
+  #currentDetours(sourcing: Sourcing): Detours {
     const nowMs = this.#context.clock.monotonicMs();
     if (sourcing.detours && nowMs < sourcing.detours.endMs) return sourcing.detours;
     const calmAtMs = sourcing.serversSinceMs + CALM_MS;
@@ -234,7 +247,7 @@ export class Views {
       return (
         view === sourcing.whole ||
         view === sourcing.focused.get(cacheKeyOf(view.sources, view.unrelated)) ||
-        view === this.#detoursOf(sourcing).views.get(detourCacheKeyOf(view))
+        view === this.#currentDetours(sourcing).views.get(detourCacheKeyOf(view))
       );
     } catch (error) {
       if (error instanceof MeridianError) return false;
@@ -257,7 +270,7 @@ export class Views {
     const stores = placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
-    const servers = this.#serversOf(usable);
+    const servers = this.#describeProcesses(usable);
     const state = `${catalog.fingerprint} ${ids.join()} ${servers} ${usable.map((id) => this.#gradeOf(id, previousSourcing)).join()}`;
     if (previousSourcing?.state === state) return previousSourcing;
     const assigned = this.#assign(namespace, usable, previousSourcing);
@@ -265,7 +278,7 @@ export class Views {
     const absent = stores.map((store) => store.name).filter((store) => !usableNames.has(store));
     const newView = assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined;
     const isUnchanged =
-      newView !== undefined && previousSourcing?.whole !== undefined && isSame(previousSourcing.whole, newView);
+      newView !== undefined && previousSourcing?.whole !== undefined && isSameView(previousSourcing.whole, newView);
     const keepsFocused = isUnchanged && previousSourcing.absent.join() === absent.join();
     const focused = keepsFocused ? previousSourcing.focused : new Map<string, NamespaceView>();
     const whole = isUnchanged ? previousSourcing.whole : newView;
@@ -293,7 +306,7 @@ export class Views {
     return id && !catalog.layout.isRetired(id) ? id : undefined;
   }
 
-  #serversOf(ids: readonly StoreId[]): string {
+  #describeProcesses(ids: readonly StoreId[]): string {
     const { self, peers } = this.#context;
     const descriptions = ids.map((id) => {
       const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
@@ -310,7 +323,7 @@ export class Views {
     const { self, peers, clock } = this.#context;
     const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
     if (!peer) return WELL;
-    // A store that has just returned serves no pages yet. Watchers that moved to it would soon move again, which causes a reset.
+    // A store that has just returned serves no pages yet. Watchers that moved to it would soon move again and be reset.
     const isReturning = peer.state === 'verifying' || clock.monotonicMs() - peer.upAtMs < RETURNING_MS;
     return isReturning && before && !before.assigned.includes(id) ? VERY_SLOW : peers.pastGradeOf(peer);
   }
@@ -322,7 +335,7 @@ export class Views {
     return status.mayVote && status.isStoreReachable;
   }
 
-  /** Finds the source of each partition. Among remote regions, a node prefers the one that it already reads, to avoid moves. */
+  /** Finds the source of each partition. Among remote regions, prefers the one already being read, to avoid moves. */
   #assign(namespace: Namespace, usable: readonly StoreId[], before?: Sourcing): readonly (StoreId | undefined)[] {
     const { placement, peers, self, catalog } = this.#context;
     const idOf = new Map(usable.map((id) => [storeNameOf(id), id]));
@@ -353,6 +366,7 @@ export class Views {
     const { catalog, hashes, placement, layoutFingerprint } = this.#context;
     // `since` is the epoch in which the latest layout change started, or 0 if there has been none.
     const { since = 0, isCancelled = false } = catalog.layout.latest?.running ?? {};
+    // Whether watchers read the replicas that the change introduced. In a cancelled change, the sides are swapped.
     const isNewLayout = since > 0 && (this.#servingSide() === 'after') !== isCancelled;
     const sources = [...new Set(assigned)];
     return {
@@ -365,7 +379,7 @@ export class Views {
       ids,
       sources,
       assigned,
-      servers: this.#serversOf(sources),
+      servers: this.#describeProcesses(sources),
       // The oldest epochs whose cursors may keep their read positions, and may move to other sources, respectively.
       staysFromEpoch: since - LAST_PHASES,
       // Only in the second phase of a change is it certain that all stores send their writes to the new replicas too.
@@ -389,7 +403,7 @@ function detourCacheKeyOf({ assignment, unrelated }: NamespaceView): string {
   return `${assignment} ${unrelated?.join()}`;
 }
 
-function isSame(one: NamespaceView, other: NamespaceView): boolean {
+function isSameView(one: NamespaceView, other: NamespaceView): boolean {
   const fields = ['namespace', 'isLww', 'epoch', 'assignment', 'servers'] as const;
   return fields.every((field) => one[field] === other[field]) && one.ids.join() === other.ids.join();
 }

@@ -15,11 +15,12 @@ import type { LongPollResult, PermissionCheck, ReadWait, Watch, WatchSink } from
  */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [25, 10_000];
 /**
- * A new watch emits no event for a change that its replica already had, but the replica being read may receive that change
- * later. So the key is also reread after the watch is ready. That backoff skips this many steps, and starts at 800 ms.
+ * Say the watch follows replica A, which had a change before the watch began, while reads go to replica B, which gets
+ * that change later. No event ever announces it. So the key is also reread with backoff after the watch is ready. That
+ * backoff skips this many steps, and starts at 800 ms.
  */
 const PAUSES_SKIPPED = 5;
-/** The polling interval while the key's replica is behind the client, or while the key cannot be watched because a store is down. */
+/** The polling interval while the replica is behind the client, or the key cannot be watched as a store is down. */
 const POLL_MS = 250;
 
 interface WaitedKey {
@@ -44,17 +45,17 @@ export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: Wait
   const isNews = (readResult: LongPollResult): boolean => !readResult.isBehind && waiting.isNews(readResult);
   let result = await reads.next();
   if (isNews(result) || deadline.isOver) return result;
-  const alarm = new Alarm(clock, waiting);
-  let watch = await key.watch(alarm).catch((error: unknown) => {
+  const rereadSignal = new RereadSignal(clock, waiting);
+  let watch = await key.watch(rereadSignal).catch((error: unknown) => {
     if (!(error instanceof MeridianError)) throw error;
-    alarm.hasFailed = true;
+    rereadSignal.hasFailed = true;
     return undefined;
   });
   try {
-    for (let isPolling = false; !isNews(result) && !deadline.isOver && !alarm.hasEnded; ) {
-      if (alarm.hasFailed && !isPolling) [watch, isPolling] = [key.poll(), true];
-      await alarm.next(Math.min(deadline.leftMs, reads.isBehind ? POLL_MS : PAUSE_MS_MAX));
-      if (!alarm.hasEnded) result = await reads.next(await waiting.reidentify());
+    for (let isPolling = false; !isNews(result) && !deadline.isOver && !rereadSignal.hasEnded; ) {
+      if (rereadSignal.hasFailed && !isPolling) [watch, isPolling] = [key.poll(), true];
+      await rereadSignal.next(Math.min(deadline.leftMs, reads.isBehind ? POLL_MS : PAUSE_MS_MAX));
+      if (!rereadSignal.hasEnded) result = await reads.next(await waiting.reidentify());
     }
     return result;
   } finally {
@@ -119,7 +120,7 @@ class MonotonicReads {
 }
 
 /** Signals when to reread the key. */
-class Alarm implements WatchSink {
+class RereadSignal implements WatchSink {
   readonly reidentify: ReadWait['reidentify'];
   hasFailed = false;
   hasEnded = false;

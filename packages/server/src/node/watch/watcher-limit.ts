@@ -9,7 +9,7 @@ interface Share {
   taken: number;
 }
 
-/** Limits the number of watchers per node. One namespace may take all slots, but must yield them to namespaces that have fewer. */
+/** Limits the watchers per node. One namespace may take all slots, but must yield them to namespaces with fewer. */
 export class WatcherLimit {
   /** The slots in use, in all namespaces together. */
   taken = 0;
@@ -54,7 +54,7 @@ export class WatcherLimit {
     if (--share.taken === 0) this.#shares.delete(namespace);
   }
 
-  /** Ends the newest watcher of the namespace with the most slots. Throws unless it leads `requester` by two. */
+  /** Ends the newest watcher of the namespace with the most slots. Throws unless that has two more than `requester`. */
   #makeRoomFor(requester: Share): void {
     const watchersMax = this.#max;
     const limitError = new MeridianError(

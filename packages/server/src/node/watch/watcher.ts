@@ -47,14 +47,14 @@ export class Watcher {
   /** The client's request: the watched key or prefix (`scope`), and its options. */
   readonly asked: WatchRequest;
   /**
-   * The watcher's progress while it is not in a feed. Before it has offsets: the reason that it needs
-   * the full state, or `now` if it wants none.
+   * The watcher's progress while it is not in a feed. Until it has offsets, this is a string instead: the reason why
+   * it needs the full state, or `now` if it wants only future changes.
    */
   own: WatchProgress | ResetReason | 'now';
   membership: Membership | undefined;
   /** Whether the client has been sent `ready` since the watch started or was reset. */
   isReady = false;
-  /** Whether the client receives the full state, and so treats a key as absent if the key does not arrive before `ready`. */
+  /** Whether the client receives the full state, and so treats a key as absent unless it arrives before `ready`. */
   getsAllKeys = false;
   isOver = false;
   /** The view that the watcher read last. */
@@ -171,11 +171,11 @@ export class Watcher {
     if (!this.isOver) this.#send([event], checkpoint);
   }
 
-  /** Tells the client that it has caught up. The initial scan of all keys (the *walk*) must be over. */
+  /** Tells the client that it has caught up. The initial scan of all keys must be over. */
   sendReady(progress: WatchProgress): void {
     invariant(!isWalking(progress.checkpoint), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
     this.isReady = true;
-    this.sendControl({ type: 'ready', ...this.#freshnessOf(progress) }, progress.checkpoint);
+    this.sendControl({ type: 'ready', ...this.#computeFreshness(progress) }, progress.checkpoint);
   }
 
   sendProgressIfDue(nowMs: number): void {
@@ -183,10 +183,10 @@ export class Watcher {
     // Count from the due time, or each interval would be rounded up to the node's ticks.
     this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
     const progress = this.membership?.progress() ?? (typeof this.own === 'string' ? undefined : this.own);
-    this.sendControl({ type: 'progress', ...this.#freshnessOf(progress) }, progress?.checkpoint);
+    this.sendControl({ type: 'progress', ...this.#computeFreshness(progress) }, progress?.checkpoint);
   }
 
-  #freshnessOf(progress: WatchProgress | undefined): Freshness {
+  #computeFreshness(progress: WatchProgress | undefined): Freshness {
     const nowMs = this.#dependencies.sleeps.uptimeMs();
     const reach = this.#dependencies.reachIn(this.namespace);
     return {

@@ -59,9 +59,9 @@ interface WatchCollaborators extends UnshownDependencies {
 }
 
 /**
- * The watchers of this node. A new watcher reads its own pages until it has caught up (`WatcherCatchUp`), and then joins the
- * `Feed` of its namespace. The pages come from a `WatchSource`, on this node or another. See docs/internals/watch.md for the
- * rules.
+ * The watchers of this node. A new watcher reads its own pages until it has caught up (`WatcherCatchUp`), and then
+ * joins the `Feed` of its view, which fetches each page once for all its watchers. The pages come from a `WatchSource`,
+ * on this node or another. See docs/internals/watch.md for the rules.
  */
 export class Watches implements WatchService {
   readonly calls: CallHandlers<typeof WATCH> = {
@@ -79,7 +79,7 @@ export class Watches implements WatchService {
   readonly #watcherLimit: WatcherLimit;
   readonly #feeds = new Map<NamespaceView, Feed>();
   #resets = 0;
-  #isTicking = false;
+  #isSendingProgress = false;
 
   constructor(context: Dependencies, collaborators: WatchCollaborators, limits: WatchLimits) {
     const { clock, sleeps, log, seal, hashes } = context;
@@ -104,7 +104,7 @@ export class Watches implements WatchService {
       pages,
       readersMax: limits.readersMax,
       onReset: () => this.#resets++,
-      onCaughtUp: (...caughtUp) => this.#join(...caughtUp),
+      onCaughtUp: (...caughtUp) => this.#joinFeed(...caughtUp),
     });
     this.#views = views;
     this.#catchUp = catchUp;
@@ -174,9 +174,10 @@ export class Watches implements WatchService {
   }
 
   /**
-   * A long poll. `turn` names the client's reservation: its slot in the key's queue. In an eventual namespace, the
-   * reservation ends here. In a strong namespace, the client first waits in the queue of those who want to create the
-   * key, and falls back to an ordinary long poll if that queue cannot be used.
+   * A long poll: a read that waits until the key changes. `turn`, if given, names the client's reservation:
+   * - In an eventual namespace, the reservation is released, and an ordinary long poll follows.
+   * - In a strong namespace, the client waits in the queue of those who want to create the key, as for a lock, and then
+   *   reads it. If that queue cannot be used, an ordinary long poll follows.
    */
   async readWhenChanged(
     namespace: string,
@@ -241,10 +242,10 @@ export class Watches implements WatchService {
   }
 
   #ensureRunning(): void {
-    if (this.#context.lifecycle.isStopping) throw stopping();
+    if (this.#context.lifecycle.isStopping) throw shuttingDownError();
   }
 
-  #join(watcher: Watcher, view: NamespaceView, progress: WatchProgress): void {
+  #joinFeed(watcher: Watcher, view: NamespaceView, progress: WatchProgress): void {
     const existingFeed = this.#feeds.get(view);
     const feed = existingFeed ?? new Feed(view, progress, this.#feedDependencies);
     this.#feeds.set(view, feed);
@@ -259,13 +260,13 @@ export class Watches implements WatchService {
   onTick(): void {
     this.#watermarks.onTick();
     for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
-    if (this.#watcherLimit.taken > 0 && !this.#isTicking)
+    if (this.#watcherLimit.taken > 0 && !this.#isSendingProgress)
       inBackground(this.#context.log, 'sending progress to watchers', this.#sendProgress());
   }
 
   async #sendProgress(): Promise<void> {
     const { clock } = this.#context;
-    this.#isTicking = true;
+    this.#isSendingProgress = true;
     try {
       let [nowMs, count] = [clock.monotonicMs(), 0];
       for (const watcher of this.#watcherLimit.watchers()) {
@@ -275,16 +276,16 @@ export class Watches implements WatchService {
         nowMs = clock.monotonicMs();
       }
     } finally {
-      this.#isTicking = false;
+      this.#isSendingProgress = false;
     }
   }
 
   stop(): void {
-    for (const watcher of this.#watcherLimit.watchers()) watcher.fail(stopping());
+    for (const watcher of this.#watcherLimit.watchers()) watcher.fail(shuttingDownError());
     this.#source.stop();
   }
 }
 
-function stopping(): MeridianError {
+function shuttingDownError(): MeridianError {
   return new MeridianError('SHUTTING_DOWN', 'This node is stopping. Reconnect to another node.');
 }

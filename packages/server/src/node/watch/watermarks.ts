@@ -30,25 +30,26 @@ interface Report {
 const NO_REPORT: Report = { atMs: Number.NEGATIVE_INFINITY, sequences: new Map() };
 
 /** Tracking state, shared by all namespaces of one mode. */
-interface Tracked {
+interface ReportHistory {
   /** The recent reports, oldest first. */
   readonly reports: readonly Report[];
-  /** For each store S, the newest report from a time up to which all of S's writes have been merged locally. */
+  /** Per store S, the newest report that has taken effect: all of S's writes until then have been merged locally. */
   readonly counted: ReadonlyMap<StoreName, Report>;
 }
 
-const UNTRACKED: Tracked = { reports: [], counted: new Map() };
+const EMPTY_HISTORY: ReportHistory = { reports: [], counted: new Map() };
 
 /**
  * Computes the *watermark* of the local store: the sequence at which a watcher that has read all of this store could
  * resume in each other store. Say store B reports sequence 500 in a ping at 12:00. Once the local store has merged
  * every store's writes up to a time after 12:00, it has all that B had of their shared keys at 500. The report then
  * *takes effect*: the watermark for B is 500.
- * Claims would not suffice, because a store's index also contains other stores' writes, and writes that its claims do not cover yet.
+ * Claims would not suffice: B's sequence also counts the writes that B has merged from other stores, and writes that
+ * its claims do not cover yet.
  */
 export class Watermarks {
   readonly #context: Dependencies;
-  #byMode: Record<Namespace['mode'], Tracked> = { eventual: UNTRACKED, strong: UNTRACKED };
+  #byMode: Record<Namespace['mode'], ReportHistory> = { eventual: EMPTY_HISTORY, strong: EMPTY_HISTORY };
   /** Caches the results of `of` until the next tick. */
   readonly #found = new Map<string, VersionVector>();
   #storeId: StoreId | undefined;
@@ -57,17 +58,20 @@ export class Watermarks {
     this.#context = context;
   }
 
-  /** The writes of the `unrelated` stores are not awaited, so the result is valid only for keys they do not hold. */
+  /**
+   * The watermark for a namespace. `unrelated` names unavailable stores whose writes are not awaited, so the result is
+   * valid only for keys that they do not hold.
+   */
   of(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
     const { catalog, store } = this.#context;
     if (this.#storeId !== store.id) return EMPTY_VECTOR;
     const cacheKey = `${namespace.id} ${catalog.layout.epoch} ${unrelated.join()}`;
-    const watermark = this.#found.get(cacheKey) ?? this.#find(namespace, unrelated);
+    const watermark = this.#found.get(cacheKey) ?? this.#compute(namespace, unrelated);
     this.#found.set(cacheKey, watermark);
     return watermark;
   }
 
-  #find(namespace: Namespace, unrelated: readonly StoreName[]): VersionVector {
+  #compute(namespace: Namespace, unrelated: readonly StoreName[]): VersionVector {
     const { catalog, peers, self } = this.#context;
     const { counted } = this.#byMode[namespace.mode];
     const oldestFor = (writers: readonly StoreName[]): Report =>
@@ -79,35 +83,35 @@ export class Watermarks {
     // Otherwise only the writes of the stores that hold the shared keys are.
     if (!isWrittenByReplicasOnly(this.#context, namespace)) {
       const { sequences } = oldestFor(otherStores);
-      return vectorIn(otherStores.map((name) => sequences.get(name)));
+      return toVector(otherStores.map((name) => sequences.get(name)));
     }
     const ownReplicaLists = catalog
       .replicaListsIn(namespace)
       .filter((list) => list.some(({ store }) => store === self.store));
     const writersWith = (other: StoreName) =>
       storesSharingReplicasWith(ownReplicaLists, other).filter((name) => !unrelated.includes(name));
-    return vectorIn(otherStores.map((name) => oldestFor(writersWith(name)).sequences.get(name)));
+    return toVector(otherStores.map((name) => oldestFor(writersWith(name)).sequences.get(name)));
   }
 
   onTick(): void {
     const { clock, store, status } = this.#context;
     // Whether this store has rows that its replication stream omits. That is assumed while it may not count in quorums.
     const ownUnstreamed = status.mayVote ? this.#context.unstreamed() : { records: true, registers: true };
-    const report = { atMs: clock.monotonicMs(), sequences: this.#reported() };
-    const advanced = (mode: Namespace['mode']): Tracked =>
-      this.#advanced(this.#storeId === store.id ? this.#byMode[mode] : UNTRACKED, mode, ownUnstreamed, report);
-    this.#byMode = { eventual: advanced('eventual'), strong: advanced('strong') };
+    const report = { atMs: clock.monotonicMs(), sequences: this.#reportedSequences() };
+    const advanceMode = (mode: Namespace['mode']): ReportHistory =>
+      this.#addReport(this.#storeId === store.id ? this.#byMode[mode] : EMPTY_HISTORY, mode, ownUnstreamed, report);
+    this.#byMode = { eventual: advanceMode('eventual'), strong: advanceMode('strong') };
     this.#storeId = store.id;
     this.#found.clear();
   }
 
   /** Adds the `latest` report, and determines for each store which report has taken effect. */
-  #advanced(
-    { reports, counted }: Tracked,
+  #addReport(
+    { reports, counted }: ReportHistory,
     mode: Namespace['mode'],
     ownUnstreamed: Unstreamed,
     latest: Report,
-  ): Tracked {
+  ): ReportHistory {
     const { peers, self } = this.#context;
     const isStrong = mode === 'strong';
     // While any store has rows that its replication streams omit, as during an import, merging the streams does not
@@ -117,8 +121,8 @@ export class Watermarks {
     if (hasUnstreamedRows(ownUnstreamed) || [...peers.all()].some(peerHasUnstreamedRows))
       return { reports: [], counted };
     const nowMs = latest.atMs;
-    // A stream carries a chosen value only once it is flagged. A node that takes longer than this to flag
-    // values reports that in its pings.
+    // A strong value is replicated only once its row is flagged as chosen, so allow time for that. A node that takes
+    // longer says so in its pings (`unstreamed.registers`).
     const marginMs = isStrong ? UNFLAGGED_MS : 0;
     const mergedReportOf = (name: StoreName): Report => {
       const behindMs = stalenessMsIn(this.#context, { mode, placement: 'all' }, [name]);
@@ -138,7 +142,7 @@ export class Watermarks {
     };
   }
 
-  #reported(): Report['sequences'] {
+  #reportedSequences(): Report['sequences'] {
     const { peers } = this.#context;
     const sequences = new Map<StoreName, readonly [StoreId, Sequence]>();
     for (const [name] of peers.otherStores()) {
@@ -153,6 +157,6 @@ function oldestOf(reports: readonly Report[]): Report {
   return reports.reduce((one, other) => (other.atMs < one.atMs ? other : one), reports[0] ?? NO_REPORT);
 }
 
-function vectorIn(entries: readonly (readonly [StoreId, Sequence] | undefined)[]): VersionVector {
+function toVector(entries: readonly (readonly [StoreId, Sequence] | undefined)[]): VersionVector {
   return new Map(entries.filter((entry) => entry !== undefined));
 }

@@ -9,26 +9,33 @@ import { gradeComponents } from '../store/health/slow-components.ts';
 import { warningLog } from '../store/health/warnings.ts';
 import type { NodeComponents } from './connect-components.ts';
 
-/** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
+/**
+ * How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests.
+ */
 const FLUSH_MS = 1_000;
 
 /**
  * All of a node's background tasks, in start and tick order. They stop in reverse order.
- * Work that takes time and can fail is a `Job`, which operators see by name. Most other entries only check the clock,
- * send messages, or have something to set up or close. Four kinds of work do more, yet are not jobs:
+ * Work that takes time and can fail is a `Job`: it is retried with backoff, and operators see it by name. Most other
+ * entries only check the clock, send messages, or have something to set up or close.
+ *
+ * Four kinds of work do more, yet are not jobs:
  * - Replication streams (`sender`, `receiver`) advance with each commit and acknowledgement, and never finish. Each
  * peer has its own window and lag, so a shared backoff would let one broken link delay the others.
- * - `identity` is driven by peer handshakes and its own timeouts, while writes wait for it. It must start
- * before the links open, and stop before all tasks, so `MeridianNode` starts and stops it.
+ * - `identity`, the check that the disk was not rolled back, is driven by peer handshakes and its own timeouts, while
+ * writes wait for it. It must start before the links open, and stop before all tasks, so `MeridianNode` does both.
  * - `upgrade` must load the store's version before the links open. It then tracks the versions that
  * peers report. It waits for the operator, so it has no backlog to alert on.
  * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A
  * failed renewal leaves no work undone, because reads then query a majority.
+ *
  * Follow-up work of a single request, message or startup has no entry. Examples are read repair, transaction notices,
  * concurrency tuning under load, and the store metadata writes that go through `inBackground`.
+ *
  * The rest of the process has its own timers, because the node sees it only through ports, or not at
  * all. `serve/assemble-node.ts` builds it:
- * - `adapters/leveldb/` flushes memtables, compacts, builds its key filter, verifies its files, and watches its directory.
+ * - `adapters/leveldb/` flushes memtables, compacts, builds its key filter, verifies its files, and watches its
+ * directory.
  * - `adapters/shared-store/` polls for other nodes' commits, and `adapters/postgres/` completes its
  * table of dead rows, inspects the server's configuration and closes idle sessions.
  * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.

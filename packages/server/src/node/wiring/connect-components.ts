@@ -32,7 +32,8 @@ import { connectService } from './service.ts';
 
 /**
  * Builds a node's subsystems, each from those before it. Only the context, `sendHello` and `purge` refer to later
- * subsystems. That is safe, because no component does anything before `MeridianNode.start`.
+ * subsystems. That is safe, because no component does anything before `MeridianNode.start`. `jobs` reports the status
+ * of the node's background jobs.
  */
 export function connectComponents(options: NodeOptions, jobs: () => readonly JobStatus[]) {
   const { transport, clock, random, meter } = options;
@@ -55,7 +56,8 @@ export function connectComponents(options: NodeOptions, jobs: () => readonly Job
     backupProblems: () => backups.checks.problems(),
     backupWarnings: () => backups.checks.warnings(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
-    // Whether replicas may differ in ways that replication streams will not fix, for eventual and for strong keys.
+    // Whether replicas may differ in ways that replication streams will not fix. Eventual keys may while anti-entropy
+    // is due or an import is being distributed, and strong keys while this node is late in flagging chosen values.
     unstreamed: (): Unstreamed => ({
       records: repair.pending.hasAny || frontEndApi.unguarded.recordImport.isSpreading,
       registers: strong.learner.isOverdue,

@@ -38,7 +38,7 @@ import { MissedDeletes } from '../store/losses/missed-deletes.ts';
 import { ValueCompressor } from '../store/writes/value-compressor.ts';
 import type { NodeOptions } from './node-options.ts';
 
-/** The context's calls into the subsystems above it: event notifications and queries. */
+/** Callbacks through which the context notifies and queries the subsystems that are built after it. */
 interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onCorrupt'> {
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
@@ -112,8 +112,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     onConflicts: (count) => {
       metrics.conflicts += count;
     },
-    // A shared database may have been restored from a backup, and so have lost writes. The store merges records only
-    // after that is ruled out, because merging advances its sequence, which would hide the loss.
+    // Say a shared database is restored from a backup, and its sequence falls from 100 to 90. Merging ten records would
+    // bring it back to 100 and hide the loss. So merges wait until such a rollback is ruled out.
     readyToMerge: () =>
       store.shared && !status.mayReplicate
         ? untilWritable({ askToWrite: gate.wait }, new Deadline(clock, OLD_COPY_HELLOS_MS), notReadyToWrite)
@@ -173,7 +173,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       rejections,
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
-      // Whether the store adopts a new cluster name from the cluster file if all other stores are blank.
+      // Whether the store adopts a new cluster name from the cluster file if all other stores are blank (new and
+      // empty).
       blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,
       clock,
       log,

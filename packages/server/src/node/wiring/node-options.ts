@@ -40,7 +40,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** The access control rules. Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;
-  /** A node that starts with an empty store at or after this wall time waits for its cluster (`EmptyStart`). Default: never. */
+  /** From this wall time on, a node that starts with an empty store waits for its cluster. Default: never. */
   readonly emptyNodesWaitFromMs?: number | undefined;
   /** Whether requests are rejected under overload, and how many have been. */
   readonly shedding?: LoadShedding;
@@ -57,7 +57,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** Why the store's cache is not in use, or `undefined` if there is no problem. */
   readonly cacheProblem?: (() => string | undefined) | undefined;
   readonly processLoad?: () => ProcessLoad;
-  /** Creates clusters and namespaces as release 0.5.0 did, with one replica per region. The simulator uses this to model old clusters. */
+  /** For the simulator: creates clusters and namespaces as release 0.5.0 did, with one replica per region. */
   readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
   readonly dropRetentionMs?: number;
@@ -69,6 +69,6 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly linkLimits?: Partial<LinkLimits>;
   /** Default: `CACHE_LIMITS`. */
   readonly cacheLimits?: CacheLimits;
-  /** The average number of keys that one anti-entropy digest covers. It must be the same on all nodes. Default: `CHUNK_KEYS`. */
+  /** The average number of keys per anti-entropy digest. It must be the same on all nodes. Default: `CHUNK_KEYS`. */
   readonly chunkKeys?: number;
 }

@@ -9,9 +9,9 @@ export interface AlertReport {
 }
 
 /**
- * Returns the alerts that enough nodes report. An alert's rule (`seenBy`) requires all live nodes, all live nodes of
- * some region, or by default any one node. `reports` has each node's latest report, even if the node is down. `live`
- * maps each node that is up to its region.
+ * Combines the nodes' alert reports into the cluster's alerts: those that enough nodes report. An alert's rule
+ * (`seenBy`) requires all live nodes, all live nodes of some region, or by default any one node. `reports` has each
+ * node's latest report, even if the node is down. `live` has the region of each live node.
  */
 export function agreedAlerts(
   reports: ReadonlyMap<NodeName, AlertReport>,

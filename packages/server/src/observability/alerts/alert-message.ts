@@ -14,11 +14,11 @@ type Pairs = Readonly<Record<string, string>>;
 
 const ALERTS_SHOWN_MAX = 100;
 /** Alertmanager's end time for an alert that has not ended. */
-const NEVER = '0001-01-01T00:00:00Z';
+const NOT_ENDED = '0001-01-01T00:00:00Z';
 
 /**
- * Builds the message for a receiver: the fields of an Alertmanager webhook (version 4), and a `text` for chat tools. As in
- * Alertmanager, the message has all active alerts, so that a receiver can group them into one incident.
+ * Builds the message for a receiver: the fields of an Alertmanager webhook (version 4), and a `text` for chat tools. As
+ * in Alertmanager, the message has all active alerts, so that a receiver can group them into one incident.
  */
 export function alertMessage(cluster: string, { begun, ended, still }: AlertChanges, wallMs: number, hashes: Hashes) {
   const active = [...begun, ...still];
@@ -30,7 +30,7 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
       labels: labelsOf(alert, cluster),
       annotations: { summary: summaryOf(alert) },
       startsAt: new Date(alert.sinceMs).toISOString(),
-      endsAt: isResolved ? new Date(wallMs).toISOString() : NEVER,
+      endsAt: isResolved ? new Date(wallMs).toISOString() : NOT_ENDED,
       generatorURL: '',
       fingerprint: hashes.text(idOf(alert)).toString(16).padStart(16, '0'),
     };
@@ -42,8 +42,8 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
     status: active.length > 0 ? 'firing' : 'resolved',
     receiver: 'meridian',
     groupLabels: { cluster },
-    commonLabels: commonTo(alerts.map(({ labels }) => labels)),
-    commonAnnotations: commonTo(alerts.map(({ annotations }) => annotations)),
+    commonLabels: commonPairs(alerts.map(({ labels }) => labels)),
+    commonAnnotations: commonPairs(alerts.map(({ annotations }) => annotations)),
     externalURL: '',
     alerts,
     text: [
@@ -57,7 +57,7 @@ export function alertMessage(cluster: string, { begun, ended, still }: AlertChan
 }
 
 /** The pairs common to all alerts of a message, including resolved alerts. */
-function commonTo([first = {}, ...others]: readonly Pairs[]): Pairs {
+function commonPairs([first = {}, ...others]: readonly Pairs[]): Pairs {
   return Object.fromEntries(Object.entries(first).filter(([name, text]) => others.every((one) => one[name] === text)));
 }
 

@@ -5,10 +5,13 @@ import type { Log } from '../../ports/log.ts';
 
 /** The bounds of the exponential backoff after failures. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [10_000, 300_000];
-/** How long a failure is still reported after its backoff ends. By then this node has retried, or another node is the sender. */
+/** How long a failure is still reported after its backoff. By then this node has retried, or another sends alerts. */
 const FAILURE_REPORTED_MS = 30_000;
 
-/** Calls an alert receiver, one call at a time, and backs off after a failure. Nothing blocks on these calls. */
+/**
+ * Calls an alert receiver (the webhook or heartbeat URL in the cluster file), one call at a time, and backs off after a
+ * failure. Nothing blocks on these calls.
+ */
 export class AlertReceiver {
   /** The setting's name in the cluster file. It is shown instead of the URL, which may contain a secret. */
   readonly #name: string;

@@ -24,7 +24,7 @@ export interface AlertRule {
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
 /** Builds `find` for rules that concern the node itself. */
-const ofNode =
+const thisNodeIf =
   (isTrue: (now: ObservedMetrics) => boolean): AlertRule['find'] =>
   (now) =>
     isTrue(now) ? [now.self.node] : [];
@@ -45,7 +45,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: '{} rejects writes: its disk is full, failing or stalled, or its database does not respond',
-    find: ofNode(({ node }) => !node.isWritable),
+    find: thisNodeIf(({ node }) => !node.isWritable),
   },
   {
     name: 'MeridianStoreDamaged',
@@ -53,7 +53,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: '{} rejects requests, because corrupt files held data that no other store has',
-    find: ofNode(({ node }) => node.isCorrupt),
+    find: thisNodeIf(({ node }) => node.isCorrupt),
   },
   {
     name: 'MeridianStoreIncomplete',
@@ -61,7 +61,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: MINUTE,
     label: 'node',
     summary: 'The store of {} has lost rows that other replicas still have',
-    find: ofNode(({ node }) => node.isIncomplete),
+    find: thisNodeIf(({ node }) => node.isIncomplete),
   },
   {
     name: 'MeridianMajorityLost',
@@ -70,7 +70,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: '{} reports that a majority of replicas lost their data, so acknowledged writes may be lost',
     // A data loss is *open* until an operator has accepted it.
-    find: ofNode(({ node }) => node.openLosses > 0),
+    find: thisNodeIf(({ node }) => node.openLosses > 0),
   },
   {
     name: 'MeridianRegionAway',
@@ -95,7 +95,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'node',
     summary: 'the disk of {} will soon be full',
-    find: ofNode(({ isDiskFullSoon }) => isDiskFullSoon),
+    find: thisNodeIf(({ isDiskFullSoon }) => isDiskFullSoon),
   },
   {
     name: 'MeridianBackupTooOld',
@@ -155,7 +155,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: 'the disk or database of {} is much slower than the others',
-    find: ofNode(({ node }) => node.slow.disk),
+    find: thisNodeIf(({ node }) => node.slow.disk),
   },
   {
     name: 'MeridianNodeSlow',
@@ -163,7 +163,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: '{} responds slowly: its CPU is overloaded, or its network is unstable',
-    find: ofNode(({ node }) => node.slow.node),
+    find: thisNodeIf(({ node }) => node.slow.node),
   },
   {
     name: 'MeridianLinkUnsteady',
@@ -180,7 +180,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: 'the clock of {} is wrong',
     // The offset from the cluster's median clock, reported as 0 if it is within a second.
-    find: ofNode(({ node }) => node.clockAheadMs !== 0),
+    find: thisNodeIf(({ node }) => node.clockAheadMs !== 0),
   },
   {
     name: 'MeridianCertificateExpires',
@@ -188,7 +188,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: HOUR,
     label: 'node',
     summary: 'a certificate of {} expires within two weeks',
-    find: ofNode(({ certificateExpiresAtMs, wallMs }) => certificateExpiresAtMs - wallMs < 14 * DAY),
+    find: thisNodeIf(({ certificateExpiresAtMs, wallMs }) => certificateExpiresAtMs - wallMs < 14 * DAY),
   },
   {
     name: 'MeridianTokenExpires',
@@ -241,7 +241,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'node',
     summary: '{} falls behind in removing deleted and expired keys',
-    find: ofNode(({ node }) => node.removal.lagMs > 5 * MINUTE),
+    find: thisNodeIf(({ node }) => node.removal.lagMs > 5 * MINUTE),
   },
   {
     name: 'MeridianJobBehind',
@@ -249,7 +249,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 15 * MINUTE,
     label: 'node',
     summary: 'a background job of {} keeps failing, or falls behind',
-    find: ofNode(({ node }) => node.jobs().some(({ isBehind }) => isBehind)),
+    find: thisNodeIf(({ node }) => node.jobs().some(({ isBehind }) => isBehind)),
   },
   {
     name: 'MeridianStoreNotFilled',
@@ -258,7 +258,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     label: 'node',
     summary: 'the store of {} lacks data, and does not count towards quorums',
     // *Filled* means bootstrapped.
-    find: ofNode(({ node }) => !node.isFilled),
+    find: thisNodeIf(({ node }) => !node.isFilled),
   },
   {
     name: 'MeridianDiskDamagesData',
@@ -266,7 +266,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 0,
     label: 'node',
     summary: 'the disk of {} has returned corrupt data',
-    find: ofNode(({ node, hasRisen }) => node.filesCorrupt > 0 || hasRisen('recordsCorrupt', HOUR)),
+    find: thisNodeIf(({ node, hasRisen }) => node.filesCorrupt > 0 || hasRisen('recordsCorrupt', HOUR)),
   },
   {
     name: 'MeridianSecretRefused',
@@ -274,7 +274,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 5 * MINUTE,
     label: 'node',
     summary: '{} rejects connections with a wrong secret',
-    find: ofNode(({ hasRisen }) => hasRisen('secretsRejected', 15 * MINUTE)),
+    find: thisNodeIf(({ hasRisen }) => hasRisen('secretsRejected', 15 * MINUTE)),
   },
   {
     name: 'MeridianBug',
@@ -282,7 +282,7 @@ export const ALERT_RULES: readonly AlertRule[] = [
     forMs: 0,
     label: 'node',
     summary: '{} failed to serve a request: its log says why',
-    find: ofNode(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
+    find: thisNodeIf(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
   },
 ];
 

@@ -14,9 +14,9 @@ import { type SentAlert, SentAlerts } from './sent-alerts.ts';
 
 const EVALUATE_EVERY_MS = 5_000;
 /** How long a node waits after startup before sending, because it does not yet know what the others have sent. */
-const LISTEN_MS = 10_000;
+const STARTUP_DELAY_MS = 10_000;
 /** An alert is resolved once no node has seen it for this long, which leaves time for a node to restart. */
-const QUIET_MS = 60_000;
+const RESOLVE_AFTER_MS = 60_000;
 /** After this long without a new report from a node, `#forgetSilent` drops its last report. */
 const SILENT_MS = 600_000;
 const HEARTBEAT_EVERY_MS = 60_000;
@@ -37,9 +37,9 @@ export interface ClusterAlertsOptions {
 }
 
 /**
- * Monitors the cluster's alerts without Prometheus. Each node evaluates its own metrics and shares the results with the others,
- * because a dead node cannot report itself. One live node calls the receivers. In a network partition, one node on each side
- * does.
+ * Monitors the cluster's alerts without Prometheus. Each node evaluates its own metrics and shares the results with the
+ * others in its pings, because a dead node cannot report itself. One live node, the *sender*, calls the *receivers*:
+ * the webhook and the heartbeat URL. In a network partition, one node on each side does.
  */
 export class ClusterAlerts implements AlertNews {
   readonly #options: ClusterAlertsOptions;
@@ -55,7 +55,7 @@ export class ClusterAlerts implements AlertNews {
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
   /** Whether the result of the last evaluation has yet to be sent to the other nodes. */
-  #hasNews = false;
+  #isAnnouncementDue = false;
 
   constructor(options: ClusterAlertsOptions) {
     const { webhook, heartbeat } = options;
@@ -85,8 +85,8 @@ export class ClusterAlerts implements AlertNews {
   /** This node's firing alerts and the notifications known to be sent, for its next ping. `undefined` if not due. */
   announce(): AnnouncedAlerts | undefined {
     const { alerts, isFailing } = this.#reportOfSelf();
-    if (!this.#hasNews) return undefined;
-    this.#hasNews = false;
+    if (!this.#isAnnouncementDue) return undefined;
+    this.#isAnnouncementDue = false;
     return [
       isFailing,
       alerts.slice(0, SENT_ALERTS_MAX).map(({ name, subject, sinceMs }) => [name, subject, sinceMs] as const),
@@ -150,9 +150,9 @@ export class ClusterAlerts implements AlertNews {
     const reportingPeers = peers.filter((peer) => peer.reachable && this.#reports.has(peer.node));
     const live = new Map([[node, region], ...reportingPeers.map((peer) => [peer.node, peer.region] as const)]);
     const active = agreedAlerts(this.#reports, live);
-    this.#hasNews = true;
-    const changes = this.#changesTo(active);
-    if (nowMs - this.#startedAtMs < LISTEN_MS || !this.#isSender([...live.keys()])) return;
+    this.#isAnnouncementDue = true;
+    const changes = this.#diffAgainstSent(active);
+    if (nowMs - this.#startedAtMs < STARTUP_DELAY_MS || !this.#isSender([...live.keys()])) return;
     void this.#send(changes);
     if (nowMs - this.#lastHeartbeatAtMs < HEARTBEAT_EVERY_MS) return;
     if (active.some((alert) => ruleOf(alert)?.severity === 'page')) return;
@@ -174,16 +174,16 @@ export class ClusterAlerts implements AlertNews {
     }
   }
 
-  /** Compares the active alerts with what the receivers were told: which are new, resolved, or `still` firing. */
-  #changesTo(active: readonly Alert[]): AlertChanges {
+  /** Compares the active alerts with what the receivers were told: which are new, resolved, or still firing. */
+  #diffAgainstSent(active: readonly Alert[]): AlertChanges {
     const sent = this.#sentAlerts;
     sent.markActive(active, this.#wallMs);
     const notifiedAlerts = sent.all.filter((alert) => sent.isKnown(alert));
-    const isQuiet = ({ seenAtMs }: SentAlert): boolean => this.#wallMs - seenAtMs >= QUIET_MS;
+    const isResolved = ({ seenAtMs }: SentAlert): boolean => this.#wallMs - seenAtMs >= RESOLVE_AFTER_MS;
     return {
       begun: active.filter((alert) => !sent.isKnown(alert)),
-      ended: notifiedAlerts.filter(isQuiet),
-      still: notifiedAlerts.filter((alert) => !isQuiet(alert)),
+      ended: notifiedAlerts.filter(isResolved),
+      still: notifiedAlerts.filter((alert) => !isResolved(alert)),
     };
   }
 
@@ -204,6 +204,6 @@ export class ClusterAlerts implements AlertNews {
     this.#sentAlerts.recordSent(begun, false, atMs);
     this.#sentAlerts.recordSent(ended, true, atMs);
     // Inform the other nodes with the next ping, because this node may stop before its next evaluation.
-    this.#hasNews = true;
+    this.#isAnnouncementDue = true;
   }
 }

@@ -30,7 +30,7 @@ export interface NodePlace {
 export interface ObservedMetrics extends AlertMetrics {
   readonly self: NodePlace;
   readonly wallMs: number;
-  /** Over the last few minutes: the fraction of requests that failed because of the cluster, and the rate of unsuccessful requests. */
+  /** Over the last five minutes: the fraction that failed because of the cluster, and the rate of all failures. */
   readonly requests: { readonly failedShare: number; readonly rejectedPerSecond: number };
   readonly isDiskFullSoon: boolean;
   /** Whether the counter has increased within the last `withinMs`. */
@@ -54,7 +54,7 @@ const DISK_AHEAD_MS = 24 * 3_600_000;
  */
 const DISK_TREND_MS_MIN = 3_600_000;
 
-/** Keeps earlier metric samples for minutes or hours, as the Prometheus rules do. */
+/** Keeps earlier metric samples, from which it derives the rates and trends that the alert rules need. */
 export class MetricSamples {
   readonly #self: NodePlace;
   readonly #rises = new Map<Counter, { readonly value: number; readonly roseAtMs: number }>();
@@ -74,7 +74,6 @@ export class MetricSamples {
     this.#recordRise('internalErrors', count(['INTERNAL']), nowMs);
     const all = count(outcomes.keys());
     // All requests, those that failed because of the cluster, and those that did not succeed for any reason.
-    // `COUNTED_FROM_START` lists the error codes for which the cluster is at fault.
     const values = [all, count(COUNTED_FROM_START), all - count(['ok'])];
     this.#requests = [...samplesSince(this.#requests, nowMs - REQUESTS_MS), { atMs: nowMs, values }];
     return {

@@ -13,10 +13,10 @@ export class OwnAlerts {
   #pending: ReadonlyMap<string, Pending> = new Map();
 
   /**
-   * Returns the firing alerts. `isKnown` says whether a receiver already knows an alert: a restarted
-   * node then reports it immediately, and not after `forMs`.
+   * Returns the firing alerts. `wasNotified` says whether the alert webhook was already told that an alert is firing.
+   * A restarted node then reports the alert immediately, and not after `forMs`.
    */
-  evaluate(now: ObservedMetrics, nowMs: number, isKnown: (alert: Alert) => boolean): readonly Alert[] {
+  evaluate(now: ObservedMetrics, nowMs: number, wasNotified: (alert: Alert) => boolean): readonly Alert[] {
     const matches = ALERT_RULES.flatMap((rule) =>
       rule.find(now).map((subject) => {
         const alert = { name: rule.name, subject, sinceMs: now.wallMs };
@@ -25,7 +25,7 @@ export class OwnAlerts {
     );
     this.#pending = new Map(matches.map(({ pending }) => [idOf(pending.alert), pending]));
     return matches
-      .filter(({ rule, pending }) => nowMs - pending.fromMs >= rule.forMs || isKnown(pending.alert))
+      .filter(({ rule, pending }) => nowMs - pending.fromMs >= rule.forMs || wasNotified(pending.alert))
       .map(({ pending }) => pending.alert);
   }
 }

@@ -14,8 +14,8 @@ export interface SentAlert extends Alert {
 const RESOLVED_KEPT_MS = 600_000;
 
 /**
- * Tracks what any node has sent to the receivers, so that a node that takes over as sender repeats
- * nothing. The last message about an alert wins.
+ * Tracks the notifications that any node has sent to the alert receivers, such as a webhook. One node sends at a time,
+ * and a node that takes over must repeat nothing. The last notification about an alert wins.
  */
 export class SentAlerts {
   #lastById: ReadonlyMap<string, SentAlert> = new Map();

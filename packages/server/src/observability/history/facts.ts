@@ -1,4 +1,5 @@
-// Derives history events from changes in a node's metrics between two polls.
+// Derives the events in a node's history, such as "us-1 is unreachable.", from its metrics. Each poll turns the metrics
+// into *facts*, one sentence per subject, and a fact that differs from the previous poll becomes an event.
 
 import type { MeridianNode } from '../../node/node.ts';
 import type { HistoryEvent } from '../../ports/history.ts';
@@ -33,7 +34,7 @@ export function factsOf(metrics: WatchedMetrics): Facts {
     });
   };
   for (const { node, reachable, version } of peers) {
-    // Skip a peer that has never been reached, so that a node that has just started does not report all its peers as down.
+    // Skip a peer that has never been reached, or a node that has just started would report all its peers as down.
     if (version === null && !reachable) continue;
     const text = reachable ? `${node} is reachable.` : `${node} is unreachable.`;
     facts.set(`peer ${node}`, { kind: reachable ? 'recovery' : 'problem', text, isExpected: false });
@@ -74,7 +75,7 @@ export function factsOf(metrics: WatchedMetrics): Facts {
   return facts;
 }
 
-/** Returns the events for the changes from `before` to `now`. On the first poll, when there is no `before`, only problems are reported. */
+/** The events for the changes from `before` to `now`. The first poll has no `before`, and reports only problems. */
 export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
   const changed = [...now].filter(([subject, { kind, text, isExpected }]) => {
     if (!before) return kind === 'problem';
@@ -87,7 +88,10 @@ export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
   return [...changed.map(([, { kind, text }]) => ({ kind, text })), ...disappearanceEvents];
 }
 
-/** A lag of 0 to an unreachable peer counts as unknown: it only means that no change is waiting, and not that the peer is up to date. */
+/**
+ * A peer's replication lag, or `null` if unknown. A lag of 0 to an unreachable peer counts as unknown: it only means
+ * that no change is waiting, and not that the peer is up to date.
+ */
 export function knownLagMs({ reachable, lagMs }: WatchedMetrics['peers'][number]): number | null {
   return lagMs === 0 && !reachable ? null : lagMs;
 }

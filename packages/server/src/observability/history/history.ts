@@ -5,13 +5,18 @@ import type { CacheReads } from '../../ports/machine.ts';
 import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedMetrics } from './facts.ts';
 import { type HistoryCounters, statsBetween } from './period.ts';
 
-/** The interval at which the node's state is polled. A condition that starts and ends between two polls produces no event. */
+/**
+ * The interval at which the node's state is polled. A condition that starts and ends between two polls produces no
+ * event.
+ */
 const POLL_EVERY_MS = 1_000;
 /** The number of polls in one period. Each period is one point in a chart. */
 const POLLS_PER_PERIOD = 10;
 /** This many periods cover an hour. With three regions, they take about 50 KiB as JSON. */
 export const HISTORY_PERIODS_MAX = 360;
-/** Only this many recent events are kept, which is more than anybody reads on a page. For older ones, there is the log. */
+/**
+ * Only this many recent events are kept, which is more than anybody reads on a page. For older ones, there is the log.
+ */
 export const HISTORY_EVENTS_MAX = 200;
 /** Six complete periods and the running one always cover the last minute. */
 const RECENT_PERIODS = 7;
@@ -37,13 +42,15 @@ export interface HistoryDependencies {
 }
 
 /**
- * Keeps the node's metrics of the last hour, and its recent events, in memory. It polls existing counters, so requests do no extra work.
+ * Keeps the node's metrics of the last hour, and its recent events, in memory for the web console. It polls existing
+ * counters, so requests do no extra work.
  */
 export class History implements HistorySource {
   readonly #dependencies: HistoryDependencies;
   readonly #periods: HistoryPeriod[] = [];
   readonly #events: HistoryEvent[] = [];
   readonly #recentPeriods: RunningPeriod[] = [];
+  /** The state of each subject, such as a peer, at the last poll. A difference at the next poll becomes an event. */
   #facts: Facts | undefined;
   #cancelTimer: CancelTimer | undefined;
 
@@ -95,7 +102,7 @@ export class History implements HistorySource {
   #poll(runningPeriod: RunningPeriod): void {
     const snapshot = this.#dependencies.metrics();
     const facts = factsOf(snapshot);
-    for (const news of newsOf(this.#facts, facts)) this.#recordEvent(news);
+    for (const event of newsOf(this.#facts, facts)) this.#recordEvent(event);
     this.#facts = facts;
     for (const peer of snapshot.peers) {
       const lagMs = knownLagMs(peer);
@@ -126,8 +133,8 @@ export class History implements HistorySource {
     return period;
   }
 
-  #recordEvent(news: News): void {
-    this.#events.push({ atMs: this.#dependencies.clock.wallMs(), ...news });
+  #recordEvent(event: News): void {
+    this.#events.push({ atMs: this.#dependencies.clock.wallMs(), ...event });
     if (this.#events.length > HISTORY_EVENTS_MAX) this.#events.shift();
   }
 }

@@ -7,7 +7,10 @@ import { BUCKETS_MS } from '../operation-times.ts';
 
 /** Cumulative counters since the start of the node. */
 export interface HistoryCounters {
-  /** A histogram of the latencies of operations: one count for each bound in `BUCKETS_MS`, and a last one for all slower operations. */
+  /**
+   * A histogram of the latencies of operations: one count for each bound in `BUCKETS_MS`, and a last one for all slower
+   * operations.
+   */
   readonly buckets: readonly number[];
   /** The sum of the latencies of all operations. */
   readonly sumMs: number;
@@ -48,8 +51,8 @@ function failedIn({ outcomes }: HistoryCounters): number {
 }
 
 /**
- * Returns the upper bound of the bucket that contains the percentile, or `null` for an empty histogram. Interpolating within the bucket
- * would look precise, but can give twice the true latency.
+ * Returns the upper bound of the bucket that contains the percentile, or `null` for an empty histogram. Interpolating
+ * within the bucket would look precise, but can give twice the true latency.
  */
 export function percentileMs(fraction: number, buckets: readonly number[]): number | null {
   const rank = fraction * buckets.reduce((sum, count) => sum + count, 0);
