@@ -126,7 +126,7 @@ describe('an import from a running Redis', () => {
     );
     expect([mistyped.code, await inEurope()]).toEqual([1, ['stays']]);
     await two.process('eu-1').kill();
-    expect(await run('--replace')).toEqual([1, expect.stringContaining('the region eu could not be asked')]);
+    expect(await run('--replace')).toEqual([1, expect.stringContaining('the region eu, which could not be queried')]);
   });
 
   it.each(['redis+cluster://app:s3cret@127.0.0.1:1', 'app:s3cret@127.0.0.1:1', 'REDIS://:s3cret@127.0.0.1:1'])(

@@ -28,9 +28,13 @@ export function accessRulesOf(
     checkRoles(assignedRoles, `access.tokens[${at}].roles`, knownRoles, errorAt);
     const earlierTokens = tokens.slice(0, at);
     if (earlierTokens.some((other) => other.name === name))
-      throw errorAt(`access.tokens[${at}].name`, `another token is already called '${name}'`);
+      throw errorAt(`access.tokens[${at}].name`, `another token is already called '${name}': choose another name`);
     const duplicate = earlierTokens.find((other) => sha256 !== undefined && other.sha256 === sha256);
-    if (duplicate) throw errorAt(`access.tokens[${at}].sha256`, `this is the same token as '${duplicate.name}'`);
+    if (duplicate)
+      throw errorAt(
+        `access.tokens[${at}].sha256`,
+        `this is the same token as '${duplicate.name}': give each entry its own token`,
+      );
   });
   certificates?.forEach(({ subject, roles: assignedRoles }, at) => {
     checkRoles(assignedRoles, `access.certificates[${at}].roles`, knownRoles, errorAt);

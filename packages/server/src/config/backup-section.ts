@@ -29,7 +29,7 @@ export function backupTargetsOf(
   return targets.map(({ keep = DEFAULT_RETENTION, every = DEFAULT_INTERVAL, ...target }, at) => {
     const where = `backup.targets[${at}]`;
     if (targets.findIndex(({ name }) => name === target.name) < at)
-      throw errorAt(`${where}.name`, `another target is called ${target.name}`);
+      throw errorAt(`${where}.name`, `another target is called ${target.name}: choose another name`);
     checkUrl(target.url, `${where}.url`, errorAt);
     if (target.region !== undefined && !regions.includes(target.region))
       throw errorAt(`${where}.region`, `there is no region ${target.region}`);

@@ -328,7 +328,7 @@ describe('a cluster file', () => {
   });
 
   it('is not printed if it is the file of a secret instead', () => {
-    expect(failureOf(() => parse('s3cr3t\n')).message).toMatch(/: expected a mapping, found a text$/);
+    expect(failureOf(() => parse('s3cr3t\n')).message).toMatch(/: expected a mapping, found a string$/);
   });
 });
 

@@ -99,11 +99,17 @@ function checkSharedStore(nodesOfStore: readonly NodeWithPath[], errorAt: Config
   const regionOf = ({ at }: NodeWithPath): string => at.slice(0, at.indexOf('.'));
   for (const node of nodesOfStore) {
     if (regionOf(node) !== regionOf(first))
-      throw errorAt(`${node.at}.store`, `${first.at} uses this database in another region`);
+      throw errorAt(
+        `${node.at}.store`,
+        `${first.at} uses this database in another region: give each region its own database`,
+      );
     for (const field of ['storeName', 'capacity', 'joined', 'zone'] as const) {
       const other = nodesOfStore.find((one) => one[field] !== undefined && one[field] !== node[field]);
       if (node[field] !== undefined && other)
-        throw errorAt(`${node.at}.${field}`, `${other.at} shares this store but has '${other[field]}'`);
+        throw errorAt(
+          `${node.at}.${field}`,
+          `${other.at} shares this store but has '${other[field]}': give both nodes the same ${field}`,
+        );
     }
   }
 }

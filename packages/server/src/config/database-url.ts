@@ -10,8 +10,8 @@ export class UrlParameters {
     for (const [name, value] of query) {
       if (!names.includes(name))
         throw new Error(`unknown parameter ${JSON.stringify(name)}: expected one of ${names.join(', ')}`);
-      if (this.#values.has(name)) throw new Error(`${name} is given twice`);
-      if (value === '') throw new Error(`${name} is empty`);
+      if (this.#values.has(name)) throw new Error(`the URL parameter ${name} is given twice: remove one`);
+      if (value === '') throw new Error(`the URL parameter ${name} is empty: give it a value, or remove it`);
       this.#values.set(name, value);
     }
   }
@@ -56,6 +56,6 @@ export function decodedPart(part: string, partName: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    throw new Error(`${partName} in the URL has a % without two hexadecimal digits after it`);
+    throw new Error(`${partName} in the URL has a % without two hexadecimal digits after it: write a literal % as %25`);
   }
 }

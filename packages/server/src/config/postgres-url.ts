@@ -34,7 +34,10 @@ const TRUE_OR_FALSE = choice('true', 'false');
 const TEXT = matching(/^\P{Cc}+$/u, 'text without control characters');
 /** The values of `target_session_attrs`. libpq's other values request a standby, which a store cannot use. */
 const SESSION_ATTRS = choice('any', 'read-write', 'primary');
-const SCHEMA = matching(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'lower-case letters, digits and _, at most 63, not pg_');
+const SCHEMA = matching(
+  /^(?!pg_)[a-z_][a-z0-9_]{0,62}$/,
+  'lower-case letters, digits and _, at most 63 characters, not beginning with pg_',
+);
 const PARAMETERS = [
   'sslmode',
   'sslrootcert',
@@ -147,7 +150,8 @@ function parseTlsSettings(parameters: UrlParameters, hosts: readonly PostgresHos
     parameters.get('channel_binding') === 'require' ||
     hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
   const mode = parameters.read('sslmode', TLS_MODE, usesSystemCas ? 'verify-full' : needsTls ? 'require' : 'disable');
-  if (hasSsl && mode === 'disable') throw new Error('ssl is true, but sslmode is disable');
+  if (hasSsl && mode === 'disable')
+    throw new Error('ssl is true, but sslmode is disable: remove one of the two from the URL');
   // As in libpq: PostgreSQL has no TLS on Unix sockets, where nobody else can eavesdrop.
   if (hosts.every(({ host }) => isSocket(host))) return { mode: 'disable' };
   // As in libpq, the host name must be verified, because anybody can get a certificate from a public CA for their own name.
@@ -155,7 +159,9 @@ function parseTlsSettings(parameters: UrlParameters, hosts: readonly PostgresHos
     throw new Error(`sslrootcert=system needs sslmode=verify-full, found ${mode}`);
   const { rootCertificate, certificate, key } = parameters.certificates();
   if (mode === 'disable' && (rootCertificate ?? certificate) !== undefined) {
-    throw new Error('certificates are given, but sslmode is disable');
+    throw new Error(
+      'certificates are given, but sslmode is disable: set sslmode=verify-full, or remove them from the URL',
+    );
   }
   if (mode === 'verify-ca' && rootCertificate === undefined) throw new Error('sslmode=verify-ca needs sslrootcert');
   return { mode, rootCertificate, certificate, key };

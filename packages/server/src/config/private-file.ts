@@ -27,7 +27,9 @@ export function writePrivateFile(path: string, line: string): void {
     const code = (error as NodeJS.ErrnoException).code;
     throw new SettingError(
       path,
-      code === 'EEXIST' ? 'exists already and was not changed' : `cannot be written (${code})`,
+      code === 'EEXIST'
+        ? 'exists already and was not changed; choose another path, or move the file away'
+        : `cannot be written (${code}); check that its directory exists and is writable`,
     );
   }
 }

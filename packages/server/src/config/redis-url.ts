@@ -55,7 +55,8 @@ export function parseRedisUrl(url: string, fallbackPassword?: string): RedisSett
   if (servers.length > 1 && !kind.isCluster)
     throw new Error(`several servers need a cluster URL: write ${scheme}+cluster://`);
   const database = readPart('the database', DATABASE, path ?? '');
-  if (kind.isCluster && Number(database) > 0) throw new Error('a cluster only has database 0');
+  if (kind.isCluster && Number(database) > 0)
+    throw new Error('a Redis Cluster only has database 0: remove the database number from the URL');
   const parameters = new UrlParameters(new URLSearchParams(query ?? ''), PARAMETERS);
   const certificates = parameters.certificates();
   if (!kind.isTls && (certificates.rootCertificate ?? certificates.certificate) !== undefined)

@@ -39,7 +39,7 @@ export function schemaProblem(schema: TSchema, document: unknown): SchemaProblem
   if (failure.keyword === 'required')
     return { path: readablePath(`${pointer}/${failure.params.requiredProperties[0]}`), problem: 'is missing' };
   // A file that holds only a text is probably a secret or a token, named by mistake.
-  const found = typeof document === 'string' ? 'a text' : describeValue(valueAt(document, pointer));
+  const found = typeof document === 'string' ? 'a string' : describeValue(valueAt(document, pointer));
   return { path: readablePath(pointer), problem: describeWrongValue(failure, found) };
 }
 
@@ -78,7 +78,7 @@ function patternText(pattern: string | RegExp): string {
 const TYPE_DESCRIPTIONS: Readonly<Record<string, string>> = {
   object: 'a mapping',
   array: 'a list',
-  string: 'a text',
+  string: 'a string',
   number: 'a number',
   integer: 'a whole number',
 };

@@ -19,13 +19,13 @@ it('with a certificate, HTTP clients must use TLS unless the settings say otherw
 });
 
 it.each([
-  [{ tlsCertificateFile: 'a' }, '--tls-key-file: --tls-certificate-file needs it'],
-  [{ tlsKeyFile: 'a' }, '--tls-certificate-file: --tls-key-file needs it'],
-  [{ tlsCaFile: 'a' }, '--tls-certificate-file: --tls-ca-file needs it'],
-  [{ httpTls: 'require' }, '--tls-certificate-file: --http-tls require needs it'],
-  [{ httpTls: 'accept' }, '--tls-certificate-file: --http-tls accept needs it'],
-  [{ peerTls: 'accept' }, '--tls-certificate-file: --peer-tls accept needs it'],
-  [{ ...FILES, peerTls: 'require' }, '--tls-ca-file: --peer-tls require needs it'],
+  [{ tlsCertificateFile: 'a' }, '--tls-key-file: must be set, because --tls-certificate-file needs it'],
+  [{ tlsKeyFile: 'a' }, '--tls-certificate-file: must be set, because --tls-key-file needs it'],
+  [{ tlsCaFile: 'a' }, '--tls-certificate-file: must be set, because --tls-ca-file needs it'],
+  [{ httpTls: 'require' }, '--tls-certificate-file: must be set, because --http-tls require needs it'],
+  [{ httpTls: 'accept' }, '--tls-certificate-file: must be set, because --http-tls accept needs it'],
+  [{ peerTls: 'accept' }, '--tls-certificate-file: must be set, because --peer-tls accept needs it'],
+  [{ ...FILES, peerTls: 'require' }, '--tls-ca-file: must be set, because --peer-tls require needs it'],
 ])('a node does not start without TLS because a setting is missing: %j', (flags, message) => {
   expect(() => read(flags)).toThrow(message);
 });

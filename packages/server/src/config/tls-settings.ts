@@ -39,5 +39,5 @@ export function tlsSettings(settings: NodeSettings): TlsSettings | undefined {
 }
 
 function missingSetting(setting: string, requiredBy: string): SettingError {
-  return new SettingError(setting, `${requiredBy} needs it`);
+  return new SettingError(setting, `must be set, because ${requiredBy} needs it`);
 }

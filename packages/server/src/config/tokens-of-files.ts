@@ -17,7 +17,8 @@ export function withTokensOfFiles(file: ClusterFile): {
   for (const { path, name, roles, token } of fileTokens) {
     const sha256 = hashOfToken(token);
     const duplicate = tokens.find((other) => other.sha256 === sha256);
-    if (duplicate) throw new SettingError(path, `this is the same token as '${duplicate.name}'`);
+    if (duplicate)
+      throw new SettingError(path, `this is the same token as '${duplicate.name}': give each entry its own token`);
     tokens.push({ name, sha256, roles });
   }
   return {

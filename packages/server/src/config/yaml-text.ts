@@ -9,7 +9,10 @@ export function parseYaml(path: string, text: string): unknown {
   const document = parseDocument(text, { prettyErrors: true, uniqueKeys: true });
   const [failure] = document.errors;
   if (failure?.code === 'MULTIPLE_DOCS')
-    throw new SettingError(path, "expected one document, found '---' and a second one");
+    throw new SettingError(
+      path,
+      "expected one document, found '---' and a second one: remove the '---', or the second YAML document",
+    );
   if (failure) throw new SettingError(path, firstLine(failure));
   try {
     return document.toJS({ maxAliasCount: 100 });

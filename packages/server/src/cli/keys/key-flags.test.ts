@@ -85,7 +85,7 @@ it('export gives a script its summary, and names a file that it cannot write', a
   });
   expect(await node.run('export no/rows', { folder: directory })).toMatchObject({
     code: 2,
-    err: 'meridian: no/rows: cannot be written (ENOENT)\n',
+    err: 'meridian: no/rows: cannot be written (ENOENT); check that its directory exists and is writable\n',
   });
 });
 

@@ -170,7 +170,7 @@ describe('import of CSV', () => {
     expect(await stored()).toMatchObject({ w0: '90210', last: '07030' });
     const env = { MERIDIAN_ENDPOINT: node.endpoint };
     const { err } = await runCommand(['import', '--detect-types'], { stdin: text, env });
-    expect(err).toContain('Only the beginning shows which columns have numbers');
+    expect(err).toContain('Numeric columns are detected from the first rows only');
     expect(await stored()).toMatchObject({ w0: [90210], last: '07030' });
   });
 
@@ -318,7 +318,7 @@ describe('import rejects', () => {
       const { code, err } = await importing(text);
       expect({ code, err }).toEqual({
         code: 2,
-        err: expect.stringMatching(/put a line with the names.*--key NAME\n$/),
+        err: expect.stringMatching(/add a line of column names.*--key NAME\n$/),
       });
     }
   });

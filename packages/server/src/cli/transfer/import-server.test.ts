@@ -65,7 +65,7 @@ describe('an import from a server', () => {
       if (body.includes('"put"')) etcd.values.a = 'newer';
       return undefined;
     };
-    expect(await importing()).toMatchObject(failure('differ now: 1 ("a")'));
+    expect(await importing()).toMatchObject(failure('differ between the source and Meridian: 1 ("a")'));
   });
 
   it('fails if another region cannot confirm the keys, and asks none that the placement leaves out', async () => {
@@ -73,7 +73,9 @@ describe('an import from a server', () => {
     await node.putNamespace('home', { placement: { 'us-east': 1 } });
     node.intercept = (_method, { searchParams }) =>
       searchParams.get('consistency') === 'eventual' ? { status: 403, body: { code: 'FORBIDDEN' } } : undefined;
-    expect(await importing()).toMatchObject(failure('But the region eu-central could not be asked'));
+    expect(await importing()).toMatchObject(
+      failure('unconfirmed in the region eu-central, which could not be queried'),
+    );
     expect((await importing('--namespace home')).code).toBe(0);
   });
 

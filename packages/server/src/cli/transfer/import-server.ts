@@ -70,7 +70,7 @@ export async function importServer(
       if (extra.length > 0)
         await printNotice(
           dependencies.stderr,
-          keyListText(extra, 'only Meridian has, and that --prune deletes', bookmark),
+          keyListText(extra, 'are in Meridian but not in the source, and that --prune deletes', bookmark),
           flags,
         );
       if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
@@ -125,10 +125,13 @@ async function surveyAndReport(
   const progress = startProgress(dependencies, 'look', undefined, flags);
   const survey = await surveyOf(source, (keys) => progress.update(0, keys)).finally(() => progress.stop());
   const { keys, unmovable, obstacles } = survey;
-  const head = `${source.name} has ${plural(keys, 'key')}${unmovable > 0 ? `, of which ${countText(unmovable)} cannot move:` : '.'}`;
+  const head = `${source.name} has ${plural(keys, 'key')}${unmovable > 0 ? `, of which ${countText(unmovable)} cannot move to Meridian:` : '.'}`;
   for (const line of [head, ...obstacles, ...source.notes()]) await printNotice(dependencies.stderr, line, flags);
   if (unmovable > 0 && !flags.skipUnmovable)
-    throw new CommandFailure(EXIT.failed, 'Nothing was written. To copy all other keys, add --skip-unmovable.');
+    throw new CommandFailure(
+      EXIT.failed,
+      'Nothing was written, because Meridian cannot store some of the keys. To copy all other keys, add --skip-unmovable.',
+    );
   return survey;
 }
 
@@ -137,7 +140,7 @@ async function ensureNoExistingKeys(copyContext: CopyContext): Promise<void> {
   const existingKeys = KeyExamples.of((await keysInMeridian(copyContext, true)).keys);
   if (existingKeys.count === 0) return;
   const advice =
-    'Nothing was written. Use another --namespace, or a --prefix. If Meridian has no newer values of them, add --replace to overwrite them.';
+    'Nothing was written. Use another --namespace, or a --prefix. To overwrite these keys, add --replace, but only if their values in Meridian are not newer.';
   throw new CommandFailure(EXIT.failed, `${existingKeys.line('already exist in Meridian')}. ${advice}`);
 }
 
@@ -224,19 +227,21 @@ function comparisonLines(
   bookmark: Bookmark,
 ): readonly string[] {
   const laggingRegions = regions.flatMap(({ name, problem }) =>
-    problem === undefined ? [] : `But the region ${name} ${problem}. Send no clients there yet.`,
+    problem === undefined
+      ? []
+      : `The import is unconfirmed in the region ${name}, which ${problem}. Send no clients there yet.`,
   );
   const where = laggingRegions.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
   const allEqualLine = `Compared ${plural(compared, 'key')}: both sides have the same values and expiry times${where}.`;
   const advice =
     'If the source is still being written, stop its writers, and run the command again with --replace, unless clients already write these keys to Meridian.';
   return [
-    ...(differing.count === 0 ? [allEqualLine] : [differing.line('differ now'), advice]),
+    ...(differing.count === 0 ? [allEqualLine] : [differing.line('differ between the source and Meridian'), advice]),
     ...laggingRegions,
     ...(keysOnlyInMeridian.length === 0
       ? []
       : [
-          `${keyListText(keysOnlyInMeridian, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`,
+          `${keyListText(keysOnlyInMeridian, 'are in Meridian but not in the source, and were kept', bookmark)} --prune deletes them.`,
         ]),
   ];
 }

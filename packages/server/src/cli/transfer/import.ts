@@ -45,7 +45,10 @@ export async function importRows(
     return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
   // Reject anything that looks like a server address, because a "no such file" message would echo its password.
   if (file !== undefined && /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file))
-    throw new CommandFailure(EXIT.usage, 'Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.');
+    throw new CommandFailure(
+      EXIT.usage,
+      'The import source is not supported. Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.',
+    );
   const serverOnlyFlag =
     (flags.skipUnmovable && '--skip-unmovable') || (flags.replace && '--replace') || (flags.prune && '--prune');
   if (flags.dryRun)
@@ -94,7 +97,7 @@ function initialState(say: Say): Pick<SendState, 'written' | 'replaced' | 'expir
     if (hasNotified) return;
     hasNotified = true;
     const rate = perSecond === undefined ? 'fewer requests' : `${String(perSecond)} rows per second`;
-    void say(`The node allows ${rate}. The import continues at this pace.`);
+    void say(`The node's rate limit allows ${rate}. The import continues at this pace.`);
   };
   return { written: 0, replaced: 0, expired: 0, pause: sleep, onLimit };
 }

@@ -35,7 +35,7 @@ describe('an import under a limit on requests', () => {
     const { code, err } = await meridian('import', 'in.ndjson', '--key', 'id', '--value', 'value');
     expect({ code, written: (await node.values()).size }).toEqual({ code: 0, written: 2_200 });
     expect(err.split('\n')).toEqual([
-      'The node allows 200 rows per second. The import continues at this pace.',
+      "The node's rate limit allows 200 rows per second. The import continues at this pace.",
       expect.stringMatching(/^imported 2,200 rows/),
       '',
     ]);
@@ -158,7 +158,7 @@ it('an import that stops keeps every row that it has not written, for the comman
 it('an import says only once that a limit slows it down', async () => {
   node.intercept = () => (node.requests.length <= 2 ? limited(0.001) : undefined);
   const { err } = await node.run('import', { stdin: '{"key":"a","value":1}' });
-  expect(err).toMatch(/^The node allows 200 rows per second.*\nimported 1 row/);
+  expect(err).toMatch(/^The node's rate limit allows 200 rows per second.*\nimported 1 row/);
 });
 
 it.each([

@@ -12,7 +12,12 @@ export async function openForWriting(path: string, givenPath: string, flags: 'w'
   const descriptor = await new Promise<number>((resolveOpen, reject) => {
     stream.once('open', resolveOpen);
     stream.once('error', (error: NodeJS.ErrnoException) =>
-      reject(new SettingError(givenPath, `cannot be written (${error.code})`)),
+      reject(
+        new SettingError(
+          givenPath,
+          `cannot be written (${error.code}); check that its directory exists and is writable`,
+        ),
+      ),
     );
   });
   // The path may refer to a terminal, such as /dev/stdout, and the code that prints to the stream checks `isTTY`.

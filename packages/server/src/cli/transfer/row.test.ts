@@ -22,7 +22,7 @@ it.each([
   ['null', 'not a JSON object'],
   ['[1]', 'not a JSON object'],
   ["{'key':1}", 'double quotes'],
-  ['{"key":null,"value":1}', 'a text or a number'],
+  ['{"key":null,"value":1}', 'a string or a number'],
   ['{"key":7,"name":1}', 'has no "value"'],
   ['{"key":7,"value":1,"ttl":"soon"}', 'The "ttl" must be'],
 ])('rejects the row %s', (text, problem) => {

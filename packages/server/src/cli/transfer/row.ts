@@ -77,7 +77,10 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   if (!Object.hasOwn(row, 'value')) return { problem: NO_VALUE };
   const extraFields = Object.keys(row).filter((field) => !FIELDS.has(field));
   const unknownField = extraFields.find((field) => !RESPONSE_FIELDS.has(field));
-  if (unknownField !== undefined) return { problem: `The row has an unknown field ${JSON.stringify(unknownField)}.` };
+  if (unknownField !== undefined)
+    return {
+      problem: `The row has an unknown field ${JSON.stringify(unknownField)}. Remove it, or move it into "value".`,
+    };
   const { ttl, expiresAt } = row as RowTtl;
   const ttlFields = rowTtl(ttl, expiresAt);
   if ('problem' in ttlFields) return ttlFields;
@@ -86,7 +89,7 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
 }
 
 function jsonProblem(text: string, { message }: Error): string {
-  if (/^\s*\{\s*'/.test(text)) return 'The row is not JSON. JSON needs double quotes around names and texts.';
+  if (/^\s*\{\s*'/.test(text)) return 'The row is not JSON. JSON needs double quotes around names and strings.';
   return `The row is not JSON: ${printable(message).replaceAll(/\s+/g, ' ')}.`;
 }
 
@@ -98,7 +101,7 @@ function parseRowWithCustomFields(text: string, prefix: string, flags: ColumnFla
   const { [columns.key]: key, ...others } = fields;
   const keyText = typeof key === 'string' ? key : JSON.stringify(key);
   if (typeof key !== 'string' && !/^-?\d/.test(keyText))
-    return { problem: `The key in "${columns.key}" must be a text or a number.` };
+    return { problem: `The key in "${columns.key}" must be a string or a number.` };
   if (columns.value === undefined && flags.key === undefined && flags.value === undefined) return { problem: NO_VALUE };
   const ttlFields = rowTtl(columns.ttl && others[columns.ttl], columns.expiresAt && others[columns.expiresAt]);
   if ('problem' in ttlFields) return ttlFields;

@@ -110,10 +110,15 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
     throw new MeridianRequestError(
       200,
       'NOT_MERIDIAN',
-      'The number of results in the response differs from the number of operations in the batch.',
+      'The number of results in the response differs from the number of operations in the batch. Check that --endpoint points to a Meridian node.',
     );
   const failures = rows.flatMap((row, at) => {
-    const { status = 500, code = `HTTP_${status}`, detail = 'The node gave no reason.', reason } = results[at] ?? {};
+    const {
+      status = 500,
+      code = `HTTP_${status}`,
+      detail = 'The node did not write the row and gave no reason. Import the row again.',
+      reason,
+    } = results[at] ?? {};
     return status < 400 ? [] : [{ row, code, detail, reason, isTemporary: isWorthRetrying(status, code) }];
   });
   return {

@@ -28,7 +28,12 @@ export async function sourceOf(
   if (file === undefined || file === '-') return { name: 'stdin', ...lazyReader(() => stdin), bytes: undefined };
   const path = resolve(directory, file);
   const stats = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    throw new SettingError(file, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
+    throw new SettingError(
+      file,
+      error.code === 'ENOENT'
+        ? 'there is no such file'
+        : `cannot be read (${error.code}); check the path and its permissions`,
+    );
   });
   if (stats.isDirectory()) throw new SettingError(file, 'expected a file, found a directory');
   const open = () => createReadStream(path, { highWaterMark: 256 * 1024 });

@@ -102,7 +102,10 @@ class IncomingBody {
 }
 
 export function connectionLost(): MeridianError {
-  return new MeridianError('INVALID_REQUEST', 'The connection closed before the whole body arrived.');
+  return new MeridianError(
+    'INVALID_REQUEST',
+    'The connection closed before the whole request body arrived. Send the request again.',
+  );
 }
 
 function tooLarge(bytesMax: number, bytes?: number): MeridianError {

@@ -123,7 +123,7 @@ export function withoutByteOrderMark(bytes: Buffer): Buffer {
 }
 
 function createScanner(bytes: Uint8Array, at = 0): Scanner {
-  if (!isUtf8(bytes)) throw new JsonError('is not UTF-8, and JSON must be');
+  if (!isUtf8(bytes)) throw new JsonError('is not UTF-8, which JSON requires');
   return new JsonScanner(asBuffer(bytes), at);
 }
 

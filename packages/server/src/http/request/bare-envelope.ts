@@ -60,7 +60,7 @@ export function* rejectBareEnvelope(body: Buffer, type: string | undefined): Gen
   const typeDescription = type === undefined ? 'the request has no "Content-Type"' : `its type is "${type}"`;
   throw new MeridianError(
     'UNSUPPORTED_MEDIA_TYPE',
-    `The body is an envelope, but ${typeDescription}. Nothing was written. Send JSON with the header "Content-Type: application/json". To keep these bytes as they are, name ${type === undefined ? 'their' : 'another'} type, for example "text/plain".`,
+    `The body looks like a JSON envelope, {"value": ...}, but ${typeDescription}. Nothing was written. Send JSON with the header "Content-Type: application/json". To keep these bytes as they are, name ${type === undefined ? 'their' : 'another'} type, for example "text/plain".`,
   );
 }
 

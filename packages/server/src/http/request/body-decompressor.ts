@@ -52,9 +52,15 @@ function ignore(): void {}
 
 function decompressionError(problem: Extract<Expanded, string>, coding: Coding, bytesMax: number): MeridianError {
   if (problem === 'too-large')
-    return new MeridianError('VALUE_TOO_LARGE', `The body has more than ${bytesMax} bytes after decompression.`, {
-      bytesMax,
-    });
+    return new MeridianError(
+      'VALUE_TOO_LARGE',
+      `The body has more than ${bytesMax} bytes after decompression, which is the limit. Send less data.`,
+      {
+        bytesMax,
+      },
+    );
   const form = coding === 'gzip' ? 'compressed with gzip' : 'a single zstd frame';
-  return invalidBody(`The body is corrupt, or not ${form}, as its "Content-Encoding" says.`);
+  return invalidBody(
+    `The body is corrupt, or not ${form}, as its "Content-Encoding" says. Compress it again, or send it uncompressed without that header.`,
+  );
 }

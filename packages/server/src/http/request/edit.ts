@@ -39,7 +39,7 @@ export function editOf(body: CheckedEdit, valueBytesMax: number): Edit | Promise
       );
     if (create === false)
       throw invalidBody(
-        'An "increment" always creates a key that has no value. To increment only an existing value, use "If-Match: *" in a strong namespace.',
+        'An "increment" always creates a key that is missing, so "create": false is not allowed. To increment only an existing value, use "If-Match: *" in a strong namespace.',
       );
     if (increment[0] === BRACE_OPEN) return inTimeSlices(parseFieldIncrement(increment, body, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');

@@ -63,7 +63,7 @@ export function wantedForm(accept: string | undefined, type: string): WantedForm
   if (qualityOf(accept, BYTES_MEDIA) > 0) return 'bytes';
   throw new MeridianError(
     'NOT_ACCEPTABLE',
-    `The header "Accept" must allow ${JSON_MEDIA} for the envelope of this value, or ${essenceOf(type)} or ${BYTES_MEDIA} for its bytes.`,
+    `The header "Accept" must allow ${JSON_MEDIA} to get the value with its metadata, or ${essenceOf(type)} or ${BYTES_MEDIA} to get its raw bytes.`,
   );
 }
 

@@ -24,12 +24,13 @@ const STEPS: JsonShape = { others: nestedObjects, partsMax: PATCH_FIELDS_MAX };
  */
 export function stepOf(json: Buffer): number | string {
   if (!/^[-\d]/.test(json.toString('latin1', 0, 1))) {
-    const text = json[0] === 0x22 ? ', not a text' : '';
+    const text = json[0] === 0x22 ? ', not a string' : '';
     throw invalidBody(
       `"increment" must be a number${text}, or an object with a number for each field, such as ${EXAMPLE}.`,
     );
   }
-  if (json.length > STEP_LENGTH_MAX) throw invalidBody('"increment" has too many digits.');
+  if (json.length > STEP_LENGTH_MAX)
+    throw invalidBody(`"increment" has too many digits. Use at most ${STEP_LENGTH_MAX} characters.`);
   const text = json.toString('latin1');
   const step = Number(text);
   return Number.isSafeInteger(step) && significantDigits(text) === significantDigits(String(step)) ? step : text;
@@ -76,6 +77,6 @@ function checkMembers(steps: object, path: string): void {
 }
 
 function kindOf(value: unknown): string {
-  if (typeof value === 'string') return 'a text';
+  if (typeof value === 'string') return 'a string';
   return Array.isArray(value) ? 'an array' : String(value);
 }

@@ -45,7 +45,10 @@ const CONCEPTS: readonly Concept[] = [
     otherwise:
       'Conditions are "ifMatch" and "ifNoneMatch" in a transaction, and the headers "If-Match" and "If-None-Match" in a single write.',
   },
-  { words: /^(?:atomic|transaction|transactional)$/, otherwise: 'Only a transaction is all or nothing.' },
+  {
+    words: /^(?:atomic|transaction|transactional)$/,
+    otherwise: 'To apply several operations atomically, use POST /namespaces/NAME/transaction.',
+  },
   { words: /^(?:pagesize|maxkeys)$/, names: ['limit'] },
   { words: /^(?:by|amount|delta)$/, names: ['increment'] },
   { words: /^(?:regions?|replicas)$/, names: ['placement'] },

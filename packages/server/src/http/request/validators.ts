@@ -162,7 +162,11 @@ function toValidationError(part: HttpPart, validate: ValidateFunction, data: unk
   if (part === 'querystring' && UNDECODABLE in (data as object))
     return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   const error = validate.errors?.[0];
-  if (!error) return new MeridianError(CODES[part], 'The request does not match the schema.');
+  if (!error)
+    return new MeridianError(
+      CODES[part],
+      'The request does not match the API schema. See /docs for what this call accepts.',
+    );
   const unknown =
     error.keyword === 'additionalProperties' ? shortened(String(error.params.additionalProperty)) : undefined;
   if (part !== 'body') return parameterError(part, error, unknown);
@@ -223,10 +227,10 @@ function describeAjvError(error: ErrorObject): string {
   const { type, minimum, maximum } = (error.parentSchema ?? {}) as SchemaPart;
   if (type === 'integer') {
     const bounds = minimum === undefined || maximum === undefined ? '' : ` from ${minimum} to ${maximum}`;
-    return `must be a whole number${bounds}${typeof error.data === 'string' ? ', not a text' : ''}`;
+    return `must be a whole number${bounds}${typeof error.data === 'string' ? ', not a string' : ''}`;
   }
   if (error.keyword === 'discriminator')
-    return 'must have an "op" of get, put, delete, increment, touch or merge, or in a transaction of check';
+    return 'must have an "op" of get, put, delete, increment, touch or merge (a transaction also allows check)';
   return (error.message ?? 'does not match the schema').replaceAll('NOT', 'not');
 }
 

@@ -52,7 +52,9 @@ let queue: QueuedResponse[] = [];
  */
 export function headerLine(name: string, value: string): string {
   if (FORBIDDEN_CHARACTERS.test(value))
-    throw new RangeError(`the value of the header "${name}" has characters that are not allowed in headers`);
+    throw new RangeError(
+      `Internal error: the response header "${name}" has characters that are not allowed in headers. Please report this bug.`,
+    );
   return `${name}: ${value}\r\n`;
 }
 

@@ -247,7 +247,7 @@ function parseIfMatchVersion(tag: string | undefined): number {
   if (digits !== undefined) return Number(digits);
   throw new MeridianError(
     'INVALID_PARAMETER',
-    'Send the ETag of GET /admin/layout as If-Match, such as "3". This prevents concurrent changes from overwriting each other.',
+    'The header "If-Match" is missing or invalid. Send the ETag of GET /admin/layout as If-Match, such as "3". This prevents concurrent changes from overwriting each other.',
   );
 }
 

@@ -215,5 +215,7 @@ function parseRegisterPast(text: string, at: number): RegisterPast {
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
   }
-  throw invalidBody(`"records.${at}.past" is not what "meridian backup" sends.`);
+  throw invalidBody(
+    `"records.${at}.past" is not valid version metadata of a strong key. Use "meridian backup restore", which fills in this field.`,
+  );
 }

@@ -114,7 +114,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
     parameters: { ns: 'example-prices' },
     body: { key: 'example:price', id: 'id-from-the-ledger' },
     first:
-      'Create the namespace with `"conflict": "lww"`, and write the key in two regions at once. Then fill in an `id` from its ledger.',
+      'Create the namespace with `"conflict": "lww"`, and write the key in two regions at once. Then fill in an `id` from its ledger of overwritten writes.',
   },
 
   replicate: { body: { records: [RECORD_FROM_OTHER_CLUSTER] } },

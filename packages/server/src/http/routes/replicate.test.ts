@@ -89,7 +89,7 @@ describe('POST /replicate/', () => {
     [{ ...record, vector: undefined }, '"records.1" has no "vector".'],
     [
       withSibling({ sequence: 'x' }),
-      '"records.1.siblings.0.sequence" must be a whole number from 1 to 9007199254740991, not a text.',
+      '"records.1.siblings.0.sequence" must be a whole number from 1 to 9007199254740991, not a string.',
     ],
     [withSibling({ sequence: 5 }), `"records.1" has a sibling with a higher sequence than the record's vector.`],
     [5, '"records.1" must be a JSON object.'],

@@ -153,7 +153,7 @@ it.each<[string, Asked]>([
   ['reserved', restoring({ key: IDEMPOTENCY_RECORD_PREFIX })],
   ['reserved', restoring({ key: IDEMPOTENCY_RECORD_PREFIX, past: '', values: [{ body: '', contentType: '' }] })],
   ['reserved', restoring({ key: IDEMPOTENCY_RECORD_PREFIX + 'x'.repeat(257), past: '' })],
-  ['is not what "meridian backup" sends', restoring({ key: IDEMPOTENCY_RECORD_PREFIX + 'x'.repeat(256), past: '' })],
+  ['is not valid version metadata', restoring({ key: IDEMPOTENCY_RECORD_PREFIX + 'x'.repeat(256), past: '' })],
   [
     'half a surrogate pair',
     { request: 'POST /admin/restore-access', body: { roles: [roleWith('\ud800')], tokens: [] } },

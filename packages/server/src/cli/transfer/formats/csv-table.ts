@@ -60,7 +60,7 @@ export async function tableOf(
   const names = columnNames(best);
   const columns = columnsOf(names.filter(Boolean), flags);
   if ('problem' in columns) {
-    const header = `Line ${best.header.line} is read as the header. If it has data, put a line with the names of the columns above it.`;
+    const header = `Line ${best.header.line} is read as the header. If that line is data, add a line of column names above it.`;
     return { problem: best.hasKey ? columns.problem : `${header} ${columns.problem}` };
   }
   const { key, value, ttl, expiresAt } = columns;
@@ -157,5 +157,5 @@ function noTableMessage(head: string, separator: string | undefined): string {
   if (/^"[^"]*[,;\t|][^"]*"$/.test(first))
     return `Each line is one cell in quotes, such as ${shown}. A spreadsheet may have saved it without splitting the columns. Import the original file.`;
   const expected = separator === undefined ? 'commas, semicolons, tabs or |' : JSON.stringify(separator);
-  return `The file begins with ${shown}. That is neither JSON nor a CSV header with ${expected} between the names.`;
+  return `The file begins with ${shown}. That is neither JSON nor a CSV header with ${expected} between the names. Convert the file, or name its separator with --separator.`;
 }

@@ -6,7 +6,7 @@ import { type ParsedRow, parseRow, type ReadRow } from '../row.ts';
 import { jsonTextsOf } from './json-texts.ts';
 import { unreadableText } from './unreadable.ts';
 
-const TOO_LONG = 'The row is too long. Is a quote or a line end missing in it?';
+const TOO_LONG = 'The row is too long to import. Check it for a missing closing quote or line break.';
 const CUT_OFF = 'The JSON ends here, but is not complete. Rows may be missing, so copy or create the file again.';
 
 /** Reads newline-delimited JSON. A broken row does not affect the next line. */

@@ -38,13 +38,13 @@ const EXPORTS: readonly StoreExport[] = [
       String.raw`^\s*\[\s*\{(\s*"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"flags"\s*:\s*\d+,\s*"value"\s*:\s*"${BASE64}("|$)|(?=[^{}]*"LockIndex"\s*:)(?=[^{}]*"ModifyIndex"\s*:))`,
     ),
     jq: `.[] | select((.Session // "") == "") | {key: (.key // .Key), value: (.value // .Value // ""), ${BASE64_TEXT_FIELDS}}`,
-    ends: 'Keys locked by a Consul session would never expire. The command leaves them out if the file names their session, which "consul kv export" does not.',
+    ends: 'Keys locked by a Consul session would never expire in Meridian. The following command leaves them out if the file names their session, which "consul kv export" does not.',
   },
   {
     store: 'etcd',
     begins: /^\s*\{\s*"header"\s*:\s*\{[^{}]*\}\s*,\s*"kvs"\s*:\s*\[/,
     jq: `.kvs[] | select((.lease // 0 | tostring) == "0") | {key: (.key | @base64d), value: (.value // ""), ${BASE64_TEXT_FIELDS}}`,
-    ends: 'Keys on a lease, such as locks, would stay for ever, so the command leaves them out.',
+    ends: 'Keys on a lease, such as locks, would never expire in Meridian, so the following command leaves them out.',
   },
   {
     store: 'DynamoDB',

@@ -44,7 +44,11 @@ export async function readRows(
   rejectForeignText(text, name);
   const { prefix = '' } = flags;
   const pieces = decoded(bytes, encoding);
-  const notes = isProbablyUtf8(head, encoding) ? [`${name} looks like UTF-8, but is read as ${encoding}.`] : [];
+  const notes = isProbablyUtf8(head, encoding)
+    ? [
+        `${name} looks like UTF-8, but is read as ${encoding}. If characters come out wrong, import it with --encoding utf-8.`,
+      ]
+    : [];
   // A failed export can leave an empty file.
   if (isWhole && text.trim() === '') notes.push(`${name} is empty.`);
   const file = { name, unpack };
@@ -72,7 +76,7 @@ export async function readRows(
 }
 
 const SAMPLED_TYPES_WARNING =
-  'Only the beginning shows which columns have numbers. To detect the types from all rows, import a file, not a pipe.';
+  'Numeric columns are detected from the first rows only. To detect the types from all rows, import a file, not a pipe.';
 
 /** Decodes `head`, omitting a final character that is cut off. */
 async function decodeHead(head: Buffer, isWhole: boolean, encoding: string): Promise<string> {

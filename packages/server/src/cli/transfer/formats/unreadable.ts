@@ -34,7 +34,7 @@ export function wrongEncoding(head: Buffer, text: string, encoding: string): str
   return (
     `Line ${line + 1} is not in ${encoding}. Name the encoding with --encoding. In ${WESTERN}, which Excel uses in ` +
     `Western Europe and America, it reads ${JSON.stringify(lineAsWestern.slice(excerptStart, excerptStart + SHOWN_LENGTH))}. ` +
-    `Some others: ${SOME_ENCODINGS}.`
+    `Other encodings to try: ${SOME_ENCODINGS}.`
   );
 }
 

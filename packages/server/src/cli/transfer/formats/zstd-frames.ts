@@ -81,5 +81,5 @@ function* fieldsOfFrame(): Generator<number, void, number> {
 }
 
 function errorWith(code: string): Error {
-  return Object.assign(new Error('the data is not a series of whole frames'), { code });
+  return Object.assign(new Error('the zstd data is incomplete or corrupt; copy or create the file again'), { code });
 }

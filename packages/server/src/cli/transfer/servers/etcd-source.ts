@@ -187,7 +187,12 @@ export class EtcdSource implements ServerSource {
     const headers = this.#token === undefined ? {} : { authorization: this.#token };
     return new Promise((succeed, fail) => {
       const failed = ({ message, code }: NodeJS.ErrnoException) =>
-        fail(new CommandFailure(EXIT.unreachable, `Cannot read from ${this.name}: ${message || code}.`));
+        fail(
+          new CommandFailure(
+            EXIT.unreachable,
+            `Cannot read from ${this.name}: ${message || code}. Check the URL and that etcd is running.`,
+          ),
+        );
       const options = { method: 'POST', agent: this.#agent, headers, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) };
       send(`${scheme}://${this.#url.host}/v3/${path}`, options, (response) => {
         text(response).then((read) => succeed({ status: response.statusCode ?? 0, body: read }), failed);
@@ -201,10 +206,10 @@ export class EtcdSource implements ServerSource {
 /** Explains a response that is not a regular gateway response. */
 function explainResponse(status: number, body: string): string {
   if (/CommonName/.test(body))
-    return 'its gateway accepts no client certificate with a common name (CN) once etcd has users. Use one without, and log in with a password';
+    return 'its gateway accepts no client certificate with a common name (CN) once etcd has users. Use a certificate without a CN, and log in with a password';
   if (status === 404)
-    return 'it has no JSON gateway under /v3. An etcd with a configuration file needs "enable-grpc-gateway: true" there, and one before 3.4 has none';
-  return `it responds with status ${status}, unlike etcd 3.4 or later`;
+    return 'it has no JSON gateway under /v3. Use etcd 3.4 or later, and if it has a configuration file, set "enable-grpc-gateway: true" there';
+  return `it responds with status ${status}, unlike etcd 3.4 or later. Check that the URL names the client port of etcd`;
 }
 
 /** The smallest key after all keys with the prefix. The prefix is UTF-8, so its last byte is not 0xff. */

@@ -30,12 +30,12 @@ export class OtherRegion {
     const beganAtMs = performance.now();
     for (let pendingItems = items; pendingItems.length > 0 && this.problem === undefined; ) {
       const stillMissing = await findMissing(this.#client, pendingItems).catch((error: unknown) => {
-        this.problem ??= `could not be asked: ${errorLine(error)}`;
+        this.problem ??= `could not be queried: ${errorLine(error)}`;
         return [];
       });
       if (stillMissing.length < pendingItems.length) this.#lastProgressAtMs = performance.now();
       if (performance.now() - Math.max(beganAtMs, this.#lastProgressAtMs) > STALL_TIMEOUT_MS)
-        this.problem ??= 'lacks some of the import, and does not catch up';
+        this.problem ??= 'lacks some of the imported changes and is not catching up';
       pendingItems = stillMissing;
       if (pendingItems.length > 0) await this.#pause(POLL_MS);
     }

@@ -30,7 +30,10 @@ export async function prune(
       withRetries(() => client.batch(part), sending.pause),
     );
     const failed = results.find(({ status }) => Number(status) >= 300 && status !== 404);
-    if (failed) throw new Error(`${JSON.stringify(failed.key)} could not be deleted (status ${failed.status}).`);
+    if (failed)
+      throw new Error(
+        `${JSON.stringify(failed.key)} could not be deleted from Meridian by --prune (HTTP status ${failed.status}). Check your permissions and "meridian status", then run the import again.`,
+      );
     await Promise.all(regions.map((region) => region.waitUntilReplicated(batchKeys, findUndeleted)));
     onProgress(from + batchKeys.length);
   }

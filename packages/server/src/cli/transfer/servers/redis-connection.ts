@@ -33,7 +33,10 @@ export async function connectToRedis(
   const settings = parseServerArgument(server, env.REDISCLI_AUTH);
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
   if (isCluster)
-    throw new CommandFailure(EXIT.usage, 'Name one primary of the cluster at a time, as redis://HOST:PORT.');
+    throw new CommandFailure(
+      EXIT.usage,
+      'This command does not accept a Redis Cluster URL. Name one primary of the cluster at a time, as redis://HOST:PORT.',
+    );
   // `system` is not a path: it selects the system's CA certificates.
   const resolvePath = (file: string | undefined) =>
     file === undefined || file === 'system' ? file : resolve(directory, file);
@@ -88,7 +91,10 @@ function parseServerArgument(server: string, password: string | undefined): Redi
     const advice = server.includes('@')
       ? '. Percent-encode special characters of a password, or put it into REDISCLI_AUTH'
       : '';
-    throw new CommandFailure(EXIT.usage, `SERVER is HOST:PORT or a URL: ${(error as Error).message}${advice}`);
+    throw new CommandFailure(
+      EXIT.usage,
+      `The Redis address must be HOST:PORT or a valid URL: ${(error as Error).message}${advice}`,
+    );
   }
 }
 

@@ -88,7 +88,7 @@ export class RedisSource implements ServerSource {
     );
     return [
       evicts &&
-        `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, also before you import them.`,
+        `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never evicts keys, so give them a TTL, both in your application and before this import.`,
       BITMAP_COMMANDS.some((command) => info.has(`cmdstat_${command}`)) &&
         'Clients of this server use bitmaps. These are copied as plain strings, and Meridian has no commands such as SETBIT or BITCOUNT.',
       !this.#supportsGetRange &&

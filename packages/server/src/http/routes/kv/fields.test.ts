@@ -153,13 +153,13 @@ describe('the front end', () => {
   });
 
   it.each([
-    ['{"increment":"1"}', '"increment" must be a number, not a text, or an object'],
+    ['{"increment":"1"}', '"increment" must be a number, not a string, or an object'],
     ['{"increment":null}', '"increment" must be a number, or an object'],
     ['{"increment":[1]}', '"increment" must be a number, or an object'],
     [`{"increment":0.${'1'.repeat(200)}}`, '"increment" has too many digits.'],
     ['{"increment":{}}', '"increment" is an empty object.'],
     ['{"increment":{"a":1,"items":{}}}', '"increment.items" is an empty object.'],
-    ['{"increment":{"items":{"tea":"2"}}}', '"increment.items.tea" must be a number, not a text.'],
+    ['{"increment":{"items":{"tea":"2"}}}', '"increment.items.tea" must be a number, not a string.'],
     ['{"increment":{"tea":null}}', '"increment.tea" must be a number, not null.'],
     ['{"increment":{"tea":[1]}}', '"increment.tea" must be a number, not an array.'],
     ['{"increment":{"tea":1,"tea":2}}', '"increment" has the name "tea" twice'],
