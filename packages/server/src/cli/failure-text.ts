@@ -43,7 +43,7 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
     return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has an extra path, such as /docs.';
   if (error instanceof MeridianRequestError && error.detail === OLD_NODE_REJECTS_HOME)
-    return ' "home" needs release 0.8.0. Upgrade all nodes, and run "meridian upgrade finish".';
+    return ' The value "home" needs Meridian 0.8.0 or later. Upgrade all nodes, and run "meridian upgrade finish".';
   const couldNotConnect = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
   if (!couldNotConnect) return '';
   const mayBeDemo = !hasClusterFile && URL.canParse(error.endpoint) && isLoopback(new URL(error.endpoint).hostname);

@@ -206,7 +206,9 @@ describe('meridian backup', () => {
     };
     expect(await backup('restore', './backups', '--all', '--yes')).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/no change of default yet. To continue, run: meridian backup restore .* --resume\n/),
+      err: expect.stringMatching(
+        /restored data in default yet. To continue, run: meridian backup restore .* --resume\n/,
+      ),
     });
   });
 

@@ -82,7 +82,7 @@ it('meridian backup exclude takes only writers that are in a conflict', async ()
   expect(target.objects.size).toBe(3);
   expect(await backup('exclude us@two')).toMatchObject({
     code: 0,
-    out: 'Restores from file:///backups now omit us@two.\n',
+    out: 'Restores from file:///backups now omit the data written by us@two.\n',
   });
   expect([...target.objects.keys()].slice(3)).toEqual(['writers/us.abc/excluded-1-two-report']);
 });
@@ -194,7 +194,7 @@ describe('meridian backup restore', () => {
       keyRow('private', 'a'),
     ]);
     expect(await backup('restore --namespace private')).toMatchObject(
-      said(1, 'Its data leaves its regions, and goes to us-east.'),
+      said(1, 'in regions that its placement had excluded: us-east.'),
     );
   });
 
@@ -203,7 +203,7 @@ describe('meridian backup restore', () => {
       catalogRow(ACCESS_NAME, { roles: [{ name: 'shop', grants: [] }], tokens: [] }),
     ]);
     expect((await backup('restore --all --plan')).out).toContain('1 role and 0 tokens: left out');
-    expect(await backup('restore --all --yes')).toMatchObject(said(0, 'Still missing: 1 role and 0 tokens'));
+    expect(await backup('restore --all --yes')).toMatchObject(said(0, 'Not restored: 1 role and 0 tokens'));
   });
 
   it('fails if the cluster has left keys out', async () => {
@@ -333,9 +333,9 @@ describe('meridian backup create', () => {
     [
       'a copy has failed',
       [{ ...copy, state: 'failed', problem: 'It is full.' }],
-      said(1, 'us could not be copied: It is full.'),
+      said(1, 'us could not be backed up: It is full.'),
     ],
-    ['no store was reached', [], said(5, 'No store was copied')],
+    ['no store was reached', [], said(5, 'No store was backed up')],
     ['a store was not reached', [copy], said(0, 'cannot be reached: eu')],
   ])('says so if %s', async (_name, stores, outcome) => {
     node.intercept = () => ({ status: 200, body: { stores, missing: ['eu'] } });
@@ -392,7 +392,7 @@ describe('meridian backup drill', () => {
   it('restores and reads every key', async () => {
     expect(await drill()).toMatchObject({
       ...said(0, 'default: 1 key'),
-      out: expect.stringMatching(/1 key in .*equal\.\n$/),
+      out: expect.stringMatching(/1 key in .*match the backup\.\n$/),
     });
   });
 

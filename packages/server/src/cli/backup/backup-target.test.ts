@@ -35,7 +35,9 @@ describe('the target of a backup', () => {
   });
 
   it('is not taken for a directory if the name is unknown', () =>
-    expect(addressOf('weekly')).rejects.toThrow("has no backup 'weekly'; for a directory, write ./weekly"));
+    expect(addressOf('weekly')).rejects.toThrow(
+      "has no backup target named 'weekly'; for a directory, write ./weekly",
+    ));
 
   it.each([
     ['nightly', 'nightly'],

@@ -41,7 +41,10 @@ function resolveTargetAddress(target: string, flags: ReadingFlags, dependencies:
   const { path, backupTargets } = readClusterFile(resolve(dependencies.folder, cluster));
   const namedTarget = backupTargets.find(({ name }) => name === target);
   if (!namedTarget)
-    throw new SettingError('TARGET', `${path} has no backup '${target}'; for a directory, write ./${target}`);
+    throw new SettingError(
+      'TARGET',
+      `the cluster file ${path} has no backup target named '${target}'; for a directory, write ./${target}`,
+    );
   return namedTarget;
 }
 
@@ -89,7 +92,11 @@ function readSecretKeys(path: string, pathArgument: string): readonly string[] {
     throw new SettingError('key-file', `${pathArgument} cannot be read (${(error as NodeJS.ErrnoException).code})`);
   }
   const keys = text.match(/^\uFEFF?AGE-SECRET-KEY-\S+/gm)?.map((key) => key.trim());
-  if (!keys) throw new SettingError('key-file', `${pathArgument} has no secret key (AGE-SECRET-KEY-...)`);
+  if (!keys)
+    throw new SettingError(
+      'key-file',
+      `${pathArgument} has no secret key (AGE-SECRET-KEY-...); use the file that "meridian backup key" wrote`,
+    );
   return keys;
 }
 

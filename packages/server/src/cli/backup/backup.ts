@@ -37,7 +37,7 @@ export async function create(targetArgument: string, flags: CreateFlags, depende
   const completeAtMs = Math.min(...completionTimesMs);
   const restoreAt = new Date(Math.max(...completionTimesMs)).toISOString();
   const what = `${plural(stores.length, 'store')} to ${target} as of ${secondText(completeAtMs)}`;
-  const statistics = `${plural(records, 'record')} had changed, ${bytesText(bytes)}, in ${durationText(performance.now() - startedMs)}`;
+  const statistics = `${plural(records, 'record')} (${bytesText(bytes)}) had changed, and were copied in ${durationText(performance.now() - startedMs)}`;
   await printOutcome(
     `Backed up ${what}. ${statistics}. Use --at ${restoreAt} to restore this backup.`,
     { target, completeAtMs, restoreAt, records, bytes, missing, stores },
@@ -67,13 +67,17 @@ async function backUp(
   // permission and fails. This request may have joined that backup, so it is tried once more.
   const { stores, missing } = takeOver && first.stores.some(({ state }) => state === 'failed') ? await take() : first;
   if (stores.length === 0)
-    throw new CommandFailure(EXIT.unreachable, 'No store was copied, because none can be reached. Try again later.');
+    throw new CommandFailure(
+      EXIT.unreachable,
+      'No store was backed up, because none can be reached. Check the nodes with "meridian status", and try again.',
+    );
   const failed = stores.find(({ state }) => state === 'failed');
-  if (failed) throw new CommandFailure(EXIT.failed, `The store ${failed.store} could not be copied: ${failed.problem}`);
+  if (failed)
+    throw new CommandFailure(EXIT.failed, `The store ${failed.store} could not be backed up: ${failed.problem}`);
   if (missing.length > 0)
     await printNotice(
       dependencies.stderr,
-      `Not included, because they cannot be reached: ${missing.join(', ')}. Any data that only they hold is missing.`,
+      `These stores were not backed up, because they cannot be reached: ${missing.join(', ')}. Data that only they hold may be missing from the backup. Run this again when they are back.`,
       flags,
     );
   // A store that did not fail, but reports a problem, could not take part in the consistent snapshot.
@@ -129,7 +133,7 @@ function corruptionText(corruption: readonly CorruptCopy[]): string {
     const why = object === undefined ? 'a part is missing' : `${object} cannot be read`;
     return `the store ${store} from ${secondText(fromMs)} ${until} (${why})`;
   });
-  return `The backup is damaged: ${found.join('; ')}. ${corruptionAdvice(corruption)}`;
+  return `The backup is damaged, which affects the restore points of ${found.join('; ')}. ${corruptionAdvice(corruption)}`;
 }
 
 function corruptionAdvice(corruption: readonly CorruptCopy[]): string {
@@ -137,10 +141,10 @@ function corruptionAdvice(corruption: readonly CorruptCopy[]): string {
   // `isReported`: a marker that asks the store's node for a new copy was written to the backup.
   const unrepairedCopies = corruption.filter(({ untilMs }) => untilMs === undefined);
   if (unrepairedCopies.length === 0)
-    return 'Later restore points are intact, and a new backup would not repair the earlier ones. This command fails until they are pruned.';
+    return 'Later restore points are intact. A new backup would not repair the corrupt restore points, so verification fails until "meridian backup prune" removes them.';
   return unrepairedCopies.every(({ isReported }) => isReported)
     ? 'A node that still appends to a corrupt backup will soon start a new full backup. To start it now, run "meridian backup create".'
-    : 'To ask the nodes for a new copy, run this again with permission to write to the backup.';
+    : 'Run this again with permission to write to the backup target, so that it can mark the corruption and the nodes start a new full backup.';
 }
 
 export async function prune(
@@ -149,7 +153,7 @@ export async function prune(
   dependencies: Dependencies,
 ): Promise<void> {
   const keepSeconds = secondsOf(flags.keep);
-  if (!keepSeconds) throw new SettingError('keep', 'expected a time such as 35d');
+  if (!keepSeconds) throw new SettingError('keep', 'expected a duration such as 35d');
   const backup = await openForReading(targetArgument, flags, dependencies);
   const textOf = ({ objects, bytes }: Pruned): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
   const pruned = await pruneBackup(
@@ -174,11 +178,11 @@ export async function exclude(
   ))
     await printNotice(
       dependencies.stderr,
-      `Warning: ${excluded} wrote to the backup more recently than ${kept}, so it may be the running store. If it is production, run: meridian backup exclude ${targetArgument} ${kept}`,
+      `Warning: restores now omit ${excluded}, but it wrote to the backup more recently than ${kept}, so it may be the production store and not a clone. If so, run: meridian backup exclude ${targetArgument} ${kept}`,
       flags,
     );
   await printOutcome(
-    `Restores from ${targetArgument} now omit ${writers.join(', ')}.`,
+    `Restores from ${targetArgument} now omit the data written by ${writers.join(', ')}.`,
     { excluded: writers },
     flags,
     dependencies,
@@ -199,7 +203,10 @@ export async function makeKey(
     closeSync(handle);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const reason = code === 'EEXIST' ? 'it exists, and may be the key of other backups' : `${code}`;
+    const reason =
+      code === 'EEXIST'
+        ? 'it exists, and may hold the secret key of other backups. Choose another file name'
+        : `${code}`;
     throw new CommandFailure(EXIT.failed, `Cannot write ${file}: ${reason}.`);
   }
   const advice = `The secret key is in ${file}. Keep a copy outside the cluster: without it, nobody can read the backups.`;

@@ -38,11 +38,11 @@ export function comparisonReport(
     );
   if (notCompared.length > 0)
     lines.push(
-      `Not compared, because they were dropped or replaced since, or this target does not get them: ${notCompared.join(', ')}.`,
+      `These namespaces were not compared, because they were dropped or replaced since the backup, or are not backed up to this target: ${notCompared.join(', ')}.`,
     );
   if (clusterNumber > 1)
     lines.push(
-      `This is the backup of cluster ${clusterNumber}. It does not show whether all of cluster ${clusterNumber - 1} was restored.`,
+      `Several clusters have used this backup target in turn, and only the backup of cluster ${clusterNumber} was compared. That does not show whether all of cluster ${clusterNumber - 1} was restored.`,
     );
   // If some namespaces were not compared, at least one key must be equal. A shared namespace alone proves nothing,
   // because even an unrelated cluster has the namespace `default`.
@@ -56,7 +56,7 @@ export function comparisonReport(
     .filter((name) => recoveredNamespaces.includes(name));
   const problem =
     namespacesWithLostWrites.length > 0
-      ? `The backup differs from the cluster, and has writes to ${namespacesWithLostWrites.join(', ')} that the cluster lost with its disks. Keep the backup, bring them back with "meridian backup restore", and compare again.`
+      ? `The backup differs from the cluster, and has writes to ${namespacesWithLostWrites.join(', ')} that the cluster lost with its disks. Keep the backup, restore those writes with "meridian backup restore", and compare again.`
       : describeProblem(sum('missing') + sum('extra') + sum('different'), sum('undecided'), hasCompared);
   return { lines, failure: problem === undefined ? undefined : new CommandFailure(EXIT.failed, problem) };
 }
@@ -75,5 +75,5 @@ function describeProblem(wrongKeys: number, undecided: number, hasCompared: bool
     return `It is not known whether the backup is correct for ${plural(undecided, 'key')}. A node does not respond at its own address, or stores were replaced or moved since. If the cluster was rebuilt, restore it first. Otherwise run "meridian backup create" when all nodes are up, and compare again.`;
   return hasCompared
     ? undefined
-    : 'Nothing was compared, because no key of the backup is unchanged in the cluster. Its namespaces were dropped or replaced since, or it is another cluster.';
+    : 'Nothing was compared, because no key of the backup is unchanged in the cluster. The namespaces were dropped or replaced since the backup, or the backup is of another cluster. Check --endpoint, or compare a newer backup.';
 }

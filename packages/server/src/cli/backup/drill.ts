@@ -106,13 +106,13 @@ async function runDrill(
     if (!readBack.isEqual)
       throw new CommandFailure(
         EXIT.failed,
-        `The key ${readBack.key} of ${readBack.namespace} was not restored correctly: it differs from the backup when read back from the drill's cluster.`,
+        `The key ${readBack.key} of ${readBack.namespace} was not restored correctly: it differs from the backup when read back from the drill's temporary cluster. Keep the backup, and please report this bug.`,
       );
     const { keys } = readBack;
     const missingKeysNote = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
       ? ''
-      : ' But it may lack keys, as the restore plan above says.';
-    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. ${compared ? 'All values are as in the backup.' : 'All values are equal.'}${missingKeysNote}`;
+      : ' But the backup may lack keys, as the restore plan above says.';
+    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All restored values match the backup.${missingKeysNote}`;
     // The namespaces for which the backup has writes that the cluster lost with its disks.
     const recovered = plan.namespaces.flatMap(({ from: { id, name } }) =>
       plan.rows.sourceOf(id).recovered.has(id) ? name : [],
@@ -130,7 +130,7 @@ async function runDrill(
     if (truncatedStores.length > 0)
       throw new CommandFailure(
         EXIT.failed,
-        `The backup lacks the newest copy of ${truncatedStores.join(', ')}. Find out what removes objects from the target, and run "meridian backup create" to copy those writes again.`,
+        `The backup target lacks the latest writes that these stores report having backed up: ${truncatedStores.join(', ')}. Find out what removes objects from the target, and run "meridian backup create" to copy those writes again.`,
       );
   } finally {
     await plan.rows.close();

@@ -18,14 +18,14 @@ async function textOf(plan: object, namespace: object): Promise<string> {
 it.each([
   ['Live keys: 2 added, 1 removed.', { liveKeys: new Map([['shop', { added: 2, removed: 1 }]]) }, {}],
   [
-    'Live keys: not counted, because that takes too long.',
+    'Live keys: not counted, because counting them takes too long.',
     { liveKeys: new Map([['shop', { notCounted: 'slow' }]]) },
     {},
   ],
   ['Roles that exist keep their permissions.', { access: { roles: [{}], tokens: [] } }, {}],
-  ['whose TTL has expired since.', {}, { expired: 1 }],
-  ['It keeps the current placement', {}, { placement: { us: 2 }, keepsPlacement: true }],
-  ['Its placement was', {}, { placement: { us: 2 } }],
+  ['whose TTL has expired since the backup.', {}, { expired: 1 }],
+  ['keeps its current replica placement', {}, { placement: { us: 2 }, keepsPlacement: true }],
+  ['replica placement was', {}, { placement: { us: 2 } }],
 ])('a restore plan says "%s" only if that applies', async (remark, plan, namespace) => {
   expect(await textOf(plan, namespace)).toContain(remark);
   expect(await textOf({}, {})).not.toContain(remark);

@@ -17,7 +17,7 @@ const SKIP_REASON_TEXTS: Readonly<Record<Skipped['reason'], string>> = {
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
 
-const NOT_COUNTED_REASON_TEXTS = { slow: 'that takes too long', unreadable: 'they cannot be read' };
+const NOT_COUNTED_REASON_TEXTS = { slow: 'counting them takes too long', unreadable: 'they cannot be read' };
 
 /**
  * `liveKeys` counts, per namespace, how the restore would change the keys that the cluster has now. It is absent if the
@@ -71,14 +71,16 @@ function* remarksOn(planned: PlannedNamespace): Generator<string> {
   const { from, hasEveryKey, placement, keepsPlacement, newRegions, changes, expired, withLedger } = planned;
   const backupPlacement = from.definition.placement;
   if (planned.replacesKeys) yield 'It replaces the keys that the namespace has now.';
-  if (!hasEveryKey) yield 'Keys may be missing or old, or may have been deleted.';
-  if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has expired since.`;
+  if (!hasEveryKey)
+    yield 'Keys may be missing or outdated, and deleted keys may reappear, because the backup of this namespace is incomplete.';
+  if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has expired since the backup.`;
   if (withLedger > 0) yield ledgerText(withLedger);
   if (!isSamePlacement(backupPlacement, placement))
     yield keepsPlacement
-      ? `It keeps the current placement ${placementText(placement)}. The backup has ${placementText(backupPlacement)}, and --placement chooses another.`
-      : `Its placement was ${placementText(backupPlacement)}, and will be ${placementText(placement)}. --placement chooses another.`;
-  if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
+      ? `The namespace keeps its current replica placement, ${placementText(placement)}. The backup has ${placementText(backupPlacement)}. To choose another, use --placement.`
+      : `The namespace's replica placement was ${placementText(backupPlacement)}, and will be ${placementText(placement)}. To choose another, use --placement.`;
+  if (newRegions.length > 0)
+    yield `The namespace's data will be stored in regions that its placement had excluded: ${newRegions.join(', ')}.`;
   if (changes.length > 0) yield `Its settings change: ${changesText(changes)}.`;
 }
 
@@ -88,7 +90,7 @@ export function skippedText({ namespace, reason, otherKeys }: Skipped): string {
 }
 
 export const ledgerText = (keys: number): string =>
-  `Left out: the ledger of ${plural(keys, 'key')}, with the values that lost a conflict.`;
+  `Left out: the ledger of ${plural(keys, 'key')} (the history of values that lost a write conflict).`;
 
 export const accessText = (roles: number, tokens: number): string =>
   `${plural(roles, 'role')} and ${plural(tokens, 'token')}`;

@@ -116,7 +116,7 @@ async function showAssumedRestorePoint(
   { stderr }: Dependencies,
 ): Promise<void> {
   if (!flags.resume || isFixedTime(flags.at)) return;
-  const note = `This continues a restore of ${secondText(plan.rows.atMs)}. If the interrupted one used another restore point, give that time with --at.`;
+  const note = `Resuming with the restore point ${secondText(plan.rows.atMs)}. If the interrupted restore used another restore point, give that time with --at.`;
   await printNotice(stderr, note, flags);
 }
 
@@ -146,7 +146,7 @@ async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: D
   const keyFlags = (['all', 'resume', 'replace', 'placement'] as const).flatMap((flag) =>
     flags[flag] ? `--${flag}` : [],
   );
-  const note = `Still missing: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${keyFlags.join(' ')}.`;
+  const note = `Not restored: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${keyFlags.join(' ')}.`;
   await printNotice(stderr, note, flags, { note, missingAccess: missing });
 }
 
@@ -157,7 +157,7 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
     return true;
   } catch (error) {
     if (!(error instanceof MeridianUnreachableError)) throw error;
-    await printNotice(stderr, 'No cluster responds, so the plan cannot be checked against it.', flags);
+    await printNotice(stderr, 'No cluster responds, so the restore plan is based on the backup alone.', flags);
     return false;
   }
 }
@@ -185,9 +185,11 @@ function parseWantedRestore({
     throw usage('Say what to restore: --namespace NAME, --prefix TEXT, --all or --access.');
   }
   if (replace && prefix === undefined && !all)
-    throw usage('--replace is for --prefix and --all: a single namespace is always replaced.');
+    throw usage('--replace is for --prefix and --all. Leave it out: restoring a single namespace always replaces it.');
   if (placement && prefix !== undefined && as === undefined)
-    throw usage('--placement is for a whole namespace, or for a new one with --as.');
+    throw usage(
+      '--placement is for a whole namespace, or for a new one with --as. With --prefix, add --as or leave out --placement.',
+    );
   if (all) return { kind: 'all', resumes: resume, replaces: replace, isMomentFixed: isFixedTime(at) };
   const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
@@ -230,7 +232,7 @@ function confirmationQuestion(wanted: WantedRestore): string {
   if (wanted.kind === 'keys')
     return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Existing values are replaced.' : 'Keys that have a value keep it.'}`;
   if (wanted.kind === 'namespace')
-    return `Replace ${wanted.namespace} with this? Its current data is dropped, and can be restored like any dropped namespace.`;
+    return `Replace the namespace ${wanted.namespace} with its backup? Its current data is dropped, and can be restored like any dropped namespace.`;
   return wanted.kind === 'all' && wanted.replaces
     ? 'Restore this? The current data of these namespaces is dropped, and can be restored like any dropped namespace.'
     : 'Restore this?';
@@ -254,7 +256,7 @@ function showRestored(
     ...(withLedger > 0 ? [ledgerText(withLedger)] : []),
     ...(changes.length > 0
       ? [
-          `Its settings have changed: ${changesText(changes)}. To change them, run "meridian namespace create ${namespace} --update".`,
+          `Its settings have changed: ${changesText(changes)}. To change them again, run "meridian namespace create ${namespace} --update".`,
         ]
       : []),
     ...(former

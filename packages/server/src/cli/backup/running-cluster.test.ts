@@ -111,7 +111,7 @@ it('names a namespace that was created anew, and fails if that leaves no key to 
   expect((await compare()).problem).toContain('Nothing was compared');
   await new MeridianClient({ endpoint: node.endpoint }).put('other', 1);
   expect(await compare()).toEqual({
-    text: expect.stringMatching(/Not compared.*: shop\.$/),
+    text: expect.stringMatching(/were not compared.*: shop\.$/),
     problem: expect.stringContaining('Nothing was compared'),
   });
 });

@@ -96,7 +96,7 @@ export class UnfinishedRestore {
     const [current] = this.#remainingNamespaces;
     const failedText = `The restore${current ? ` of ${current.into}` : ''} has failed`;
     if (error instanceof RestoreInterrupted) {
-      const advice = `Clients see no change of ${error.namespace} yet. ${this.#advice}`;
+      const advice = `Clients do not see any restored data in ${error.namespace} yet. ${this.#advice}`;
       return this.#buildFailure(failedText, error.cause, current?.placement, advice);
     }
     return this.#resumeCommand && isTemporary(error)

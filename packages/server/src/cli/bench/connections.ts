@@ -80,7 +80,7 @@ export class Connections {
       const request = this.#request({ agent: this.#agent, hostname, port, method, path: `${base}${path}`, headers });
       request.on('error', onError);
       request.on('timeout', () => {
-        resolve({ code: 'NO_ANSWER', detail: 'no response arrived in time' });
+        resolve({ code: 'NO_ANSWER', detail: 'the node did not respond in time; it may be down or overloaded' });
         request.destroy();
       });
       request.on('response', (response) => {

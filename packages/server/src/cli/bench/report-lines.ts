@@ -25,7 +25,7 @@ export function reportLines(report: BenchReport, style: Style): readonly string[
     ...report.regions.flatMap((region) => ['', ...regionLines(region, style)]),
     '',
     totalLine(report, style),
-    ...(report.interrupted ? [style('yellow', 'The run ended early.')] : []),
+    ...(report.interrupted ? [style('yellow', 'The run ended early, because it was interrupted.')] : []),
     ...report.warnings.flatMap(wordWrap).map((line) => style('yellow', line)),
   ];
 }
@@ -53,8 +53,8 @@ function setupLines(setup: Setup, style: Style): readonly string[] {
     line(
       'load',
       rate === null
-        ? `${plural(connections, 'connection')} to each endpoint, without pauses`
-        : `${plural(rate, 'operation')} a second; latencies count from when each was due`,
+        ? `${plural(connections, 'connection')} to each endpoint, with no rate limit`
+        : `${plural(rate, 'operation')} a second; latency is measured from each scheduled start`,
     ),
   ];
 }

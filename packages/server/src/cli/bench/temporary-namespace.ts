@@ -35,7 +35,10 @@ export class TemporaryNamespace {
   async create(settings: NamespaceSettings): Promise<NamespaceInfo> {
     const [client] = this.#clients;
     if (await findNamespace(client, this.name))
-      throw new CommandFailure(EXIT.conflict, `The namespace ${this.name} exists already. Run the command again.`);
+      throw new CommandFailure(
+        EXIT.conflict,
+        `The benchmark's temporary namespace ${this.name} exists already. Run the command again, which picks another name.`,
+      );
     this.#mayExist = true;
     try {
       return await client.putNamespace(this.name, settings);

@@ -34,7 +34,9 @@ export function kindFor({ mix }: Workload, draw: number): OperationKind {
     left -= percent;
     if (left < 0) return kind;
   }
-  throw new Error('the percentages of a workload must add up to 100');
+  throw new Error(
+    'Internal error: the operation percentages of a benchmark workload do not add up to 100. Please report this bug.',
+  );
 }
 
 /** Describes a workload in a text such as `95% read, 5% insert, latest`. */

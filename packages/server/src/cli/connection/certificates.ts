@@ -27,7 +27,7 @@ export function certificatesFor(
   if (!keyMatchesCertificate(certificate, key))
     throw new SettingError(
       resolve(directory, certificateKeyFile),
-      'the key belongs to another certificate, or needs a passphrase',
+      'the private key belongs to another certificate, or needs a passphrase; use the unencrypted key of --certificate-file',
     );
   return { ...ca, clientCertificate: { certificate, key } };
 }

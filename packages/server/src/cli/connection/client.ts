@@ -136,7 +136,8 @@ export function tokenFor(flags: ClientFlags, dependencies: Dependencies): string
   const { env, folder: directory, stderr } = dependencies;
   const envToken = flags.tokenFile === undefined ? env[TOKEN_VARIABLE]?.trim() : undefined;
   if (envToken) {
-    if (!isBearerToken(envToken)) throw new SettingError(TOKEN_VARIABLE, 'expected one token, and nothing else');
+    if (!isBearerToken(envToken))
+      throw new SettingError(TOKEN_VARIABLE, 'expected a single access token, without spaces, quotes or other text');
     return envToken;
   }
   const { tokenFile } = readSettings(['tokenFile'], { flags, env, folder: directory });

@@ -14,9 +14,16 @@ export function readSessionToken(file: string): string {
     token = readFileSync(descriptor, 'utf8').trim();
     closeSync(descriptor);
   } catch (error) {
-    throw new SettingError(file, `cannot keep a session token (${(error as NodeJS.ErrnoException).code})`);
+    throw new SettingError(
+      file,
+      `cannot open this file to keep a session token (${(error as NodeJS.ErrnoException).code}); give --session a writable file`,
+    );
   }
-  if (!/^[\w,-]*$/.test(token)) throw new SettingError(file, 'is not a session file: it holds no session token');
+  if (!/^[\w,-]*$/.test(token))
+    throw new SettingError(
+      file,
+      'is not a session file: it holds something other than a session token; give --session a new or empty file',
+    );
   return token;
 }
 

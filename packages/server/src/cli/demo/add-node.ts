@@ -22,7 +22,7 @@ export async function addNode(region: string | undefined, flags: Flags, dependen
   const added = await requestNewNode(control, region);
   const lines = [
     `${out('bold', added.node)} has joined the demo at ${out('cyan', added.url)}.`,
-    'It is almost empty until you rebalance. Write some keys first, if there are none.',
+    'The node gets almost no keys until you rebalance. If the demo has no keys, write some first.',
     '',
     ...suggestionLines(nextSteps(added, commandOf(dependencies.self)), out),
   ];

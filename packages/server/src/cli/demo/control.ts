@@ -72,7 +72,13 @@ export async function requestNewNode({ port, token }: Control, region: string | 
   const request = { method: 'POST', headers: { authorization: `Bearer ${token}` } };
   const reply = await fetch(`http://127.0.0.1:${port}/?${query.toString()}`, request)
     .then((response) => response.json() as Promise<Reply>)
-    .catch((): Reply => ({ exitCode: EXIT.failed, message: 'The demo stopped before it had added the node.' }));
+    .catch(
+      (): Reply => ({
+        exitCode: EXIT.failed,
+        message:
+          'The demo stopped before it had added the node. Start it with "meridian demo", and add the node again if it is missing.',
+      }),
+    );
   if ('added' in reply) return reply.added;
   throw new CommandFailure(reply.exitCode, reply.message);
 }

@@ -215,7 +215,7 @@ function isCacheWanted(cache: string | undefined, engine: Engine): boolean {
   if (engine !== 'postgres')
     throw new SettingError(
       '--cache',
-      'only PostgreSQL has a cache; add --engine postgres, or ENGINE=postgres to make run',
+      'only PostgreSQL has a cache; add --engine postgres (with "make run": ENGINE=postgres)',
     );
   return true;
 }

@@ -109,7 +109,7 @@ function findRegionToGrow({ regions }: ClusterFile, name = regions[0]?.name ?? '
   if (region.nodes.length >= REGION_NODES_MAX)
     throw new CommandFailure(
       EXIT.usage,
-      `${name} has ${REGION_NODES_MAX} nodes, which is the demo's limit for a region.`,
+      `${name} has ${REGION_NODES_MAX} nodes, which is the demo's limit for a region. Add the node to another region.`,
     );
   return region;
 }
@@ -173,14 +173,24 @@ async function waitUntilStable(demo: RunningDemo, { name }: ClusterNode): Promis
     const layout = await client.layout().catch(() => undefined);
     if (layout?.phase !== 'stable') continue;
     if (hasNode(layout, name)) return;
-    throw new CommandFailure(EXIT.failed, `The layout change was cancelled. The demo's next start adds ${name} again.`);
+    throw new CommandFailure(
+      EXIT.failed,
+      `${name} has not joined, because the change of the cluster layout was cancelled. Restart the demo to add it.`,
+    );
   }
-  throw new CommandFailure(EXIT.failed, `${name} is still joining. "meridian status" shows what the change waits for.`);
+  throw new CommandFailure(
+    EXIT.failed,
+    `${name} is still joining the cluster. Run "meridian status" to see what it is waiting for.`,
+  );
 }
 
 async function pause({ signal }: RunningDemo): Promise<void> {
   await sleep(POLL_MS);
-  if (signal.aborted) throw new CommandFailure(EXIT.failed, 'The demo is stopping. Its next start adds the node.');
+  if (signal.aborted)
+    throw new CommandFailure(
+      EXIT.failed,
+      'The demo is stopping before the new node has joined. Its next start adds the node.',
+    );
 }
 
 function hasNode({ regions }: LayoutInfo, name: string): boolean {

@@ -50,7 +50,7 @@ export function welcomeLines(
     ...regionLines(file, protection, hasWan, style),
     ...additionalNodeLines(file),
     ...(redis.length > 0
-      ? ['', `Redis clients, in this order: ${style('cyan', redis.slice(0, file.regions.length).join(' '))}`]
+      ? ['', `Redis addresses, one per region: ${style('cyan', redis.slice(0, file.regions.length).join(' '))}`]
       : []),
     ...cacheLines(file, style),
     ...tokens,

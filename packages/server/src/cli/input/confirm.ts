@@ -58,5 +58,8 @@ export async function confirm(
   } finally {
     lines.close();
   }
-  throw new CommandFailure(EXIT.failed, 'Nothing was changed. Answer "y", or use --yes.');
+  throw new CommandFailure(
+    EXIT.failed,
+    'Not confirmed. Nothing was changed. To proceed, run the command again and answer "y", or add --yes.',
+  );
 }

@@ -16,7 +16,10 @@ export function conditionsOf({ context, ifMatch, idempotencyKey }: ConditionFlag
   if (ifMatch?.trim() === '') throw new SettingError('--if-match', 'expected an entity tag, found an empty string');
   if (idempotencyKey === '') throw new SettingError('--idempotency-key', 'expected a key, found an empty string');
   if (context !== undefined && !/^[\w-]+$/.test(context))
-    throw new SettingError('--context', `expected the "context" field of a response, found ${JSON.stringify(context)}`);
+    throw new SettingError(
+      '--context',
+      `expected the "context" field that "meridian get --json" prints, found ${JSON.stringify(context)}`,
+    );
   return {
     ...(context === undefined ? {} : { context }),
     ...(ifMatch === undefined ? {} : { ifMatch: ifMatch.trim() }),

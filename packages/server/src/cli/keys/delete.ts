@@ -20,7 +20,7 @@ interface DeleteFlags extends ClientFlags, ConditionFlags, ConfirmFlags {
 export async function remove(keys: readonly string[], flags: DeleteFlags, dependencies: Dependencies): Promise<void> {
   checkSingleKeyFlags(keys, flags);
   if (flags.prefix !== undefined) {
-    if (keys.length > 0) throw new CommandFailure(EXIT.usage, 'Name either keys or a --prefix.');
+    if (keys.length > 0) throw new CommandFailure(EXIT.usage, 'Give either the keys to delete or --prefix, not both.');
     await removeByPrefix(flags.prefix, flags, dependencies);
     return;
   }

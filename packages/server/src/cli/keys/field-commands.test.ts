@@ -65,8 +65,8 @@ describe('hashes and sets', () => {
 
   it('are printed as JSON', async () => {
     await putBoth();
-    expect(await shown('get', 'set')).toBe('{\n  "a": true,\n  "b": true\n}\na set of Redis\n');
-    expect(await shown('get', 'hash')).toMatch(/"name": "Ada".*\na hash of Redis\n$/s);
+    expect(await shown('get', 'set')).toBe('{\n  "a": true,\n  "b": true\n}\na Redis set\n');
+    expect(await shown('get', 'hash')).toMatch(/"name": "Ada".*\na Redis hash\n$/s);
     expect(JSON.parse((await meridian(['get', 'hash'])).out)).toEqual(HASH);
     expect((await meridian(['list', 'set', '--values'])).out).toBe('set\t{"a":true,"b":true}\n');
   });

@@ -41,7 +41,7 @@ async function printRawValue(key: string, flags: ClientFlags, dependencies: Depe
     const fields = entry.conflicts ? ` ${conflictsText(entry.conflicts)}` : '';
     await printLine(
       dependencies.stderr,
-      `${JSON.stringify(key)} has ${entry.siblings.length} concurrent values, and this is the winner.${fields} To see all, add --json.`,
+      `${JSON.stringify(key)} has ${entry.siblings.length} concurrent values, and only the latest is printed.${fields} To see all, add --json.`,
     );
   }
   for (const sentence of overruledSentences(entry.overruled)) await printLine(dependencies.stderr, printable(sentence));
@@ -84,7 +84,7 @@ async function printReadable(entry: ReadEntry, dependencies: Dependencies): Prom
   if (!entry.siblings || entry.siblings.length < 2) {
     await printLine(stdout, readableValue(entry));
     const kind = collectionKindOf(entry);
-    if (kind) await printLine(stdout, out('dim', `a ${kind} of Redis`));
+    if (kind) await printLine(stdout, out('dim', `a Redis ${kind}`));
     if (entry.expiresAt) await printLine(stdout, out('dim', `expires ${entry.expiresAt}`));
     return;
   }

@@ -58,5 +58,5 @@ function parseBound(flag: string, text: string): number {
     throw new SettingError(flag, `expected a whole number such as 5 or -1, found '${text}'`);
   const bound = Number(text);
   if (Number.isFinite(bound) && BigInt(bound) === BigInt(text)) return bound;
-  throw new SettingError(flag, `'${text}' has too many digits, and would be rounded`);
+  throw new SettingError(flag, `'${text}' has too many digits, and would be rounded; use at most 15 digits`);
 }

@@ -162,7 +162,7 @@ describe('put and get', () => {
     expect(await meridian(['get', 'cart'])).toEqual({
       code: 0,
       out: '{"items":3}',
-      err: '"cart" has 2 concurrent values, and this is the winner. To see all, add --json.\n',
+      err: '"cart" has 2 concurrent values, and only the latest is printed. To see all, add --json.\n',
     });
   });
 
@@ -278,7 +278,9 @@ describe('put and get', () => {
     for (const file of ['.', 'missing/s.token']) {
       const { code, err } = await meridian(['put', 'k', '1', '--session', file]);
       expect(code).toBe(2);
-      expect(err).toMatch(/^meridian: .*cannot keep a session token \((EISDIR|ENOENT)\)\n$/);
+      expect(err).toMatch(
+        /^meridian: .*to keep a session token \((EISDIR|ENOENT)\); give --session a writable file\n$/,
+      );
     }
     expect(node.requests).toEqual([]);
   });

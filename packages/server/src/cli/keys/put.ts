@@ -62,7 +62,7 @@ async function write(
   if (flags.create && flags.ifMatch !== undefined)
     throw new CommandFailure(
       EXIT.usage,
-      '--create and --if-match are mutually exclusive: the first needs a key without a value, the second one with a value.',
+      '--create and --if-match are mutually exclusive: --create needs a key that does not exist, and --if-match a key that does. Use only one of them.',
     );
   const options = { ...ttlOf(flags), ...conditionsOf(flags) };
   const value = storedForm(bytes, flags, argument);
@@ -83,7 +83,10 @@ function storedForm(
   const json = isJson ? jsonText(bytes) : undefined;
   if (json !== undefined) return { json };
   if (type === 'application/json')
-    throw new CommandFailure(EXIT.usage, 'The value is not valid JSON, but --type is application/json.');
+    throw new CommandFailure(
+      EXIT.usage,
+      'The value is not valid JSON, but --type is application/json. Correct the value, or choose another --type.',
+    );
   if (type !== undefined) return { type };
   const isFile = file !== undefined || argument === '-';
   return { type: isFile && !isText(bytes) ? 'application/octet-stream' : 'text/plain;charset=utf-8' };
@@ -101,7 +104,7 @@ async function readValueBytes(
   const content = flags.file === undefined ? stdin : createReadStream(resolve(directory, flags.file));
   const bytes = await readInput(flags.file ?? 'stdin', content, INPUT_BYTES_MAX);
   if (bytes) return bytes;
-  const detail = `The value has more than ${LARGEST_VALUE_BYTES} bytes, which no node accepts. Nothing was sent.`;
+  const detail = `The value has more than ${LARGEST_VALUE_BYTES} bytes, which no node accepts. Nothing was sent. Split the value across several keys.`;
   throw new MeridianRequestError(413, 'VALUE_TOO_LARGE', detail, { bytesMax: LARGEST_VALUE_BYTES });
 }
 

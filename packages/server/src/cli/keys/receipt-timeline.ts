@@ -92,7 +92,7 @@ function summaryOf(receipt: Receipt): readonly string[] {
   const { rounds, replicasAnswered, replicasAsked, tookMs, stalenessMs } = receipt;
   const isStale = stalenessMs !== null && stalenessMs > 0;
   return [
-    plural(rounds, 'round') + (receipt.isByLease ? ', by lease' : forwardedText(receipt)),
+    plural(rounds, 'round') + (receipt.isByLease ? ', read locally under a lease' : forwardedText(receipt)),
     `${replicasAnswered} of ${plural(replicasAsked, 'replica')} responded`,
     `${durationText(tookMs)} in total`,
     ...(isStale ? [`at most ${durationText(stalenessMs)} stale`] : []),

@@ -31,7 +31,9 @@ function receiptLine(receipt: Receipt): string {
   const { level, node, region, replicasAnswered, replicasAsked, hops, tookMs, stalenessMs } = receipt;
   const parts = [
     `${level} at ${node} in ${region}`,
-    receipt.isByLease ? '0 rounds, by lease' : `${replicasAnswered} of ${plural(replicasAsked, 'replica')}`,
+    receipt.isByLease
+      ? '0 rounds, read locally under a lease'
+      : `${replicasAnswered} of ${plural(replicasAsked, 'replica')}`,
     durationText(tookMs),
     stalenessMs === null ? undefined : `at most ${durationText(stalenessMs)} stale`,
     hops.length > 0 ? `by ${hops.map((hop) => `${hop.node} ${durationText(hop.ms)}`).join(', ')}` : undefined,

@@ -66,8 +66,8 @@ describe('the output of meridian transaction', () => {
   });
 
   it.each([
-    ['exists', 4, 'the key has a value'],
-    ['wrong-type', 1, 'the value is of another type'],
+    ['exists', 4, 'the key has a value, but was required not to exist'],
+    ['wrong-type', 1, "the key's value has the wrong type for this operation"],
   ])('names the operation that failed with %s', async (reason, code, why) => {
     const failed = { index: 1, key: 'a', reason };
     resultWith(412, { code: 'CONDITION_FAILED', failed });
@@ -92,7 +92,7 @@ it('a transaction says what each operation did, and that a repeat has changed no
   const send = () =>
     transaction(`${PUT}${PUT}{"op":"delete","key":"a"}`, '--namespace', 'exact', '--idempotency-key', 'once');
   expect(await send()).toMatchObject({ out: expect.stringMatching(/created\n.*changed\n.*deleted\n$/), err: '' });
-  expect((await send()).err).toContain('Applied before');
+  expect((await send()).err).toContain('was already applied');
 });
 
 it('a transaction passes on forUpdate', async () => {

@@ -54,7 +54,7 @@ export async function readTransaction(file: string | undefined, dependencies: De
 
 async function readText({ name, content }: ImportSource): Promise<string> {
   const bytes = await readInput(name, content, INPUT_BYTES_MAX);
-  if (!bytes) throw new SettingError(name, 'too large for one transaction');
+  if (!bytes) throw new SettingError(name, 'too large for one transaction; split it into several transactions');
   let text = '';
   for await (const part of decoded([bytes], encodingOf(bytes.subarray(0, HEAD_BYTES), undefined))) text += part;
   if (text.includes(UNREADABLE)) throw new SettingError(name, 'expected text in UTF-8, found other bytes');
@@ -65,8 +65,13 @@ async function parseItems(json: string, firstLine: number, name: string): Promis
   const items: Item[] = [];
   for await (const found of jsonTextsOf(streamOf(json))) {
     const line = firstLine + found.line - 1;
-    if (found.isCutOff) throw new SettingError(name, `line ${line}: the JSON is cut off`);
-    if (found.text === undefined) throw new SettingError(name, `line ${line}: too large for one transaction`);
+    if (found.isCutOff)
+      throw new SettingError(name, `line ${line}: the JSON is cut off; check for a missing quote, } or ]`);
+    if (found.text === undefined)
+      throw new SettingError(
+        name,
+        `line ${line}: too large for one transaction; use fewer operations or smaller values`,
+      );
     const fields = parseObject(found.text);
     if (!fields) throw new SettingError(name, `line ${line}: expected a valid JSON object such as ${EXAMPLE}`);
     items.push({ text: found.text, line, fields });
@@ -78,7 +83,10 @@ function itemsOfBody({ text, line, fields }: Item, name: string): Promise<readon
   const { operations, forUpdate = false, ...others } = fields;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw new SettingError(name, `unknown field ${JSON.stringify(unknown)} beside "operations"`);
+    throw new SettingError(
+      name,
+      `unknown field ${JSON.stringify(unknown)} beside "operations"; the only other field allowed is "forUpdate"`,
+    );
   if (!Array.isArray(operations) || typeof forUpdate !== 'boolean')
     throw new SettingError(name, 'expected an array in "operations", and true or false in "forUpdate"');
   // The only other field is a boolean, so the first `[` and the last `]` enclose the array of operations.

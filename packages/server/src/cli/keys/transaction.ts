@@ -26,10 +26,10 @@ const COLUMNS = [{ title: 'OPERATION' }, { title: 'KEY' }, { title: 'TAG' }, { t
  */
 const REASONS: Readonly<Record<FailedOperation['reason'], readonly [text: string, exitCode: number]>> = {
   changed: ['the key does not have the expected version', EXIT.conflict],
-  exists: ['the key has a value', EXIT.conflict],
-  absent: ['the key has no value', EXIT.conflict],
+  exists: ['the key has a value, but was required not to exist', EXIT.conflict],
+  absent: ['the key has no value, but was required to exist', EXIT.conflict],
   'out-of-bounds': ['the sum would be out of bounds', EXIT.conflict],
-  'wrong-type': ['the value is of another type', EXIT.failed],
+  'wrong-type': ["the key's value has the wrong type for this operation", EXIT.failed],
   'too-large': ['the value would be too large', EXIT.failed],
 };
 
@@ -58,7 +58,7 @@ export async function transaction(
   if (repeated)
     await printNotice(
       dependencies.stderr,
-      'Applied before under this idempotency key. These are the results of the original transaction.',
+      'A transaction with this idempotency key was already applied, so nothing was written again. These are its original results.',
       flags,
     );
 }
@@ -94,7 +94,7 @@ function explainError(
   }
   if (rejection?.code === 'UPGRADE_NOT_READY') return new CommandFailure(EXIT.failed, errorLine(error), fields);
   if (idempotencyKey === undefined || !isOutcomeUnknown(error)) return error;
-  const advice = `It may have been applied. To apply it exactly once, run the command again with --idempotency-key ${shellWord(idempotencyKey)}`;
+  const advice = `The transaction may have been applied. To apply it exactly once, run the command again with --idempotency-key ${shellWord(idempotencyKey)}`;
   const withKey = { ...fields, idempotencyKey };
   return new CommandFailure(exitCodeOf(error), `${errorLine(error)}. ${advice}`, withKey as typeof fields);
 }

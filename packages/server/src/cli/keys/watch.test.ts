@@ -27,7 +27,7 @@ describe('meridian watch', () => {
     );
     const { out, err } = await node.run('watch');
     expect(out).toBe('put\tk\t12345678901234567891\nexpired\tk\n');
-    expect(err).toMatch(/^Up to date.*\nThe watch was reset \(namespace\).*\n.*Trying again\.\n/);
+    expect(err).toMatch(/^Up to date.*\nThe watch was reset \(reason: namespace\).*\n.*Trying again\.\n/);
   });
 
   it('prints every event with --json', async () => {

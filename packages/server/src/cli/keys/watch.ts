@@ -29,7 +29,9 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
     throw new CommandFailure(EXIT.usage, 'Give a prefix or --key, not both.');
   const notify = (text: string): Promise<void> => printNotice(stderr, text, flags);
   if (prefix?.endsWith('*'))
-    await notify(`A prefix needs no "*": meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`);
+    await notify(
+      `"*" is not a wildcard in a prefix. To watch all keys with this prefix, run: meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`,
+    );
   if (cursor === '') await notify('The cursor is empty, so the watch begins with the current keys.');
   let isDisconnected = false;
   const onError = ({ message }: Error): void => {
@@ -51,7 +53,7 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
         // Report a reconnection only once the node is in contact with most replicas. Events with `stalenessMs` tell
         // this: their `reach` is the fraction of the replicas that the node is in contact with.
         const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
-        if (isDisconnected && hasMajority) await notify('Connected again.');
+        if (isDisconnected && hasMajority) await notify('The watch has reconnected.');
         isDisconnected &&= !hasMajority;
         if (flags.json) await printLine(stdout, JSON.stringify(event));
         else if (event.key !== undefined) await printLine(stdout, lineOf(event, flags, dependencies));
@@ -72,6 +74,8 @@ function lineOf(event: KeyEvent, { values }: WatchFlags, dependencies: Dependenc
 function noticesFor(event: WatchEvent): readonly string[] {
   if (event.type === 'ready') return ['Up to date. Waiting for changes.'];
   return event.type === 'reset' && event.reason !== 'start'
-    ? [`The watch was reset (${event.reason}). All keys follow again.`]
+    ? [
+        `The watch was reset (reason: ${event.reason}), because it may have missed changes. All current keys are printed again.`,
+      ]
     : [];
 }
