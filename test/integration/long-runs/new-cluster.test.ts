@@ -70,7 +70,7 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   const applied = await meridian('layout', 'apply', 'cluster.yaml', '--yes');
   expect(applied.code, applied.stderr.join('\n')).toBe(0);
   await untilWell(
-    "the cluster's definitions: it survives the loss of any one store or zone, but losing the region eu stops it",
+    "the cluster's metadata: it survives the loss of any one store or zone, but losing the region eu makes it unavailable",
   );
   expect((await meridian('get', 'private-key', '--consistency', 'quorum')).stdout.join()).toContain('private-value');
 

@@ -49,7 +49,7 @@ it('leaves no erased key or value in any file of PostgreSQL, once its advice is 
 
   const erase = () => runCommand(['erase', '--yes', '--endpoint', cluster.url('us-1')]);
   // The strong key's tombstone stays for as long as the client could retry its delete.
-  const [, againAt = ''] = /Run it again after (\S+Z)/.exec((await erase()).err) ?? [];
+  const [, againAt = ''] = /"meridian erase" again after (\S+Z)/.exec((await erase()).err) ?? [];
   await setTimeout(Date.parse(againAt) - Date.now() + 1_000);
   const { code, out, err } = await erase();
   expect([code, out], err).toEqual([0, expect.not.stringContaining('may stay')]);

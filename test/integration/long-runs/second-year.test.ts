@@ -66,7 +66,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
     await done(install(node, '--restart'));
   }
   await eventually(() => done(meridian('upgrade', 'finish')), { what: 'the end of the upgrade' });
-  expect(await untilWell()).toContain('all nodes agree with this directory');
+  expect(await untilWell()).toContain('all nodes agree with the configuration in this directory');
 
   // A slip in the cluster file.
   const sound = read('cluster.yaml');
@@ -89,7 +89,10 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   // The secret has leaked.
   rmSync(join(directory, 'cluster.secret'));
   await done(meridian('secret', 'cluster.secret'));
-  expect(await meridian('doctor')).toMatchObject({ code: 1, text: expect.stringContaining('the secret in use at') });
+  expect(await meridian('doctor')).toMatchObject({
+    code: 1,
+    text: expect.stringContaining('the cluster secret in use at'),
+  });
   await done(meridian('render'));
   expect(await install('us-1')).toMatchObject({ code: 1, text: expect.stringContaining('another cluster.secret') });
   await installAll('--replace-secrets', '--restart');

@@ -103,7 +103,11 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
     checkCommands(root, line);
     await root.parseAsync(line, { from: 'user' });
     const outputError = await failureOf(stdout);
-    if (outputError) throw new CommandFailure(EXIT.failed, `Cannot write the output (${outputError.code}).`);
+    if (outputError)
+      throw new CommandFailure(
+        EXIT.failed,
+        `Cannot write to standard output (${outputError.code}), so the output is incomplete. Check the file or pipe that receives it.`,
+      );
     return EXIT.done;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.done : EXIT.usage;

@@ -224,7 +224,9 @@ describe('demo', () => {
     writeFileSync(join(directory, 'us-east-1.postgres', 'PG_VERSION'), 'none');
     const demo = new DemoProcess(['--regions', 'us-east,eu-west', '--engine', 'postgres']);
     expect(await demo.ended).toBe(1);
-    expect(demo.err).toMatch(/^meridian: PostgreSQL at .*us-east-1.postgres: it ended before it was ready[^\n]*\n$/);
+    expect(demo.err).toMatch(
+      /^meridian: PostgreSQL at .*us-east-1.postgres: the server exited during startup[^\n]*\n$/,
+    );
     expect(readdirSync(join(directory, 'eu-west-1.postgres'))).not.toContain('postmaster.pid');
   });
 

@@ -532,7 +532,7 @@ describe('an output that cannot be written', () => {
     expect(await meridian(line.split(' '), { stdout })).toEqual({
       code: 1,
       out: '',
-      err: 'meridian: Cannot write the output (ENOSPC).\n',
+      err: 'meridian: Cannot write to standard output (ENOSPC), so the output is incomplete. Check the file or pipe that receives it.\n',
     });
   });
 });

@@ -21,7 +21,7 @@ describe('layout apply', () => {
         ? { status: 200, body: { phase: 'stable', reason: 'No room.', waitingFor: [] } }
         : undefined;
     const { code, err } = await node.run('layout apply new.yaml --yes', { folder: directory });
-    expect([code, err]).toEqual([1, expect.stringContaining('The change was cancelled. No room.')]);
+    expect([code, err]).toEqual([1, expect.stringContaining('The layout change was cancelled. No room.')]);
     const region = { stores: [{ zone: 'a' }], nodes: [{ http: node.address }] };
     expect(changes()).toMatchObject([{ version: 1, layout: { regions: [region] } }]);
   });

@@ -56,7 +56,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   if (!isDone)
     throw new CommandFailure(
       EXIT.failed,
-      `The change was cancelled. ${reason ? `${reason} ` : ''}The cluster has its previous layout, version ${layout.version}.`,
+      `The layout change was cancelled. ${reason ? `${reason} ` : ''}The cluster has its previous layout, version ${layout.version}.`,
     );
   await printOutcome(`The cluster has the new layout, version ${layout.version}.`, layout, flags, dependencies);
 }
@@ -102,7 +102,7 @@ async function followChange(
     () =>
       void printNotice(
         dependencies.stderr,
-        'The change continues. "meridian status" shows its progress, and "meridian layout cancel" reverts it.',
+        'The layout change continues. "meridian status" shows its progress, and "meridian layout cancel" reverts it.',
         flags,
       ),
   );
@@ -119,7 +119,7 @@ async function followChange(
         if (performance.now() - lastResponseMs < SILENCE_MS_MAX) continue;
         throw new CommandFailure(
           EXIT.failed,
-          `The node does not respond, but the change continues. See "meridian status" at another node. ${(error as Error).message}`,
+          `The node has stopped responding, but the layout change continues. Follow it with "meridian status --endpoint URL" at another node. ${(error as Error).message}`,
         );
       }
     }

@@ -72,7 +72,7 @@ describe('a strong namespace in four regions', () => {
   it('is created without a command if the nodes hide their round trips', async () => {
     respondToHealth({}, []);
     const { code, err } = await node.run('namespace create shop --mode strong');
-    expect([code, err]).toEqual([0, expect.stringContaining('Some round trips are unknown')]);
+    expect([code, err]).toEqual([0, expect.stringContaining('the latency estimates are incomplete')]);
     expect(err).not.toMatch(/\d ms|--placement/);
   });
 });

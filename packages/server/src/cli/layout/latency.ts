@@ -104,7 +104,9 @@ export function latencyLines(latency: Latency, style: Style): readonly string[] 
 export function latencyText({ namespaces, costs, quickest }: Latency): string {
   const currentWaits = costs.map((cost) => `${waitText(cost, 'firstWriteMs')} in ${cost.region}`);
   const threeRegionWaits = quickest?.costs.map((cost) => waitText(cost, 'firstWriteMs'));
-  const instead = threeRegionWaits ? `; with three regions ${threeRegionWaits.join(', ')}` : '';
+  const instead = threeRegionWaits
+    ? `; with replicas in only three regions, it would take ${threeRegionWaits.join(', ')}`
+    : '';
   return `${namesText(namespaces, NAMES_MAX)}: the first write of a key takes ${currentWaits.join(', ')}${instead}`;
 }
 
@@ -113,16 +115,18 @@ export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latenc
   const isComplete = [...costs, ...(quickest?.costs ?? [])].every(({ wait }) => wait);
   const unknown = isComplete
     ? []
-    : ['Some round trips are unknown. Run "meridian doctor" when all regions have joined and respond.'];
+    : [
+        'Some round trips between regions have not been measured, so the latency estimates are incomplete. Run "meridian doctor" when all regions have joined and respond.',
+      ];
   if (!quickest) return unknown;
   const losses =
     lossesSurvived > quickest.lossesSurvived
       ? `This placement survives the loss of ${lossesSurvived} regions, while a three-region placement survives the loss of only one.`
-      : 'This placement survives no more lost regions than a three-region placement.';
+      : 'This placement tolerates no more region failures than a three-region placement.';
   const name = namespaces.length === 1 ? namespaces[0] : 'NAME';
   return [
     ...unknown,
-    `${losses} A region without a replica has no local eventual reads.`,
+    `${losses} However, a region that loses its replica can no longer serve eventual reads locally.`,
     `To use the three fastest regions${isComplete ? '' : ' with known round trips'}: meridian namespace create ${name} --update --placement ${placementText(quickest.placement)}`,
   ];
 }

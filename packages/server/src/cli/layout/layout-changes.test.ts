@@ -170,7 +170,7 @@ step 6 of 6: deleting what has moved
     const running = meridian(['layout', 'apply', 'changed.yaml', '--yes'], '', signals);
     await expect.poll(() => signals.listenerCount('SIGINT')).toBeGreaterThan(0);
     signals.emit('SIGINT', 'SIGINT');
-    expect((await running).err).toContain('The change continues.');
+    expect((await running).err).toContain('The layout change continues.');
     expect(kill).toHaveBeenCalledWith(process.pid, 'SIGINT');
     kill.mockRestore();
   });
@@ -181,7 +181,7 @@ step 6 of 6: deleting what has moved
       await untilStable(cluster);
     });
     const { code, err } = await meridian(['layout', 'apply', 'changed.yaml', '--yes']);
-    expect([code, err]).toEqual([1, expect.stringContaining('The change was cancelled.')]);
+    expect([code, err]).toEqual([1, expect.stringContaining('The layout change was cancelled.')]);
   });
 });
 
@@ -227,8 +227,8 @@ it('the progress names the stores that hold up the change, once that takes long'
 it('a plan for a running cluster says what is copied, and which copies are gone for good', () => {
   const thinner = [{ namespaces: ['default'], partitions: 1_024, replicasBefore: 3, replicasAfter: 2 }];
   expect(planLines({ ...PLAN, thinner }, [], (_look, text) => text).slice(-3)).toEqual([
-    'Afterwards, 1,024 partitions of default have 2 replicas instead of 3.',
-    'Every old replica sends its copy: 500 keys, 50 KiB in all. The change takes about 21 s, and longer under load.',
+    'After the layout change, 1,024 partitions of default will have 2 replicas instead of 3.',
+    'Every current replica sends its data to the new replicas: 500 keys, 50 KiB in all. The change takes about 21 s, and longer under load.',
     'Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.',
   ]);
 });

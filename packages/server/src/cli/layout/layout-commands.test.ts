@@ -100,8 +100,10 @@ regions:
 
   it('says what moves, how even the stores are, and what is at risk', async () => {
     const { out } = await plan(PLAN);
-    expect(out).toBe(`Plan on layout 3. Keys and bytes are estimates from what us-1 holds.
-That store does not know the size of a, b, c and 1 more, so they are left out.
+    expect(
+      out,
+    ).toBe(`Plan for changing layout version 3. Key counts and sizes are estimated from the data in the store us-1.
+The estimates omit namespaces whose size that store does not know: a, b, c and 1 more.
 
 FROM     TO       PARTITIONS  KEYS   BYTES
 us us-1  us us-2         512   500  50 KiB
@@ -110,9 +112,9 @@ REGION  STORES  FULLEST STORE    ABOVE ITS SHARE
 us      1 → 2   50 KiB → 50 KiB  4% → 4%
 ap      – → 1   – → 50 KiB       – → 4%
 
-Afterwards, 512 partitions of default have 1 replica instead of 2.
+After the layout change, 512 partitions of default will have 1 replica instead of 2.
 default: losing the store us-1 or us-3 loses data.
-Every old replica sends its copy: 2,000 keys, 200 KiB in all. The change takes about 1 min 50 s, and longer under load.
+Every current replica sends its data to the new replicas: 2,000 keys, 200 KiB in all. The change takes about 1 min 50 s, and longer under load.
 Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.
 `);
     expect(JSON.parse((await plan(PLAN, '--json')).out)).toEqual(PLAN);
@@ -141,12 +143,12 @@ describe('layout accept-loss', () => {
     const rejected = await meridian(['layout', 'accept-loss'], 'n\n');
     expect(rejected).toMatchObject({ code: 1, err: expect.stringContaining('revoked tokens may be valid again') });
     const { code, out } = await meridian(['layout', 'accept-loss', '--yes']);
-    expect([code, out]).toEqual([0, expect.stringMatching(/knows of no loss.*revoked tokens may work again/s)]);
+    expect([code, out]).toEqual([0, expect.stringMatching(/knows of no data loss.*revoked tokens may work again/s)]);
   });
 
   it('names the namespaces whose versions it has raised', async () => {
     await meridian(['namespace', 'create', 'locks', '--mode', 'strong']);
-    expect((await meridian(['layout', 'accept-loss', '--yes'])).out).toMatch(/new versions in .*locks/);
+    expect((await meridian(['layout', 'accept-loss', '--yes'])).out).toMatch(/new version numbers of keys in .*locks/);
   });
 });
 
@@ -210,7 +212,7 @@ describe('status', () => {
     await node.reportHealth({ removal: { waitingKeys: 1_239, waitingBytes: 2_058, waitingFor } });
     const { out } = await meridian(['status']);
     expect(out).toContain(
-      'keeps 1,234 deleted or expired keys (2.0 KiB) until eu-1 has seen them, for 3 h 00 min; if it is lost: meridian layout retire eu-1\n',
+      'keeps 1,234 deleted or expired keys (2.0 KiB) until eu-1 confirms their removal, and has waited for 3 h 00 min; if it is lost: meridian layout retire eu-1\n',
     );
     expect(out).not.toContain('until us-east-1 has');
   });

@@ -54,7 +54,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'retire',
     'continue without a lost store',
-    'Retires a lost store, so that tombstone removal no longer waits for it. Its unreplicated writes are missing until it returns, and it then bootstraps again.',
+    'Retires a lost store, so that the other stores can remove tombstones without waiting for it. Its unreplicated writes are missing until it returns. If it returns, it copies its keys from the other replicas again.',
   )
     .argument('<STORE>', 'the store name, from "meridian layout show"')
     .option('--yes', 'skip the confirmation prompt')
@@ -74,7 +74,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'accept-loss',
     'continue after most replicas lost their data',
-    'Accepts the loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. In a single-store cluster, it also lets a shut-out store serve again. Revoked tokens may become valid again.',
+    'Accepts the data loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. In a single-store cluster, it also lets a fenced store (state shut-out) serve again. Revoked tokens may become valid again.',
   )
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian layout accept-loss'))

@@ -36,10 +36,10 @@ const REGION_COLUMNS: readonly Column[] = [
 export function planLines(plan: LayoutPlan, survival: readonly Survival[], style: Style): readonly string[] {
   const { version, measuredAt, uncounted } = plan;
   return [
-    `Plan on layout ${version}. Keys and bytes are estimates from what ${measuredAt} holds.`,
+    `Plan for changing layout version ${version}. Key counts and sizes are estimated from the data in the store ${measuredAt}.`,
     ...(uncounted.length === 0
       ? []
-      : [`That store does not know the size of ${namesText(uncounted, NAMES_MAX)}, so they are left out.`]),
+      : [`The estimates omit namespaces whose size that store does not know: ${namesText(uncounted, NAMES_MAX)}.`]),
     '',
     ...moveLines(plan, style),
     '',
@@ -97,7 +97,7 @@ function fewerReplicasLines({ thinner }: LayoutPlan): readonly string[] {
   return truncate(
     thinner.map(({ namespaces, partitions, replicasBefore, replicasAfter }) => {
       const where = `${countText(partitions)} partitions of ${namesText(namespaces, NAMES_MAX)}`;
-      return `Afterwards, ${where} have ${plural(replicasAfter, 'replica')} instead of ${replicasBefore}.`;
+      return `After the layout change, ${where} will have ${plural(replicasAfter, 'replica')} instead of ${replicasBefore}.`;
     }),
   );
 }
@@ -106,8 +106,11 @@ function fewerReplicasLines({ thinner }: LayoutPlan): readonly string[] {
 function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string[] {
   if (spread.length === 0) return [];
   return [
-    style('yellow', `Afterwards, the keys of ${namesText(spread, NAMES_MAX)} are on different stores of a region.`),
-    'Scripts on several keys are then rejected, and MULTI is no longer atomic, unless the keys stay together (partitionBy).',
+    style(
+      'yellow',
+      `After the layout change, the keys of ${namesText(spread, NAMES_MAX)} will be spread over several stores of a region.`,
+    ),
+    'Redis scripts on keys in different stores will be rejected, and MULTI on such keys will not be atomic. To keep keys in one store, see --partition-by in "meridian namespace create --help".',
   ];
 }
 
@@ -121,7 +124,9 @@ function copyLines({ moves, refill }: LayoutPlan): readonly string[] {
   const { keys, bytes } = refill;
   const time = durationText(plannedSeconds({ refill }) * 1_000);
   const sent =
-    keys === 0 ? '' : `Every old replica sends its copy: ${countText(keys)} keys, ${bytesText(bytes)} in all. `;
+    keys === 0
+      ? ''
+      : `Every current replica sends its data to the new replicas: ${countText(keys)} keys, ${bytesText(bytes)} in all. `;
   return [
     `${sent}The change takes about ${time}, and longer under load.`,
     'Meanwhile all current replicas stay in use. If a store fails, the change waits, but requests do not.',

@@ -30,7 +30,7 @@ it('a refill checks the name of the store before it asks, but reads no layout wi
 });
 
 it.each([
-  [true, 'us-1 no longer waits for its peers.\n'],
+  [true, 'us-1 no longer waits for its peers before it serves requests.\n'],
   [false, 'us-1 is serving already.\n'],
 ])('a node that is told to start alone says whether it was waiting: %s', async (wasWaiting, line) => {
   vi.spyOn(MeridianClient.prototype, 'startAlone').mockResolvedValue({ node: 'us-1', wasWaiting });

@@ -82,7 +82,7 @@ export async function steer(action: LayoutAction, flags: ClientFlags, dependenci
 }
 
 export async function retire(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
-  const question = `Retire the store ${store}? Writes that only it has are missing until it comes back.`;
+  const question = `Retire the store ${store}? Writes that it has not replicated will be missing until the store comes back.`;
   await confirm(question, flags, dependencies);
   const layout = await clientOf(flags, dependencies).retireStore(store);
   const line = `Retired the store ${store}. The other stores no longer wait for it before they remove tombstones.`;
@@ -118,8 +118,8 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
   const { stores, namespaces, raised = [] } = accepted;
   const line = [
     stores.length === 0
-      ? 'This node knows of no loss that is still to be accepted.'
-      : `Accepted the loss of ${stores.join(', ')}.`,
+      ? 'This node knows of no data loss that needs to be accepted.'
+      : `Accepted the data loss of ${stores.join(', ')}.`,
     ...(namespaces.length === 0
       ? []
       : [
@@ -128,7 +128,9 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
         ]),
     ...(raised.length === 0
       ? []
-      : [`In case disks were rolled back, new versions in ${raised.join(', ')} will be higher than all earlier ones.`]),
+      : [
+          `In case disks were rolled back, new version numbers of keys in ${raised.join(', ')} will be higher than all earlier ones.`,
+        ]),
     'After disks are lost or rolled back, revoked tokens may work again, so check "meridian token list".',
   ].join(' ');
   await printOutcome(line, accepted, flags, dependencies);
@@ -137,13 +139,13 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
 /** Lets the first node of a new cluster serve before it has reached a peer. */
 export async function startAlone(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   await confirm(
-    'Serve without the other nodes? Keys that only they have will appear to be missing.',
+    'Let this node serve requests before it has reached any other node? Keys that only other nodes have will appear to be missing.',
     flags,
     dependencies,
   );
   const started = await clientOf(flags, dependencies).startAlone();
   const line = started.wasWaiting
-    ? `${started.node} no longer waits for its peers.`
+    ? `${started.node} no longer waits for its peers before it serves requests.`
     : `${started.node} is serving already.`;
   await printOutcome(line, started, flags, dependencies);
 }

@@ -34,7 +34,7 @@ interface FailureDomain {
 }
 
 /** The effects on a namespace ("it") of losing a failure domain, from none to the worst. A harm is an index here. */
-const HARMS = ['', 'stops it', 'stops it, and may lose its last writes', 'loses data'] as const;
+const HARMS = ['', 'makes it unavailable', 'makes it unavailable, and may lose its last writes', 'loses data'] as const;
 const NAMES_MAX = 5;
 
 /** Reports which stores, zones and regions each namespace cannot afford to lose. Equal results share a line. */

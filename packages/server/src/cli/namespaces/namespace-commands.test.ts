@@ -151,7 +151,7 @@ describe('meridian namespace', () => {
     const rejected = await runCommand(purge, { env, stdin: '\n', isInteractive: true });
     expect(rejected).toMatchObject({
       code: 1,
-      err: expect.stringContaining('Remove shop with all its keys? Nobody can'),
+      err: expect.stringContaining('remove the namespace shop with all its keys? This cannot be undone'),
     });
     const asJson = await runCommand([...purge, '--json'], { env, stdin: 'n\n', isInteractive: true });
     expect(

@@ -82,7 +82,7 @@ export async function list(flags: ClientFlags & { dropped?: boolean }, dependenc
   const dropped = await client.droppedNamespaces();
   if (dropped.length > 0 || flags.json)
     return printAll(dropped, DROPPED_COLUMNS, dropped.map(droppedRow), flags, dependencies);
-  await printLine(dependencies.stdout, 'No dropped namespace can be restored.');
+  await printLine(dependencies.stdout, 'There are no dropped namespaces to restore.');
 }
 
 export async function show(name: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
@@ -104,7 +104,7 @@ export async function drop(
   // `loss: 'named'` exempts scripts from the prompt, because the command line names what is deleted.
   if (flags.purge)
     await confirm(
-      `Remove ${name} with all its keys? Nobody can restore them. If a live namespace has this name, that one is removed.`,
+      `Permanently remove the namespace ${name} with all its keys? This cannot be undone. If both a live and a dropped namespace have this name, the live one is removed.`,
       flags,
       dependencies,
       { loss: 'named' },

@@ -21,13 +21,16 @@ interface SettingFlag<Value> {
 /** The flag for each setting, in help order. A setting that the client's type lacks causes a compile error here. */
 const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> } = {
   mode: {
-    option: new Option('--mode <MODE>', 'eventual, or strong: consensus on each key').choices(['eventual', 'strong']),
+    option: new Option('--mode <MODE>', 'the consistency mode: eventual, or strong (consensus on each key)').choices([
+      'eventual',
+      'strong',
+    ]),
   },
   conflict: {
-    option: new Option('--conflict <RULE>', 'after concurrent writes, keep all values or the last one').choices([
-      'siblings',
-      'lww',
-    ]),
+    option: new Option(
+      '--conflict <RULE>',
+      'after concurrent writes, keep all values (siblings) or only the last one (lww)',
+    ).choices(['siblings', 'lww']),
   },
   placement: {
     option: new Option(
@@ -38,7 +41,7 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
   partitionBy: {
     option: new Option(
       '--partition-by <PART>',
-      'which keys share a store in each region: those with the same {tag} (default), the whole namespace, or none. It cannot be changed',
+      'which keys share a store in each region: keys with the same {tag} (tag, the default), all keys (namespace), or none (key). Cannot be changed later',
     ).choices(['tag', 'namespace', 'key']),
   },
   defaultTtl: {
@@ -71,13 +74,16 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
   localReads: {
     option: new Option(
       '--local-reads <REGIONS>',
-      'in strong mode, the regions that read locally under a lease: all, none, us-east,eu-central, or home for the region that last wrote each key. Writes wait for them',
+      'in strong mode, the regions that read locally under a lease: all, none, us-east,eu-central, or home for the region that last wrote each key. Writes wait for these regions',
     ),
     toSetting: parseLocalReadsFlag,
   },
   atomicOnly: {
     option: new Option('--atomic-only', 'reject Redis commands, such as MULTI or MSET, that cannot run atomically'),
-    opposite: new Option('--no-atomic-only', 'run such commands non-atomically (the default)'),
+    opposite: new Option(
+      '--no-atomic-only',
+      'allow Redis commands, such as MULTI or MSET, to run non-atomically (the default)',
+    ),
   },
 };
 

@@ -40,7 +40,7 @@ describe('meridian doctor', () => {
     responseAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), cpu } });
     expect(await node.run('doctor')).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/cpu +us-east-1 is saturated.*add-node us-east\/\S+ --nodes-per-host 9\n/s),
+      out: expect.stringMatching(/cpu +us-east-1 is CPU-bound.*add-node us-east\/\S+ --nodes-per-host 9\n/s),
     });
   });
 
@@ -62,8 +62,8 @@ describe('meridian doctor', () => {
     responseAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });
     const said = async (cluster: string, secret = SECRET) =>
       (await node.run('doctor', { folder: directoryWith({ 'cluster.yaml': cluster, 'cluster.secret': secret }) })).out;
-    expect(await said(text)).toContain('all nodes agree with this directory');
-    expect(await said(text, `sign-with: ${SECRET}\naccept: ${SECRET}2`)).toContain('the secret in use');
+    expect(await said(text)).toContain('all nodes agree with the configuration in this directory');
+    expect(await said(text, `sign-with: ${SECRET}\naccept: ${SECRET}2`)).toContain('the cluster secret in use');
     expect(await said(text.replace('9001', '9002'))).toContain("the cluster's layout differs");
     expect(await said('cluster: shop')).toMatch(/○ files .*is missing/);
     expect(await said(clusterFileOf(await silentNode()))).not.toMatch(/^. files/m);

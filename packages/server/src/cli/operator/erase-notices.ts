@@ -32,22 +32,22 @@ export function* noticesAfterErasure(
   // What each node could not erase: keys that may still hold old values, and unfinished restores.
   const unerased = statuses.flatMap((status) => status.unerased ?? []);
   if (unerased.some(({ keyCount }) => keyCount > 0)) {
-    yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To remove those, delete the key, erase, and write it again.';
+    yield 'The live keys below may still hold old data: values that lost a conflict, expired or were replaced, or removed set members. To erase it, delete the key, run "meridian erase", and write the key again.';
     yield* new Set(
       unerased.flatMap(({ keys }) => keys.map(({ namespace, key }) => `  ${JSON.stringify(key)} in ${namespace}`)),
     );
     if (unerased.some(({ keyCount, keys }) => keyCount > keys.length))
-      yield 'There are more such keys. Each node lists only the first few, and only those that you may read.';
+      yield 'More keys than those listed may hold old data. Each node lists only the first few, and only those that you may read.';
   }
-  yield 'This does not erase backups and exports, logs, disks of nodes that have left, and free blocks of the file system.';
+  yield '"meridian erase" does not cover backups, exports, logs, disks of nodes that have left the cluster, or free blocks of the file system.';
   yield 'Live keys can still contain the names of removed fields, short hashes of replaced fields, and earlier counter totals.';
   // The time until which the stored results of transactions and idempotent writes are kept.
   const answersUntilMs = Math.max(0, ...statuses.map((status) => status.answersUntilMs ?? 0));
   if (answersUntilMs > 0)
-    yield `Strong namespaces keep the results of recent transactions and idempotent writes, which can contain deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`;
+    yield `Strong namespaces keep the results of recent transactions and idempotent writes, which can contain deleted values. To erase those too, run "meridian erase" again after ${new Date(answersUntilMs).toISOString()}.`;
   // A store without files of its own is in PostgreSQL, whose files the node cannot rewrite.
   if (statuses.some(({ hasOwnFiles }) => !hasOwnFiles)) {
-    yield "PostgreSQL keeps removed rows in its tables, statistics and write-ahead log. Run this in each store's database as a superuser, with the store's schema in the first line, while no long transaction is open. It locks the store while it is rewritten.";
+    yield "PostgreSQL keeps removed rows in its tables, statistics and write-ahead log. To erase them, run the SQL below in each store's database as a superuser, while no long transaction is open. Put the store's schema in the first line. The SQL locks the store while it rewrites the tables.";
     yield* POSTGRES_STATEMENTS.map((statement) => `  ${statement}`);
     yield 'These statements do not erase database backups and standbys, or WAL that is retained by an archive, a replication slot or wal_keep_size. A cache keeps the rows until its TTL ends.';
   }

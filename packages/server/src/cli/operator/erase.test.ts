@@ -40,7 +40,10 @@ function secondNodeResponses(remove = ended(), erase = ended()): readonly string
 describe('meridian erase', () => {
   it('begins nothing without a yes, also in a script', async () => {
     const steps = secondNodeResponses();
-    expect(await node.run('erase')).toMatchObject({ code: 1, err: expect.stringContaining('Erase all deleted') });
+    expect(await node.run('erase')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('Permanently erase all deleted'),
+    });
     expect(steps).toEqual([]);
   });
 
@@ -70,10 +73,15 @@ describe('meridian erase', () => {
   it.each([
     ['has missed the first step', REJECTED, ended(), 'No. (FORBIDDEN)'],
     ['has missed the second step', ended(), REJECTED, 'No. (FORBIDDEN)'],
-    ['has restarted', ended(), ended({ phase: 'none' }), 'the node has restarted'],
+    ['has restarted', ended(), ended({ phase: 'none' }), 'the node has restarted during the erasure'],
     ['had a problem at first', ended({ problem: 'it lags' }), ended(), 'it lags'],
     ['has a problem', ended(), ended({ problem: 'its disk is full' }), 'its disk is full'],
-    ['keeps a key', ended(), ended({ keysLeft: 1, waitingFor: ['eu-1'] }), 'it keeps 1 key, waiting for eu-1'],
+    [
+      'keeps a key',
+      ended(),
+      ended({ keysLeft: 1, waitingFor: ['eu-1'] }),
+      'the node still holds 1 deleted or expired key, because it is waiting for eu-1',
+    ],
   ])('fails if one node %s', async (_what, remove, erase, why) => {
     secondNodeResponses(remove, erase);
     const { code, out } = await node.run('erase --yes');
@@ -85,12 +93,12 @@ describe('meridian erase', () => {
     secondNodeResponses(ended(), ended({ unerased: { keyCount: 2, keys, restores: ['bank'] } }));
     const { out, err } = await node.run('erase --yes');
     expect(out).toMatch(/second +erased; old values may stay in 2 keys/);
-    expect(err).toMatch(/"cart" in shop\nThere are more.*from a backup: bank/s);
+    expect(err).toMatch(/"cart" in shop\nMore keys than.*from a backup: bank/s);
   });
 
   it('promises less for a node of the previous release', async () => {
     secondNodeResponses(ended(), { status: 200, body: { ...ENDED, unerased: undefined } });
-    expect((await node.run('erase --yes')).out).toMatch(/second +erased; its release does not check/);
+    expect((await node.run('erase --yes')).out).toMatch(/second +erased; this node's older release does not check/);
   });
 
   it('names the copies that it cannot reach', async () => {
@@ -100,6 +108,6 @@ describe('meridian erase', () => {
     secondNodeResponses(inDatabase, inDatabase);
     const { out, err } = await node.run('erase --yes');
     expect(out).toContain('but not from its files');
-    expect(err).toMatch(/backups and exports.*again after 2030-01-01.*VACUUM FULL.*can be restored: old\./s);
+    expect(err).toMatch(/backups, exports.*again after 2030-01-01.*VACUUM FULL.*can be restored: old\./s);
   });
 });

@@ -25,7 +25,7 @@ const PROGRESS_MS = 10_000;
 /** A node that is rewriting its files may be slow to respond. */
 const SILENCE_MS_MAX = 30_000;
 const QUESTION =
-  'Erase all deleted and expired keys, with their ledger entries? Each node rewrites its store, and disconnected watchers have to start over.';
+  'Permanently erase all deleted and expired keys, including their values that lost a conflict (ledger entries)? Each node rewrites its store, and disconnected watchers cannot resume and have to start over.';
 
 /**
  * Implements `meridian erase`, which physically removes deleted and expired keys, in two steps. In `remove`, every node
@@ -92,7 +92,7 @@ async function runStep(
       lastPrintedMs = performance.now();
       await notify(describeProgress(status));
     }
-    return status.phase === 'ended' ? status : 'the node has restarted';
+    return status.phase === 'ended' ? status : 'the node has restarted during the erasure';
   } catch (error) {
     await notify(errorLine(error));
     return errorLine(error);
@@ -101,13 +101,16 @@ async function runStep(
 
 function describeProgress({ phase, keysLeft }: ErasureStatus): string {
   if (phase !== 'removing') return 'rewriting its files';
-  return keysLeft > 0 ? `${plural(keysLeft, 'key')} left` : 'waiting for replication, or for a purge';
+  return keysLeft > 0
+    ? `${plural(keysLeft, 'key')} left`
+    : 'waiting for replication, or for a dropped namespace to be purged';
 }
 
 /** `hasOwnFiles` is false for PostgreSQL. `unerased` reports old values that remain, and older releases omit it. */
 function describeSuccess({ hasOwnFiles, unerased }: ErasureStatus): string {
   const done = hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
-  if (!unerased) return `${done}; its release does not check replaced values, purged namespaces or corrupt files`;
+  if (!unerased)
+    return `${done}; this node's older release does not check for data left in replaced values, purged namespaces or corrupt files`;
   return unerased.keyCount === 0 ? done : `${done}; old values may stay in ${plural(unerased.keyCount, 'key')}`;
 }
 
@@ -116,5 +119,8 @@ function describeFailure(result: ErasureStatus | string): string | undefined {
   if (result.keysLeft === 0) return result.problem ?? undefined;
   const cause =
     result.waitingFor.length > 0 ? result.waitingFor.join(', ') : 'a backup, a bootstrap or a layout change';
-  return result.problem ?? `it keeps ${plural(result.keysLeft, 'key')}, waiting for ${cause}`;
+  return (
+    result.problem ??
+    `the node still holds ${plural(result.keysLeft, 'deleted or expired key')}, because it is waiting for ${cause}`
+  );
 }

@@ -109,7 +109,7 @@ it.each<[string, Change]>([
 
 it.each([
   [['us', 'eu', 'ap'], undefined, undefined],
-  [['us', 'eu', 'ap', 'sa'], 'advice', 'no more lost regions'],
+  [['us', 'eu', 'ap', 'sa'], 'advice', 'no more region failures'],
   [['us', 'eu', 'ap', 'sa', 'au'], 'ok', 'the loss of 2 regions'],
 ])('judges the latency of a strong namespace in %j as %s', (names, verdict, reason) => {
   const nodes = names.map((region) => {
@@ -121,7 +121,9 @@ it.each([
   const seen = { health: nodes[0]?.health, regions: [], nodes, agreed, nowMs: 0 };
   const expected = reason && {
     verdict,
-    text: expect.stringMatching(/^shop: .* \d+ ms in eu, .*; with three regions 90 ms, 90 ms, 165 ms/),
+    text: expect.stringMatching(
+      /^shop: .* \d+ ms in eu, .*; with replicas in only three regions, it would take 90 ms, 90 ms, 165 ms/,
+    ),
     remedy: expect.stringMatching(new RegExp(`${reason}.*create shop --update --placement us=1,eu=1,ap=1$`, 's')),
     latency: { namespaces: ['shop'] },
   };

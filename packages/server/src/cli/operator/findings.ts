@@ -120,7 +120,7 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
       ? []
       : wrong(
           `${name} cannot reach ${names}`,
-          'Open the peer ports between their machines, and compare their secrets.',
+          'Open the peer ports between their machines, and check that the nodes have the same cluster secret.',
         );
   });
   const plain = nodes.filter(({ health }) => health?.hasUnencryptedLinks);
@@ -132,7 +132,7 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
   const okText =
     nodes.length === 1
       ? 'a single node has no peer links'
-      : `${responding.size === nodes.length ? 'all' : 'those between the nodes that respond'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
+      : `${responding.size === nodes.length ? 'all peer links' : 'the links between the responding nodes'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
   return problemsOrOk([...broken, ...(plain.length > 0 ? [unencrypted] : [])], okText);
 }
 
@@ -141,8 +141,8 @@ function clockFindings({ nodes }: Examination): readonly CheckResult[] {
   const [slow] = metricByNode(nodes, ({ aheadMs }) => aheadMs?.[1]).sort((one, other) => one.value - other.value);
   if (!fast || !slow) return [];
   const skewMs = Math.round(fast.value - slow.value);
-  if (skewMs < CLOCK_SKEW_MS.advice) return [ok('they agree')];
-  const text = `${fast.name} is at least ${durationText(skewMs)} ahead of ${slow.name}`;
+  if (skewMs < CLOCK_SKEW_MS.advice) return [ok('the clocks of the nodes agree')];
+  const text = `the clock of ${fast.name} is at least ${durationText(skewMs)} ahead of ${slow.name}`;
   return [(skewMs < CLOCK_SKEW_MS.wrong ? advice : wrong)(text, 'Turn on NTP: timedatectl set-ntp true')];
 }
 
@@ -162,7 +162,7 @@ function diskFindings({ nodes }: Examination): readonly CheckResult[] {
         ),
       ),
       ...full.map(({ name, value }) =>
-        wrong(`${name} has ${bytesText(value)} free`, 'Free some disk space, or add a store.'),
+        wrong(`${name} has ${bytesText(value)} of free disk space`, 'Free some disk space, or add a store.'),
       ),
     ],
     `a disk sync takes up to ${durationText(Math.max(...syncs.map(({ value }) => value)))}`,
@@ -185,11 +185,12 @@ function cpuFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
 function openFileFindings({ nodes }: Examination): readonly CheckResult[] {
   const limits = metricByNode(nodes, ({ machine }) => machine?.openFilesMax);
   if (limits.length === 0) return [];
-  const remedy = 'Raise the limit: LimitNOFILE=65536 in its unit, or ulimit -n.';
+  const remedy =
+    'Raise the limit on open files: set LimitNOFILE=65536 in the systemd unit of the node, or use ulimit -n.';
   const full = limits.flatMap(({ name, value }) => {
     const open = nodes.find((node) => node.name === name)?.machine?.openFiles ?? 0;
     return open > OPEN_FILES_SHARE_MAX * value
-      ? wrong(`${name} has ${countText(open)} of ${countText(value)} open files`, remedy)
+      ? wrong(`${name} has ${countText(open)} files open, and its limit is ${countText(value)}`, remedy)
       : [];
   });
   const low = [...Map.groupBy(limits, ({ value }) => value)].flatMap(([value, some]) =>
@@ -211,7 +212,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     .map(({ name, value }) =>
       (value < CERTIFICATE_DAYS.wrong ? wrong : advice)(
         `a certificate of ${name} expires in ${value} days`,
-        'Run "meridian render" and install the node\'s directory, or overwrite the file. The node needs no restart.',
+        'Run "meridian render" and install the node\'s directory, or overwrite the certificate file with a renewed one. The node needs no restart.',
       ),
     );
   const plain = isClientTrafficPlain
@@ -221,7 +222,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     [...plain, ...expiryFindings],
     days.length === 0
       ? 'no certificates are in use'
-      : `all are valid for another ${Math.min(...days.map(({ value }) => value))} days or more`,
+      : `all certificates are valid for another ${Math.min(...days.map(({ value }) => value))} days or more`,
   );
 }
 
@@ -238,7 +239,7 @@ function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examin
   const expiryFindings = endingTokens.map(({ name, expiresAtMs }) =>
     advice(
       `the token ${name} expires in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
-      'Give its application a new one: meridian token create',
+      'Create a new token for the application that uses it: meridian token create',
     ),
   );
   return problemsOrOk(expiryFindings, 'every request needs a token');
@@ -250,23 +251,23 @@ function backupFindings({ nodes }: Examination): readonly CheckResult[] {
   const found = copies.flatMap(({ name, target, problem, ageSeconds }) => {
     if (problem !== null)
       return wrong(
-        `${name} cannot copy to ${target}: ${problem}`,
+        `${name} cannot back up to ${target}: ${problem}`,
         'Check the address and the credentials of the target.',
       );
     return ageSeconds === null
-      ? advice(`${name} has no complete copy in ${target} yet`, 'Check again when the first copy is done.')
+      ? advice(`${name} has no complete backup in ${target} yet`, 'Check again when the first backup has finished.')
       : [];
   });
   return problemsOrOk(
     found,
-    `the oldest copy is from ${durationText(1_000 * Math.max(...copies.map(({ ageSeconds }) => ageSeconds ?? 0)))} ago`,
+    `the least recently backed-up store was backed up ${durationText(1_000 * Math.max(...copies.map(({ ageSeconds }) => ageSeconds ?? 0)))} ago`,
   );
 }
 
 function clusterFileFindings({ nodes, folder: directory }: Examination): readonly CheckResult[] {
   const digestsByNode = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
   if (!directory || digestsByNode.length === 0) return [];
-  const install = 'Run "meridian render", copy the directories, and run install.sh';
+  const install = 'Run "meridian render", copy the node directories to their machines, and run install.sh';
   const compareDigests = (
     part: 'settings' | 'secret' | 'layout',
     find: (names: string) => CheckResult,
@@ -284,14 +285,17 @@ function clusterFileFindings({ nodes, folder: directory }: Examination): readonl
         wrong(`the settings in use at ${names} differ from cluster.yaml`, `${install} --restart.`),
       ),
       ...compareDigests('secret', (names) =>
-        wrong(`the secret in use at ${names} differs from the one here`, `${install} --restart --replace-secrets.`),
+        wrong(
+          `the cluster secret in use at ${names} differs from the secret file in this directory`,
+          `${install} --restart --replace-secrets.`,
+        ),
       ),
       ...compareDigests('layout', (names) =>
         advice(`the regions in the cluster file at ${names} differ from cluster.yaml`, `${install}.`),
       ),
       ...(directory.isApplied ? [] : [notApplied]),
     ],
-    `${digestsByNode.length === nodes.length ? 'all nodes' : namesOf(digestsByNode)} agree with this directory`,
+    `${digestsByNode.length === nodes.length ? 'all nodes' : namesOf(digestsByNode)} agree with the configuration in this directory`,
   );
 }
 
@@ -306,7 +310,9 @@ function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
   );
   const texts = [
     ...missingZoneWarnings(regions),
-    ...regionsWithoutZones.map(({ name }) => `the stores of ${name} may share a zone`),
+    ...regionsWithoutZones.map(
+      ({ name }) => `the stores of ${name} have no "zone" set, so replicas of a key may share an availability zone`,
+    ),
   ];
   const colocatedRegions = regions.filter((region) =>
     agreed.namespaces.some(
@@ -317,7 +323,7 @@ function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
     ...texts.map((text) => advice(text, remedy)),
     ...colocatedRegions.map(({ name }) =>
       advice(
-        `two copies of a key may be on one machine of ${name}`,
+        `two replicas of a key may be on one machine of ${name}`,
         'Give each machine a zone of its own, and run "meridian layout apply".',
       ),
     ),
@@ -338,9 +344,9 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
   } = agreed;
   const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
   // The cluster's own metadata, such as the layout, needs a majority of all stores. Check it like a strong namespace.
-  const definitions = { name: "the cluster's definitions", mode: 'strong', placement };
+  const definitions = { name: "the cluster's metadata", mode: 'strong', placement };
   const remedy =
-    'Run three regions, or three zones in one region with --placement REGION=3. Each should have less than half of the stores.';
+    'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
   return survivalOf(regions, [...namespaces, definitions]).map(({ line, isAvoidable }) =>
     isAvoidable ? advice(line, remedy) : ok(line),
   );
@@ -385,7 +391,7 @@ function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Che
   if (nodesThatDoNotWait.length === 0 || isOneStore || health.upgrade?.isFinished === false) return [];
   return [
     advice(
-      `with a new disk and no network, ${namesOf(nodesThatDoNotWait)} would report existing keys as missing`,
+      `if started with an empty disk while no peer is reachable, ${namesOf(nodesThatDoNotWait)} would report existing keys as missing`,
       'Add "emptyNodesWait: true" to the cluster file.',
     ),
   ];
@@ -393,7 +399,7 @@ function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Che
 
 function alertFindings({ nodes }: Examination): readonly CheckResult[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
-    return [ok('they are sent to a webhook; test it with --test-alert')];
+    return [ok('alerts are sent to a webhook; test it with --test-alert')];
   return [
     advice(
       'no webhook is configured',

@@ -21,7 +21,7 @@ function adviceOn(shares: readonly number[], idleCores: number, zone?: string): 
 
 it('suggests further nodes once for a machine, in its zone', () => {
   expect(adviceOn([0.85, 0.9, 0.1], 12.5, 'a')).toEqual([
-    expect.stringMatching(/^us-1.*us-2 are saturated, while 12 of 16 .*add-node us\/a=us.example --nodes-per-host 7$/s),
+    expect.stringMatching(/^us-1.*us-2 are CPU-bound, while 12 of 16 .*add-node us\/a=us.example --nodes-per-host 7$/s),
   ]);
   expect(adviceOn([1], 14.6)).toEqual([
     expect.stringMatching(/Give us-1 a "zone".*ZONE=us.example --nodes-per-host 9$/s),
@@ -42,5 +42,5 @@ it('blames uneven load if the machine has enough nodes', () => {
 });
 
 it('asks for no zone if the one saturated node has one', () => {
-  expect(adviceOn([1], 3, 'a')).toEqual([expect.stringMatching(/^us-1 is saturated.* Add nodes to its machine/)]);
+  expect(adviceOn([1], 3, 'a')).toEqual([expect.stringMatching(/^us-1 is CPU-bound.* Add nodes to its machine/)]);
 });

@@ -39,7 +39,7 @@ export function adviceOnIdleCores(
       saturated.map((node) => node.name),
       NAMES_MAX,
     );
-    const text = `${names} ${saturated.length === 1 ? 'is' : 'are'} saturated, while ${Math.floor(cpu.idleCores)} of ${cpu.cores} cores are idle`;
+    const text = `${names} ${saturated.length === 1 ? 'is' : 'are'} CPU-bound, while ${Math.floor(cpu.idleCores)} of ${cpu.cores} cores of the machine are idle`;
     const nodesToAdd = Math.min(nodesForIdleCores, Math.floor(cpu.cores * NODES_PER_CORE) - onHost.length);
     if (nodesToAdd <= 0) {
       const remedy = `The machine has ${plural(onHost.length, 'node')} already. Spread clients over all of them, and look for hot keys in the console.`;

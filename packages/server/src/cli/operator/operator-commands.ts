@@ -62,7 +62,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       .command('erase')
       .summary('purge deleted and expired data from all disks')
       .description(
-        'Physically erases deleted and expired keys, their ledger entries, and the old values of replaced fields, by rewriting the store files on every node. Reports each node, including unreachable ones. Exits with 1 unless all nodes succeed.',
+        'Physically erases deleted and expired keys, their values that lost a conflict (ledger entries), and the old values of replaced fields, by rewriting the store files on every node. Reports each node, including unreachable ones. Exits with 1 unless all nodes succeed.',
       ),
   )
     .option('--yes', 'skip the confirmation prompt')
@@ -127,7 +127,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     .action(async (one: string, other: string, mbit: number, flags) =>
       (await import('./wan.ts')).limit(one, other, mbit, flags, dependencies),
     );
-  command('heal', 'end all splits and cuts').action(async (flags) =>
+  command('heal', 'restore all links that "wan split" or "wan cut" blocked').action(async (flags) =>
     (await import('./wan.ts')).heal(flags, dependencies),
   );
   command('rtt', 'set the round-trip time between two regions')

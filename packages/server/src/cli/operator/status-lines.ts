@@ -51,7 +51,7 @@ export function statusLines(
     ...(backups ? clusterBackupLines(backups, nowMs, style) : ownBackupLines(health, style)),
     ...leaseLines(health, style),
     ...(health.canPack === false
-      ? [style('dim', `${health.node} stores large values uncompressed: it needs Node 22.15 or newer`)]
+      ? [style('dim', `${health.node} stores large values uncompressed: compression needs Node.js 22.15 or newer`)]
       : []),
     ...accessLines(health, style),
     ...namespaceLines(health, style),
@@ -96,7 +96,7 @@ function leaseLines({ localReads }: Health, style: Style): string[] {
   return (localReads ?? []).map(({ name, isAtHome, regions }) =>
     style(
       'dim',
-      `local reads of ${name}${isAtHome ? ' at home' : ''}: ${regions.length === 0 ? 'no region has a lease' : `leases in ${regions.join(', ')}`}`,
+      `local reads of ${name}${isAtHome ? ' (in the region that last wrote each key)' : ''}: ${regions.length === 0 ? 'no region has a read lease' : `read leases in ${regions.join(', ')}`}`,
     ),
   );
 }

@@ -61,7 +61,7 @@ describe('meridian status', () => {
     };
     node.intercept = (_method, { pathname }) => (pathname === '/health' ? { status: 200, body } : undefined);
     const { out } = await node.run('status --links');
-    expect(out).toContain('local reads of users at home: leases in us');
+    expect(out).toContain('local reads of users (in the region that last wrote each key): read leases in us');
     expect(out).toMatch(/● eu-1 +5 B\/s +7 B +b 3 B, c 2 B\n(◐ eu-1.*\n){3}/);
     expect(out).toContain('local reads of flags: leases in eu\n');
   });
@@ -79,7 +79,7 @@ describe('meridian status', () => {
     expect(out).toMatch(
       /◐ purge +failing, due 10 min 00 s +2 +– +20 s ago\n {2}last error of purge: the disk is full\n/,
     );
-    expect(out).toContain('us-east-1: its job purge is behind by 10 min');
+    expect(out).toContain('us-east-1: its background job purge is behind by 10 min');
   });
 
   it('shows with --ring where a key of a namespace lives', async () => {

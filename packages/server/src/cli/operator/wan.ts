@@ -71,12 +71,18 @@ export async function limit(
 ): Promise<void> {
   const nodes = await listNodes(flags, dependencies);
   checkLink(one, other, regionsOf(nodes));
-  const successText = `${one} ↔ ${other} ${mbit === 0 ? 'without a limit' : `${mbit} Mbit/s`}`;
+  const successText = `${one} ↔ ${other} ${mbit === 0 ? 'has no bandwidth limit' : `${mbit} Mbit/s`}`;
   await applyToAllNodes(nodes, { mbit: { [`${one}|${other}`]: mbit } }, successText, flags, dependencies);
 }
 
 export async function heal(flags: WanFlags, dependencies: Dependencies): Promise<void> {
-  await applyToAllNodes(await listNodes(flags, dependencies), { heal: true }, 'no link is split', flags, dependencies);
+  await applyToAllNodes(
+    await listNodes(flags, dependencies),
+    { heal: true },
+    'all split and cut links are restored',
+    flags,
+    dependencies,
+  );
 }
 
 export async function rtt(
@@ -95,7 +101,7 @@ export async function loss(share: number, flags: WanFlags, dependencies: Depende
   await applyToAllNodes(
     await listNodes(flags, dependencies),
     { loss: share },
-    `loss ${share * 100}%`,
+    `message loss ${share * 100}%`,
     flags,
     dependencies,
   );

@@ -41,7 +41,9 @@ export function serverUser(): ServerUser | undefined {
     const [, , uid, gid] = users.find((line) => line.startsWith(`${name}:`))?.split(':') ?? [];
     if (uid !== undefined && gid !== undefined) return { uid: Number(uid), gid: Number(gid) };
   }
-  throw new Error('PostgreSQL refuses to run as root, and this machine has no user "postgres" or "nobody" to run it.');
+  throw new Error(
+    'PostgreSQL refuses to run as root, and this machine has no user "postgres" or "nobody" to run it. Run the command as a user other than root.',
+  );
 }
 
 /**

@@ -127,7 +127,7 @@ export class PostgresServer {
       const code = await new Promise((resolve) => child.once('close', resolve));
       if (code === 0) return renameSync(partial, this.directory);
       rmSync(partial, { recursive: true, force: true });
-      throw this.#failure('it could not create its data directory');
+      throw this.#failure('initdb could not create the data directory');
     } finally {
       rmSync(secrets, { recursive: true, force: true });
     }
@@ -161,7 +161,7 @@ export class PostgresServer {
         clearTimeout(startTimeout);
         child.stdin?.end();
         this.#child = undefined;
-        if (!isReady) reject(this.#failure('it ended before it was ready'));
+        if (!isReady) reject(this.#failure('the server exited during startup'));
         else if (!this.#isStopping) this.#options.onDeath?.(signal ?? `exit code ${code}`);
       });
     });

@@ -33,14 +33,14 @@ async function serverWith(changes: Readonly<Record<string, string>> = {}) {
 }
 
 it.each([
-  ['began to count.', 0, {}],
+  ['reset its statistics.', 0, {}],
   ['some with limits', 0, counted('eval')],
   ['The data was not checked', 0, { 'TYPE k': '-NOPERM no' }],
   ['would reject 1 of these', 1, counted('zadd')],
   ['do not show whether 1 of these', 1, counted('client')],
   ['no application commands', 1, counted('scan')],
   ['does not count its commands', 1, { 'INFO commandstats': bulk('') }],
-  ['1 of its keys cannot move', 1, { 'TYPE k': '+list' }],
+  ["1 of the Redis server's keys cannot be imported", 1, { 'TYPE k': '+list' }],
   ['depends on eviction', 1, { INFO: bulk('evicted_keys:1') }],
   ['Put the password into REDISCLI_AUTH', 1, { 'INFO commandstats': '-NOAUTH no' }],
 ])('redis-check says "%s", ends with code %i, and disconnects', async (text, exitCode, replies) => {

@@ -32,7 +32,7 @@ export async function redisCheck(
   if (!/^# Commandstats/im.test(statistics))
     throw new CommandFailure(
       EXIT.failed,
-      'This server does not count its commands, so compatibility cannot be checked. Name a Redis or Valkey server.',
+      'This server does not count its commands (INFO commandstats), so compatibility cannot be checked. Give the address of a Redis or Valkey server.',
     );
   const usages = commandUsageIn(statistics);
   const columns = [{ title: 'COMMAND' }, { title: 'CALLS', align: 'right' }, { title: 'ON MERIDIAN' }] as const;
@@ -45,7 +45,8 @@ export async function redisCheck(
   const obstacle = findCommandObstacle(usages);
   const limits = usages.some(({ verdict }) => verdict === 'depends') ? ', some with limits' : '';
   const summary =
-    obstacle ?? `Meridian supports all commands that applications have sent since the server began to count${limits}.`;
+    obstacle ??
+    `Meridian supports all commands that applications have sent since the Redis server started or reset its statistics${limits}.`;
   if (!flags.json) await printLine(dependencies.stdout, `\n${summary}`);
   for (const line of [...data.lines, ...(data.obstacle ? [data.obstacle] : [])])
     await printNotice(flags.json ? dependencies.stderr : dependencies.stdout, line, flags);
@@ -57,7 +58,7 @@ function findCommandObstacle(usages: readonly CommandUsage[]): string | undefine
   const count = (wanted: CommandUsage['verdict']): number => usages.filter(({ verdict }) => verdict === wanted).length;
   if (count('refused') > 0) return `Meridian would reject ${count('refused')} of these commands.`;
   if (count('unknown') > 0)
-    return `The statistics do not show whether ${count('unknown')} of these commands would work. Look at what your application sends.`;
+    return `The statistics do not show whether ${count('unknown')} of these commands would work. Check which subcommands and arguments your application sends with the commands marked "unknown".`;
   if (usages.some(isApplicationCommand)) return undefined;
   return 'This server has counted no application commands, so compatibility cannot be checked. Try again when it has been in use for a while.';
 }
@@ -84,9 +85,14 @@ async function checkData(redis: RedisSourceConnection, dependencies: Dependencie
   const sample = isComplete
     ? []
     : [`Only ${countText(keys)} keys were checked. "meridian import --dry-run" checks all.`];
-  const evictionObstacle = source.hasEvicted ? 'This server depends on eviction.' : undefined;
+  const evictionObstacle = source.hasEvicted
+    ? 'This Redis server depends on eviction to free memory, but Meridian never evicts keys. Give the keys a TTL before you migrate.'
+    : undefined;
   return {
     lines: [...obstacles, ...sample, ...source.notes()],
-    obstacle: unmovable > 0 ? `${countText(unmovable)} of its keys cannot move.` : evictionObstacle,
+    obstacle:
+      unmovable > 0
+        ? `${countText(unmovable)} of the Redis server's keys cannot be imported into Meridian, for the reasons above.`
+        : evictionObstacle,
   };
 }

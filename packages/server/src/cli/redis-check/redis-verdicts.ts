@@ -17,7 +17,8 @@ export interface CommandUsage {
 
 const ORDER: readonly CommandUsage['verdict'][] = ['refused', 'unknown', 'depends', 'works', 'ignored'];
 
-const SCRIPT_LIMITS = 'the commands that scripts have run are in this list too; a script has limits of time and keys';
+const SCRIPT_LIMITS =
+  'Meridian limits the run time and number of keys of a script; the commands that scripts call are listed in their own rows';
 const NOTIFICATION_LIMITS = 'keyspace notifications are limited to set, del and expired';
 const LIMITS_BY_COMMAND: Readonly<Record<string, string>> = {
   eval: SCRIPT_LIMITS,
@@ -77,8 +78,9 @@ function verdictOn(command: string, hasAlwaysFailed: boolean): Pick<CommandUsage
     return note ? { verdict: 'depends', note } : { verdict: 'works', note: '' };
   }
   if (OPERATOR_COMMANDS.test(command))
-    return { verdict: 'ignored', note: 'rejected, but sent by tools, not by applications' };
-  if (name === 'cluster' && hasAlwaysFailed) return { verdict: 'ignored', note: 'this server rejected it too' };
-  const lack = known ? 'Meridian does not have this subcommand' : 'Meridian does not know it';
+    return { verdict: 'ignored', note: 'Meridian rejects this command, but admin tools send it, not applications' };
+  if (name === 'cluster' && hasAlwaysFailed)
+    return { verdict: 'ignored', note: 'Meridian rejects this command, but so did this Redis server' };
+  const lack = known ? 'Meridian does not have this subcommand' : 'Meridian does not have this command';
   return { verdict: 'refused', note: whyUnsupported(name) ?? lack };
 }

@@ -73,7 +73,7 @@ describe('meridian serve', () => {
       signals.emit('SIGHUP');
       signals.emit('SIGTERM');
     });
-    const expected = ['reload', 'reload', expect.stringContaining('only at a restart'), 'leave slowly'];
+    const expected = ['reload', 'reload', expect.stringContaining('restart the node'), 'leave slowly'];
     expect(events.filter((event) => /^reload$|has changed|^leave/.test(event))).toEqual(expected);
   });
 

@@ -56,7 +56,7 @@ function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string |
   if (readClusterText(file) !== textAtStart)
     node.log.warn(
       { event: 'config.cluster_file_changed' },
-      'the cluster file has changed; except for an applied layout, the changes take effect only at a restart',
+      'the cluster file has changed; restart the node for the changes to take effect, except for layout changes, which need "meridian layout apply" instead',
     );
 }
 
@@ -79,7 +79,7 @@ type SocketError = NodeJS.ErrnoException & { address?: string; port?: number; ho
 const LISTEN_ELSEWHERE =
   'Correct it in the cluster file, or name addresses of this machine with --http-listen and --peer-listen';
 const LISTENING_PROBLEMS: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another process uses it',
+  EADDRINUSE: 'another process uses it. Stop that process, or configure another port',
   EACCES: 'permission denied. Use a port above 1023, or give the process CAP_NET_BIND_SERVICE',
   EADDRNOTAVAIL: `this machine has no such address. ${LISTEN_ELSEWHERE}`,
 };

@@ -61,7 +61,7 @@ export async function addNode(
   if (nodeMissingZone)
     throw new SettingError(
       'HOST',
-      `the nodes of ${nodeMissingZone.region} have zones, so write ${nodeMissingZone.region}/ZONE=${nodeMissingZone.host}`,
+      `the nodes of ${nodeMissingZone.region} have zones, so the new nodes need one too; write ${nodeMissingZone.region}/ZONE=${nodeMissingZone.host}`,
     );
   // The edition is the cluster file's revision number. The new nodes are recorded as joining in the next edition.
   const edition = editionOf(file);

@@ -9,7 +9,7 @@ export function makeDirectory(directory: string, where: string): void {
   } catch (error) {
     throw new SettingError(
       where,
-      `cannot create the directory ${directory} (${(error as NodeJS.ErrnoException).code})`,
+      `cannot create the directory ${directory} (${(error as NodeJS.ErrnoException).code}); check the path and its permissions`,
     );
   }
 }

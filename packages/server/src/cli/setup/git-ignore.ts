@@ -37,6 +37,9 @@ export function keepOutOfGit(directory: string, patterns: readonly string[]): vo
       appendFileSync(file, `${existingText === '' ? '' : '\n'}${[HEADING, ...missing].join('\n')}\n`);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new SettingError(file, `cannot be written (${code}), so git would track the secrets beside it`);
+    throw new SettingError(
+      file,
+      `cannot be written (${code}), so git could track the cluster's secret files; make this file and its directory writable`,
+    );
   }
 }

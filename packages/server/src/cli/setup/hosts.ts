@@ -59,7 +59,10 @@ export function nodesOn(
   const hosts = hostArguments.map(parseHost);
   const loopbackHost = hosts.find(({ host }) => isLoopback(host));
   if (loopbackHost && !hosts.every(({ host }) => isLoopback(host)))
-    throw new SettingError('--host', `the other machines cannot reach ${loopbackHost.host}`);
+    throw new SettingError(
+      '--host',
+      `the other machines cannot reach ${loopbackHost.host}, which is a loopback address; give the network address of that machine`,
+    );
   return hosts.flatMap(({ region, host, zone = existingNodes.zoneOf?.(region, host) }) => {
     const nodes = Array.from({ length: count }, () => {
       let [number, port] = [1, firstPort];
@@ -89,7 +92,10 @@ function parseHost(text: string): Pick<NewNode, 'region' | 'zone' | 'host'> {
     throw new SettingError('--host', `name the address at which others reach the machine, not ${host}`);
   const invalidName = [region, zone].find((name) => name !== undefined && !new RegExp(NAME_PATTERN).test(name));
   if (invalidName !== undefined)
-    throw new SettingError('--host', `names have 1 to 63 characters a-z, 0-9 and -, found '${invalidName}'`);
+    throw new SettingError(
+      '--host',
+      `region and zone names have 1 to 63 characters a-z, 0-9 and -, found '${invalidName}'`,
+    );
   return { region, zone, host };
 }
 

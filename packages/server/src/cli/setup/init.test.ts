@@ -79,7 +79,7 @@ describe('meridian init', () => {
     expect(await runCommand(['init'], { folder: directory })).toEqual({
       code: 2,
       out: '',
-      err: `meridian: ${join(directory, file)}: exists already, so nothing was written\n`,
+      err: `meridian: ${join(directory, file)}: exists already, so nothing was written; choose another directory for the new cluster\n`,
     });
     expect(readdirSync(directory)).toEqual([file]);
     expect(readFileSync(join(directory, file), 'utf8')).toBe('mine');

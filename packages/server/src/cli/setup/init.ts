@@ -43,7 +43,11 @@ export async function init(directoryArgument: string, flags: InitFlags, dependen
   const secretFile = join(directory, SECRET_FILE);
   const tokenFile = join(directory, TOKEN_FILE);
   const existing = [clusterFile, secretFile, tokenFile].find((file) => existsSync(file));
-  if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
+  if (existing !== undefined)
+    throw new SettingError(
+      existing,
+      'exists already, so nothing was written; choose another directory for the new cluster',
+    );
   const token = newToken();
   keepOutOfGit(directory, PRIVATE_ON_THIS_MACHINE);
   makeSecret(secretFile);

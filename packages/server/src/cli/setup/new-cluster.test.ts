@@ -39,7 +39,7 @@ describe('meridian init --host', () => {
   });
 
   it('says that the nodes of one machine keep one copy', async () => {
-    expect((await run('init --host us=us.example --nodes-per-host 2')).err).toContain('each key has one copy');
+    expect((await run('init --host us=us.example --nodes-per-host 2')).err).toContain('each key has one replica');
   });
 
   it('turns on access control, TLS between nodes and the encryption of backups', async () => {

@@ -95,7 +95,7 @@ function singleMachineNotice(nodes: readonly NewNode[]): readonly string[] {
   const machines = new Set(nodes.map(({ region, zone, host }) => `${region}/${zone}=${host}`));
   if (nodes.length === 1 || machines.size > 1) return [];
   return [
-    'All nodes are on one machine, so each key has one copy unless its namespace asks for more with --placement.',
+    'All nodes are on one machine, so each key has one replica unless its namespace asks for more with --placement.',
   ];
 }
 
@@ -123,7 +123,7 @@ export function startLines(
   directory: string,
 ): readonly string[] {
   return [
-    'On each machine, install Meridian. Then copy its nodes there, and start them:',
+    'On each machine, install Meridian. Then copy the node directories to their machines, and start the nodes:',
     ...installCommands(newNodes, allNodes, directory).map((command) => `  ${command}`),
     'Without systemd, run "meridian serve" in the directory of each node.',
   ];

@@ -34,7 +34,11 @@ export function writeNewFiles(directory: string, files: readonly NewFile[]): voi
   const existing = files
     .map(({ path }) => join(directory, path))
     .find((path) => lstatSync(path, { throwIfNoEntry: false }));
-  if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
+  if (existing !== undefined)
+    throw new SettingError(
+      existing,
+      'exists already, so nothing was written; choose another directory for the new cluster',
+    );
   replaceFiles(directory, files);
 }
 

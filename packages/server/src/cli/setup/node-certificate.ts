@@ -34,7 +34,10 @@ export async function certificateFor(
   if (certificate !== undefined && key !== undefined && isReusable({ certificate, key }, host, caCertificate))
     return { certificate, key };
   if (!caCertificate || signer.key === undefined)
-    throw new SettingError(NAMES.rootKey, `there is no such file, and ${node} needs a new certificate`);
+    throw new SettingError(
+      NAMES.rootKey,
+      `there is no such file, and ${node} needs a new certificate; put the CA's private key, which signs it, back into the cluster directory`,
+    );
   const authority = { certificate: caCertificate.toString(), key: signer.key };
   const reusedKey = key !== undefined && orUndefined(() => createPrivateKey(key)) ? key : undefined;
   return newNodeCertificate(authority, node, [host, 'localhost', '127.0.0.1'], CERTIFICATE_DAYS, reusedKey);
@@ -48,7 +51,10 @@ function findCaCertificate({ roots, key }: Signer): X509Certificate | undefined 
     orUndefined(() => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key))),
   );
   if (caCertificate === undefined)
-    throw new SettingError(NAMES.rootKey, `is not the key of a certificate in ${NAMES.root}`);
+    throw new SettingError(
+      NAMES.rootKey,
+      `is not the key of a certificate in ${NAMES.root}; replace it with the private key of the cluster's CA`,
+    );
   return new X509Certificate(caCertificate);
 }
 

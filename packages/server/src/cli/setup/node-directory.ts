@@ -43,7 +43,11 @@ export async function nodeFiles(
   const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, existing, signer);
   const existingSettings = read(inDirectory(NAMES.settings));
   const settings = parseDocument(existingSettings ?? NEW_SETTINGS_HEADER);
-  if (settings.errors.length > 0) throw new SettingError(inDirectory(NAMES.settings), 'is not valid YAML');
+  if (settings.errors.length > 0)
+    throw new SettingError(
+      inDirectory(NAMES.settings),
+      'is not valid YAML; correct it, or delete it to have it generated again',
+    );
   const hasMoved =
     previousEntry !== undefined && (previousEntry.http !== node.http || previousEntry.peer !== node.peer);
   const keepsSettings = existingSettings !== undefined && !hasMoved;

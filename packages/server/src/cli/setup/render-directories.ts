@@ -19,7 +19,7 @@ export async function renderDirectories(
   const notes = [
     ...rendered.notes,
     ...removeOutdatedScripts(directory, nodes).map(
-      (path) => `Deleted ${path}, because that machine no longer has several nodes.`,
+      (path) => `Deleted the install script ${path}, because its machine no longer has several nodes.`,
     ),
   ];
   const written = files.map(({ path }) => path);

@@ -25,7 +25,7 @@ export interface RenderResult {
 }
 
 const NO_DIRECTORY =
-  'there is no such file; run this in a directory that "meridian init --host ..." has written, or name it with --folder';
+  'there is no such file; run this command in a cluster directory created by "meridian init --host ...", or name that directory with --folder';
 
 /** @throws SettingError */
 export function readRequired(read: ReadInDirectory, path: string): string {
@@ -81,7 +81,8 @@ export async function render(read: ReadInDirectory, directories: readonly string
     ...directories
       .filter((name) => !findNode(file, name))
       .map(
-        (name) => `${NAMES.cluster} has no node ${name}. Delete ${NAMES.nodes}/${name} when it has left the cluster.`,
+        (name) =>
+          `${NAMES.cluster} has no node ${name}. Delete ${NAMES.nodes}/${name} once that node has left the cluster.`,
       ),
     ...file.backupTargets.flatMap(({ name, url }) => {
       const problem = unreachableByUnit(url);

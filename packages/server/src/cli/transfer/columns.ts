@@ -32,7 +32,7 @@ export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns
     // instead of a header, and following the suggestion would lose that row.
     const example = names.some((name) => /^-?\d+([.,]\d+)?$/.test(name)) ? undefined : names[0];
     return {
-      problem: `${missingColumnText} Name the one with the keys, for example --key ${shellWord(example ?? 'NAME')}`,
+      problem: `${missingColumnText} Name the column that holds the keys, for example --key ${shellWord(example ?? 'NAME')}`,
     };
   }
   const otherColumns = names.filter((name) => name !== key);
@@ -45,7 +45,7 @@ export function columnsOf(names: readonly string[], flags: ColumnFlags): Columns
     return flags.value === ALL
       ? { key, value: undefined }
       : {
-          problem: `There is no column ${quoted([flags.value])}. The columns beside the key are ${quoted(otherColumns)}.`,
+          problem: `There is no column ${quoted([flags.value])}. Give --value one of the columns other than the key: ${quoted(otherColumns)}.`,
         };
   }
   if (value === undefined) return { key, value };

@@ -34,9 +34,9 @@ const STALENESS_MS_MAX = 5_000;
 const STALE_NODE_WARNING =
   'The node is cut off from other regions or stores, or lags behind them, so the export may lack their writes and conflicts. Export again when "meridian status --check" passes.';
 const CONFLICTS_WARNING =
-  'had concurrent values, and all but the winner were left out. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
+  'had concurrent values, and all but one value per key were left out of the export. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =
-  'An export is not a snapshot: it may include only some of the writes made while it ran. A backup keeps transactions atomic.';
+  'An export is not a snapshot: it may include only some of the writes made while it ran. For a copy that keeps transactions atomic, use "meridian backup create".';
 
 export async function exportRows(
   file: string | undefined,

@@ -43,7 +43,7 @@ export class Failures {
     const where = `line ${line}${item === undefined ? '' : `, item ${item}`}`;
     await this.#printNotice(`${where}: ${detail} (${code})`, { line, item, code, detail });
     if (this.#reportedCount < FAILURES_SHOWN_MAX || this.#file) return;
-    await this.#printNotice('More rows that fail are only counted. To see them all, add --errors FILE.');
+    await this.#printNotice('Further failed rows are counted, but not shown. To see them all, add --errors FILE.');
   }
 
   /** Counts a row, and appends it to the file if there is one. Prints nothing. */

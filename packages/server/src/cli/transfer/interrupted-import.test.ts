@@ -162,7 +162,7 @@ it('an import says only once that a limit slows it down', async () => {
 });
 
 it.each([
-  ['', /^(line .*\n){5}More rows.*\nimported.*6 failed\n$/],
+  ['', /^(line .*\n){5}Further failed rows.*\nimported.*6 failed\n$/],
   ['--errors bad', /^(line .*\n){5}imported.*6 failed \(see bad\)\n$/],
 ])('an import with "%s" prints five failures, and says how to see the others', async (flags, printed) => {
   const stdin = `{"key":"a","value":1}\n${'{"key":"b"}\n'.repeat(6)}`;

@@ -80,7 +80,7 @@ const ROW_TOO_LONG = 'The row is too long, so the rest of the file was not read.
 function describeQuotingMistake(raw: string, lastLine: number): string {
   if (raw.includes(BACKSLASH_QUOTE))
     return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${INTO_IMPORT}`;
-  return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Write quotes inside a text twice ("").`;
+  return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Close the quote, or double it ("") if it is part of a quoted cell.`;
 }
 
 /** MySQL escapes quotes this way, and so do people who are used to JSON. */

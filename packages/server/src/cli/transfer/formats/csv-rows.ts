@@ -63,11 +63,11 @@ function validateCells(cells: readonly string[], { names, separator }: Table): s
   const unreadable = cells.map(unreadableText).find((problem) => problem !== undefined);
   if (unreadable !== undefined) return unreadable;
   if (cells.length < names.length)
-    return `The row has ${plural(cells.length, 'cell')}, but the header has ${names.length}. Does a text without quotes contain a line end?`;
+    return `The row has ${plural(cells.length, 'cell')}, but the header has ${names.length}. Add the missing cells. If a cell contains a line break, put that cell in quotes.`;
   const extraCellIndex = cells.findIndex((cell, at) => !names[at] && cell.trim() !== '');
   return extraCellIndex < 0
     ? undefined
-    : `The header has no column for cell ${extraCellIndex + 1}. If a text contains ${JSON.stringify(separator)}, put it in quotes.`;
+    : `The header has no column for cell ${extraCellIndex + 1}. If a cell contains ${JSON.stringify(separator)}, put that cell in quotes.`;
 }
 
 /** A JSON object of all cells except the key. */
