@@ -38,7 +38,7 @@ const SCHEMA: Advice[number] = [
 ];
 const FILTER: Advice[number] = [
   /^(?:match|pattern|filter|startafter|after|offset|gte?|lte?)$/,
-  'Keys are chosen with `prefix`, `start` and `end`. There are no patterns.',
+  'Keys are selected with `prefix`, or in `list` also with `start` and `end`. Patterns are not supported.',
 ];
 
 const REJECTED_BY_WRITES: Advice = [
@@ -55,13 +55,10 @@ const REJECTED_BY_WRITES: Advice = [
   [CONDITION, 'A write of one key takes `ifMatch` with the `head.etag` of a read, in a namespace of mode strong.'],
   [
     /^idempotencykey$/,
-    'Only transactions and writes of one key take it, such as `put` and `increment`, in a namespace of mode strong.',
+    'Only transactions and single-key writes, such as `put` and `increment`, take an idempotency key, in a namespace of mode strong.',
   ],
   [/^dry(?:run)?$/, 'Only `deletePrefix` has a dry run, with `dryRun`. For a layout, use `planLayout`.'],
-  [
-    TTL,
-    'Use `ttlSeconds`, the TTL from now on. The calls that store or change a value take it, and those that create a token.',
-  ],
+  [TTL, 'To set an expiry, pass `ttlSeconds` to a call that stores or changes a value, or that creates a token.'],
 ];
 
 /** Advice for other clients' options that are safe to ignore. */
@@ -71,9 +68,9 @@ export const HINTS: Advice = [
   [/^(?:url|host|port)$/, 'The option `endpoint` of the constructor names the node.'],
   [/^type$/, 'The result of `get` has the parsed `value`, and `getRaw` returns the bytes.'],
   [/^wait/, 'To wait for a change, use `watch`.'],
-  [/^head$/, 'To follow up on a write, pass `{ context: written.context }`.'],
+  [/^head$/, 'To base this call on an earlier write, pass `{ context: written.context }`.'],
   [/^cachettl$/, 'Use `maxStalenessMs` to say how old a value may be.'],
-  [/^metadata$/, 'It is not stored: put it into the value.'],
+  [/^metadata$/, 'Meridian stores no custom metadata. Put the metadata into the value.'],
 ];
 
 /** The accepted options of a call that modifies nothing. */
@@ -143,13 +140,13 @@ export const LIST_RANGE = optionsForRead(LIST.names, FILTER, [/(?:)/, `A range h
 const watchFields = { namespace: true, signal: true, onError: true } as const;
 const UNKNOWN_SCOPE: Advice[number] = [
   /^(?:keys|start|end|rangeend|withprefix|recurse|recursive)$/,
-  'It takes one `prefix` or one `key`.',
+  'Pass one `prefix` or one `key` to watch.',
 ];
 export const WATCH = optionsForRead(
   ['prefix', 'key', ...namesOf<WatchOptions>({ ...watchFields, cursor: true, values: true, progressMs: true })],
   [
     /^(?:since|from|after|index|(?:start)?rev(?:ision)?|resume(?:after|token|from)?|lasteventid)$/,
-    'Use `cursor`, with the cursor of an event.',
+    'To resume a watch, pass the option `cursor`, with the cursor of the last event received.',
   ],
   UNKNOWN_SCOPE,
   FILTER,
@@ -189,7 +186,7 @@ export const UPDATE = writing(
     schema: true,
   }),
   [/^(?:xx|ifexists|mustexist)$/, 'Use `create: false`.'],
-  [/^keepttl$/, 'It keeps the TTL anyway.'],
+  [/^keepttl$/, 'Leave the option out: the key keeps its TTL by default.'],
 );
 /** For `touch`, which only sets a TTL. Also the base of the other partial updates: `merge` and `increment`. */
 export const EDIT = writing(
@@ -202,7 +199,7 @@ export const EDIT = writing(
 export const MERGE = writing(
   [...EDIT.names, ...namesOf<Omit<Options.MergeOptions, keyof Options.EditOptions>>({ ...ttlFields, create: true })],
   [/^(?:upsert|createif(?:missing|notexists|absent))$/, 'Use `create: true`.'],
-  [/^keepttl$/, 'Without `ttlSeconds`, it keeps the TTL anyway.'],
+  [/^keepttl$/, 'Leave the option out: the key keeps its TTL unless you pass `ttlSeconds`.'],
 );
 export const INCREMENT = writing([
   ...EDIT.names,
@@ -217,7 +214,7 @@ export const DELETE_PREFIX = writing(
   namesOf<Options.DeletePrefixOptions>({ ...requestFields, dryRun: true, onProgress: true }),
   [
     /^(?:limit|maxitems|count|start|end|conflicts?|cursor)$/,
-    'It deletes all keys with the prefix. To choose some, use `list` and `batch`.',
+    'This call deletes all keys with the prefix. To delete only some, use `list` and `batch`.',
   ],
   FILTER,
 );
@@ -237,7 +234,10 @@ export const TRANSACT = writing(
   [CONDITION, 'Pass `ifMatch` or `ifNoneMatch` in an operation.'],
 );
 // `transact`, above, takes a list of operations. `transaction`, below, takes a function that reads and writes.
-const READ_INSTEAD: Advice[number] = [CONDITION, 'Read the key with `tx.get`: the commit checks all that was read.'];
+const READ_INSTEAD: Advice[number] = [
+  CONDITION,
+  'Read the key with `tx.get` instead. The transaction commits only if the keys that it read are unchanged.',
+];
 export const TRANSACTION = writing(
   namesOf<Transactions.TransactionOptions>({ ...transactionFields, readOnly: true, retryForMs: true }),
   [TTL, 'Pass `ttlSeconds` to each write.'],
@@ -249,7 +249,10 @@ export const TRANSACTION = writing(
 function optionsForBufferedWrite(names: readonly OptionName[]): Accepted {
   return writing(
     names,
-    [/^(?:namespace|idempotencykey)$/, 'It applies to the whole transaction: pass it after the function.'],
+    [
+      /^(?:namespace|idempotencykey)$/,
+      'This option applies to the whole transaction: pass it to `transaction`, after the callback.',
+    ],
     [/^(?:nx|xx|ifnotexists|ifexists|onlyifnew)$/, READ_INSTEAD[1]],
     READ_INSTEAD,
   );

@@ -109,6 +109,7 @@ function operationsToRetry(
 }
 
 function unknownOutcomeResult(key: string): BatchResult {
-  const detail = 'The operation was forwarded to another node, whose response was lost. It may have been applied.';
+  const detail =
+    'The operation was forwarded to another node, whose response was lost. It may have been applied. Read the key to check before you retry.';
   return { status: 504, code: 'OUTCOME_UNKNOWN', detail, key };
 }

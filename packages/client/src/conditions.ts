@@ -48,7 +48,8 @@ export function conditionHeaders(conditions: WriteConditions): { readonly [name:
  */
 function normalizeEntityTags(text: string): string {
   if (!/^[ -~]*$/.test(text)) {
-    const detail = 'An entity tag must have printable ASCII characters only.';
+    const detail =
+      'An entity tag (ETag) must have printable ASCII characters only. Pass the `head.etag` of a read unchanged.';
     throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'If-Match' });
   }
   if (text.trim() === '*') return text;

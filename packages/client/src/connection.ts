@@ -287,7 +287,8 @@ function extraWaitMs({ waitMs = 0, holdMs = 0, body }: HttpRequest): number {
 
 /** Accepts `localhost:8001` too, as many tools do. */
 function parseEndpointUrl(endpoint: string): URL {
-  if (Array.isArray(endpoint)) throw new TypeError('An endpoint is one URL. Name several nodes in `endpoints`.');
+  if (Array.isArray(endpoint))
+    throw new TypeError('An endpoint must be a single URL. For several nodes, pass an array as `endpoints`.');
   const text = String(endpoint);
   const withScheme = text.includes('://') ? text : `http://${text}`;
   if (!URL.canParse(withScheme)) throw new TypeError(`${text} is not a URL. Name a node like http://127.0.0.1:8001.`);
@@ -296,7 +297,9 @@ function parseEndpointUrl(endpoint: string): URL {
     throw new TypeError(`${text} is not an http or https URL. Name a node like http://127.0.0.1:8001.`);
   // The client appends `/kv/<key>` itself, so with this path every key would get the prefix `kv/`.
   if (/^\/(namespaces\/[^/]+\/)?kv\/*$/.test(url.pathname))
-    throw new TypeError(`${text} is the address of keys, not of a node. Leave out the path: ${url.origin}`);
+    throw new TypeError(
+      `${text} is the address of keys, but an endpoint must be the base URL of a node. Leave out the path: ${url.origin}`,
+    );
   return url;
 }
 

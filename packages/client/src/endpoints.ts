@@ -48,7 +48,10 @@ export function senderTo(
 ): Sender {
   const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, network, maxInFlight));
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
-  if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
+  if (!first)
+    throw new TypeError(
+      "The client has no endpoint. Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).",
+    );
   return others.length === 0
     ? singleNodeSender(first, timeoutMs, retryUnsent)
     : new Endpoints([first, ...others], timeoutMs, retryUnsent);

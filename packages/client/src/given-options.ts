@@ -151,7 +151,7 @@ function checkNonObjectOptions(method: string, given: unknown, { names, isWrite 
   const problem = `\`${method}\` takes its options as an object`;
   // `keys.map(remove)` passes an index, which in these calls cannot be meant as a TTL or a limit.
   const isIndex = typeof given === 'number' && (method === 'delete' || names.length === 0);
-  if (!isWrite || isIndex) warnOnce(problem, `${problem}, and ignores anything else in their place.`);
+  if (!isWrite || isIndex) warnOnce(problem, `${problem}, and has ignored an argument that is not an object.`);
   else if (method === 'delete') throw refusal('options', `${problem}. For several keys, use \`batch\`.`);
   else throw refusal('options', `${problem}${names.includes('ttlSeconds') ? ', such as `{ ttlSeconds: 60 }`' : ''}.`);
 }

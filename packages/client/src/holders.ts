@@ -128,6 +128,8 @@ function parseNamespaceAndKey({
 function parsePartitions({ bytes }: HttpAnswer): Partitions {
   const { id, partitionBy = 'key', region, held } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Partitions>;
   if (typeof id !== 'string' || typeof region !== 'string' || typeof held !== 'string')
-    throw new TypeError('The response is not a list of partitions.');
+    throw new TypeError(
+      "A node's response to the request for its partition list is malformed. Check that the endpoint is a Meridian node.",
+    );
   return { id, partitionBy, region, held };
 }

@@ -119,7 +119,12 @@ function checkNumber(value: number, path: string, state: SerializeState): void {
   if (!Number.isFinite(value)) reject(state, path, String(value));
   if (Math.abs(value) <= Number.MAX_SAFE_INTEGER || !state.digits?.has(value)) return;
   if (state.digits.get(value) === undefined)
-    reject(state, path, `${value}, to which several integers of this key were rounded`, ROUNDING_ADVICE);
+    reject(
+      state,
+      path,
+      `${value}, which is ambiguous: several integers in the stored value were rounded to this number when read`,
+      ROUNDING_ADVICE,
+    );
   state.isPlain = false;
 }
 
@@ -155,7 +160,7 @@ function checkObject(value: object, path: string, depth: number, state: Serializ
     if (member === undefined) continue;
     const memberPath = path === '' ? name : `${path}.${name}`;
     if (!state.isArgument && (typeof member === 'function' || typeof member === 'symbol'))
-      warn(state, memberPath, `a ${typeof member}, which is left out.`);
+      warn(state, memberPath, `a ${typeof member}, which JSON cannot represent, so that field is not stored.`);
     else check(member, memberPath, depth + 1, state);
   }
 }
@@ -204,7 +209,12 @@ function warn(state: SerializeState, path: string, what: string): void {
 const BIGINT_WARNING = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
 const ROUNDING_ADVICE = 'Read with the option `parse: parseExact` to tell them apart.';
 
-function reject(state: SerializeState, path: string, what: string, advice = 'JSON cannot hold that.'): never {
+function reject(
+  state: SerializeState,
+  path: string,
+  what: string,
+  advice = 'JSON cannot represent that, so convert or remove it.',
+): never {
   throw invalid(state.name, `${describeLocation(state, path)} is ${what}. ${advice}`);
 }
 
@@ -228,7 +238,7 @@ function stringifyExact(value: unknown, state: SerializeState): string | undefin
     if (member === null && original instanceof Date) reject(state, name, 'an invalid date');
     const isLeftOut = member === undefined || typeof member === 'function' || typeof member === 'symbol';
     if (isLeftOut && (Array.isArray(this) || (state.isArgument && original !== undefined)))
-      reject(state, name, 'undefined in JSON');
+      reject(state, name, 'undefined, a function or a symbol');
     const source = typeof member === 'number' ? digits?.get(member) : undefined;
     return source === undefined ? member : mark + source;
   }) as string | undefined;

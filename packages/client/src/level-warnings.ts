@@ -22,7 +22,7 @@ const RACES = {
  */
 export function warnOfStrongLevel(write: keyof typeof RACES, options: RequestOptions, defaults: Defaults): void {
   if ((options.consistency ?? defaults.consistency) !== 'strong') return;
-  const warning = `This namespace is eventual, so ${RACES[write]}, even at the level strong. To rule that out, use a strong namespace: meridian namespace create NAME --mode strong`;
+  const warning = `This namespace is eventually consistent, so ${RACES[write]}, even at the consistency level strong. To rule that out, use a strong namespace: meridian namespace create NAME --mode strong`;
   const print = defaults[ON_LEVEL_WARNING];
   if (print) print(warning);
   else warnOnce(warning, warning);

@@ -173,7 +173,11 @@ class Lock {
         const fence = await this.#tryAcquire(signal);
         if (fence !== undefined) return fence;
         [hasResponded, failingForMs] = [true, undefined];
-        if (waitedMs() >= waitMs) throw this.#error('LOCK_BUSY', 'Somebody else holds the lock.');
+        if (waitedMs() >= waitMs)
+          throw this.#error(
+            'LOCK_BUSY',
+            'The lock was not acquired, because another caller holds it. Retry later, or raise `waitMs`.',
+          );
         this.#reservation = { [TURN]: this.#holderId };
         await this.#key.untilTurn(Math.min(LONG_POLL_MS, waitMs - waitedMs()), {
           ...this.#optionsOfRequest(signal),
@@ -220,13 +224,19 @@ class Lock {
     }
     if (!head) return undefined;
     if (head.version === undefined)
-      throw refusal('endpoint', 'A lock needs the `ETag` of the response, but a proxy has removed or replaced it.');
+      throw refusal(
+        'endpoint',
+        'A lock needs the `ETag` response header, but a proxy has removed or replaced it. Configure the proxy to pass it on unchanged.',
+      );
     this.#etag = head.etag;
     signal?.throwIfAborted();
     // The response may have taken so long that too little of the TTL is left for any work.
     if (this.#leftMs() < this.#safeMs / 2 && !(await this.#renew(signal))) return undefined;
     if (this.#leftMs() <= 0)
-      throw refusal('ttlSeconds', "The lock's requests take longer than its TTL allows. Give it a longer TTL.");
+      throw refusal(
+        'ttlSeconds',
+        'Acquiring or renewing the lock takes longer than its TTL allows. Give it a longer TTL with `ttlSeconds`.',
+      );
     this.#scheduleExpiryCheck();
     this.#renewalLoop = this.#keepRenewing();
     return head.version;
@@ -276,7 +286,7 @@ class Lock {
     this.#renewalError = error;
     if (isTransient(error)) return;
     if (error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND')
-      return this.#markLost('Its namespace is gone.');
+      return this.#markLost('Its namespace was deleted.');
     this.#warn('cannot be renewed, and will be lost', error);
     await pause(Math.min(SLOW_RETRY_MS, this.#safeMs / 8), signal).catch(() => undefined);
   }
@@ -305,7 +315,10 @@ class Lock {
   }
 
   #markLost(why: string): void {
-    const error = this.#error('LOCK_LOST', `The lock is lost. ${why} Somebody else may hold it now.`);
+    const error = this.#error(
+      'LOCK_LOST',
+      `The lock is lost. ${why} Another caller may hold it now, so stop the work that it protects.`,
+    );
     this.#lossController.abort(
       this.#renewalError === undefined ? error : Object.assign(error, { cause: this.#renewalError }),
     );
@@ -354,7 +367,11 @@ class Lock {
       isInDoubt = mayStillBeCreated();
       failure = await this.#remove();
     }
-    if (failure) this.#warn(`could not be released, and may stay for ${this.#ttlSeconds} s`, failure.error);
+    if (failure)
+      this.#warn(
+        `could not be released, so other callers must wait until it expires. It may stay for ${this.#ttlSeconds} s`,
+        failure.error,
+      );
   }
 
   /** Deletes the key if it belongs to this holder. Without a known ETag, it reads the key first. */

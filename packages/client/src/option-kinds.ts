@@ -29,11 +29,11 @@ import {
 const isFunction = (given: unknown): boolean => typeof given === 'function';
 const FUNCTION = fitting('a function.', isFunction);
 const COMBINER = fitting(
-  'a function that combines siblings. To keep the other fields, return them too: `(old) => ({ ...old, ...fields })`.',
+  'a function that combines siblings (concurrently written values). If you meant to keep the fields that you do not change, return them from the update function: `(old) => ({ ...old, ...fields })`.',
   isFunction,
 );
 const SIGNAL = fitting('the `signal` of an AbortController.', (given) => isFunction(Object(given).throwIfAborted));
-const SCHEMA = fitting('a Standard Schema, as Zod and Valibot make them.', (given) =>
+const SCHEMA = fitting('a Standard Schema, such as a Zod or Valibot schema.', (given) =>
   isFunction(Object(given)['~standard']?.validate),
 );
 const isPem = (given: unknown): boolean => typeof given === 'string' || ArrayBuffer.isView(given);

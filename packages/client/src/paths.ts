@@ -26,7 +26,8 @@ const INVALID_SEGMENTS = ['', '.', '..'];
  */
 export function segment(name: string, given: unknown): Path {
   const text = taken(name, given, TEXT);
-  if (INVALID_SEGMENTS.includes(text)) throw refusal(name, `\`${name}\` cannot be "${text}".`);
+  if (INVALID_SEGMENTS.includes(text))
+    throw refusal(name, `\`${name}\` cannot be "${text}", because it becomes part of a URL path. Pass another value.`);
   return encodeURIComponent(text) as Path;
 }
 
@@ -56,7 +57,11 @@ function basePath(namespace: string): Path {
 export function namespacePath(namespace: string): Path {
   if (typeof namespace !== 'string' || INVALID_SEGMENTS.includes(namespace) || !namespace.isWellFormed()) {
     const what = typeof namespace === 'string' ? JSON.stringify(namespace) : `A value of type ${tagOf(namespace)}`;
-    throw new MeridianRequestError(400, 'INVALID_NAMESPACE', `${what} cannot be the name of a namespace.`);
+    throw new MeridianRequestError(
+      400,
+      'INVALID_NAMESPACE',
+      `${what} cannot be the name of a namespace. Pass a string of lowercase letters, digits, "-" and "_".`,
+    );
   }
   return path`/namespaces/${segment('namespace', namespace)}`;
 }
@@ -77,7 +82,8 @@ function keyProblem(key: string): string | undefined {
   if (typeof key !== 'string') return `A key must be a string, not ${key === null ? 'null' : typeof key}.`;
   if (key === '') return 'A key must have at least one byte.';
   if (key === '.' || key === '..') return `"${key}" cannot be a key, because URLs treat it as a relative path.`;
-  if (!key.isWellFormed()) return 'The key is not valid Unicode.';
+  if (!key.isWellFormed())
+    return 'The key is not valid Unicode: it has an unpaired UTF-16 surrogate. Remove that, or call `toWellFormed()` on the key.';
   // A code unit takes at most three bytes.
   if (3 * key.length <= KEY_BYTES_MAX) return undefined;
   const bytes = new TextEncoder().encode(key).length;

@@ -7,7 +7,7 @@ import type { Entry } from './types.ts';
 
 const ISSUES_SHOWN_MAX = 3;
 const REPAIR_ADVICE =
-  'To repair it, call `update` without `schema` and return a value that fits, with the option `merge` if the key has siblings. If updates of two regions have mixed its fields, `whole: true` prevents that.';
+  'To repair it, call `update` without `schema` and return a value that fits, with the option `merge` if the key has siblings (concurrent values). If the cause is a field-by-field merge of concurrent updates, pass `whole: true` to future updates.';
 
 /**
  * Validates a value, and returns the schema's output.

@@ -5,17 +5,17 @@
 import { warnOnce } from './given-options.ts';
 
 const WRITES_WHOLE_VALUE =
-  'so `update` writes the whole value, which can undo the change or delete of another region. If you mean that, pass `whole: true`.';
+  'so `update` writes the whole value instead of only the changed fields. This can undo a concurrent write or delete in another region. To accept that, pass `whole: true`.';
 const REMEDY =
-  'Pass the option `merge` to combine them, or use a strong namespace. `list({ conflicts: true })` finds keys with siblings.';
+  'Pass the option `merge` to combine siblings, or use a strong namespace. `list({ conflicts: true })` finds keys with siblings.';
 
 const WARNINGS = {
-  expiry: `A merge of fields takes \`ttlSeconds\` but no \`expiresAt\`, ${WRITES_WHOLE_VALUE}`,
-  type: `A merge of fields cannot set the type of a value, ${WRITES_WHOLE_VALUE}`,
-  size: `The object is too large for a merge of fields, ${WRITES_WHOLE_VALUE}`,
-  upgrade: `The cluster cannot merge this change, such as a field that becomes null, until its upgrade is finished, ${WRITES_WHOLE_VALUE}`,
+  expiry: `A partial update supports \`ttlSeconds\` but not \`expiresAt\`, ${WRITES_WHOLE_VALUE}`,
+  type: `A partial update cannot set the type of a value (\`contentType\`), ${WRITES_WHOLE_VALUE}`,
+  size: `The JSON value is too large for a partial update, ${WRITES_WHOLE_VALUE}`,
+  upgrade: `Until its upgrade is finished, the cluster cannot apply this change (such as setting a field to null) as a partial update, ${WRITES_WHOLE_VALUE}`,
   siblingsLeft: `\`update\` has left siblings behind: concurrent values that its function never saw. ${REMEDY}`,
-  loserReplaced: `\`update\` has replaced the loser of a conflict, because its function gets only the first of the siblings. ${REMEDY}`,
+  loserReplaced: `\`update\` has replaced the loser of a write conflict without seeing it: its function gets only the first of the siblings (concurrently written values). ${REMEDY}`,
 };
 
 /** An effect of an update that its caller may not expect. */

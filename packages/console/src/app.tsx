@@ -79,7 +79,11 @@ function Views({ endpoint, connection, rights: permissions, namespaces }: ViewsP
       // The open key and the region are kept while the user visits another view.
       onView={(next) => go(next === view ? { view, namespace: place.namespace } : { ...place, view: next })}
     >
-      {view === undefined && <p class="summary">This token has no permission for any view of the console.</p>}
+      {view === undefined && (
+        <p class="summary">
+          This token has no permission for any view of the console. Reload the page, and enter another token.
+        </p>
+      )}
       {view === 'Overview' && (
         <Overview
           connection={connection}

@@ -21,13 +21,13 @@ export function Backups({ connection }: { readonly connection: Connection }): VN
       <h2>Backups</h2>
       {hasNoBackups && (
         <p>
-          No store has been backed up since its node started. Configure a target in the cluster file, or take a one-off
-          backup with <code>meridian backup create TARGET</code>.
+          No store has been backed up since its node started. Configure a backup target in the cluster file, or take a
+          one-off backup with <code>meridian backup create TARGET</code>.
         </p>
       )}
-      {missing.length > 0 && <p class="failure">No response from {missing.join(', ')}.</p>}
+      {missing.length > 0 && <p class="failure">The backup status of {missing.join(', ')} is unknown: no response.</p>}
       {!hasNoBackups && uncovered.length > 0 && (
-        <p class="warning">No target in the cluster file covers {uncovered.join(', ')}.</p>
+        <p class="warning">No backup target in the cluster file covers these namespaces: {uncovered.join(', ')}.</p>
       )}
       {!hasNoBackups && (
         <table>

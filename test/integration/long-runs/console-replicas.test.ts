@@ -43,7 +43,7 @@ it('lets a user cause a conflict, see both clocks, and resolve it', async () => 
   await page.getByText('This key has no value.').waitFor();
   await page.getByLabel('Value').fill('{"tea":2}');
   await button(page, 'Create').click();
-  await page.getByText('The clocks are concurrent').waitFor();
+  await page.getByText('The vector clocks are concurrent').waitFor();
   expect(await replica(page, 'us-east-1').innerText()).toMatch(
     /concurrent.*ap-northeast-1\s0.*us-east-1\s[1-9].*"tea":1/s,
   );

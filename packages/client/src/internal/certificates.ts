@@ -25,7 +25,7 @@ export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certifica
   const tls = globalThis.process?.getBuiltinModule?.('node:tls');
   if (!tls)
     throw new TypeError(
-      '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust the certificates that they know themselves, and ask their user which one to show.',
+      '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust their installed certificates: there, install yours and leave both options out.',
     );
   const caCertificates = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
   if (caCertificates?.every((text) => String(text).includes(PEM_CERTIFICATE_START)) === false)
@@ -62,7 +62,7 @@ function createTlsContext(
           'clientCertificate',
           'Its key may be of another certificate, or need a passphrase. Pass the unencrypted private key that matches this certificate',
         ]
-      : ['ca', 'It may be corrupt'];
+      : ['ca', 'The CA certificate may be corrupt. Pass its complete PEM text'];
     throw new TypeError(`\`${option}\` cannot be used. ${problem}. (${(error as Error).message})`, { cause: error });
   }
 }

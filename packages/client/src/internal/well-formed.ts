@@ -1,7 +1,7 @@
 import { warnOnce } from '../given-options.ts';
 
 const WARNING =
-  'A text has half of a surrogate pair, as after `slice` inside an emoji. UTF-8 cannot encode that, so U+FFFD is stored in its place.';
+  'A string being written has an unpaired UTF-16 surrogate, for example because `slice` cut an emoji in half. UTF-8 cannot encode it, so U+FFFD is stored in its place.';
 
 /** Replaces lone surrogates with U+FFFD, with a warning. For values only: in a key, the replacement would address a different key. */
 export function wellFormed(text: string): string {

@@ -141,10 +141,14 @@ export class WriteIds implements Sender {
         const step = afterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
         if (step === 'give-up') return response;
         if (step === 'in-doubt')
-          throw new MeridianUnreachableError(this.endpoint, 'the write was delayed by more than a minute', {
-            isTimeout: true,
-            wasSent: true,
-          });
+          throw new MeridianUnreachableError(
+            this.endpoint,
+            'the write was delayed by more than a minute, and may have been applied. Read the key to check before you retry',
+            {
+              isTimeout: true,
+              wasSent: true,
+            },
+          );
         if (step === 'new-id') this.#clientId = undefined;
         call.id = step === 'new-id' ? this.#newWriteId(call.id.lane, undefined) : { ...call.id, ticket: undefined };
         return this.#send(call, deadlineMs - performance.now(), rejections + 1);

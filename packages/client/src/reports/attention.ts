@@ -152,7 +152,12 @@ function layoutConcerns(health: Health): Concern[] {
   return [
     ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
     ...(differingNodes.length > 0
-      ? [concern('failure', `the cluster file of ${differingNodes.join(', ')} has other stores than the agreed layout`)]
+      ? [
+          concern(
+            'failure',
+            `the cluster file of ${differingNodes.join(', ')} has other stores than the layout that the cluster agreed on; apply that file as a layout change, or revert it`,
+          ),
+        ]
       : []),
     ...(retired.length > 0 ? [concern('warning', `retired: ${retired.join(', ')}`)] : []),
   ];
@@ -170,7 +175,7 @@ function garbageCollectionConcerns({ health, regions }: ClusterStatus, nowMs: nu
   return longWaits.map(({ store, keys, bytes, sinceMs }) => {
     const advice = isReachable(store) ? '' : `; if it is lost: meridian layout retire ${store}`;
     const what = `${countText(keys)} deleted or expired keys (${bytesText(bytes)})`;
-    const text = `${node} keeps ${what} until ${store} has seen them, for ${durationText(nowMs - sinceMs)}${advice}`;
+    const text = `${node} keeps ${what} until ${store} confirms their removal, and has waited for ${durationText(nowMs - sinceMs)}${advice}`;
     return concern('warning', text);
   });
 }
@@ -178,7 +183,9 @@ function garbageCollectionConcerns({ health, regions }: ClusterStatus, nowMs: nu
 function jobConcerns({ node, jobs = [] }: Health): Concern[] {
   return jobs
     .filter(({ isBehind }) => isBehind)
-    .map(({ name, lagMs }) => concern('warning', `${node}: its job ${name} is behind by ${durationText(lagMs)}`));
+    .map(({ name, lagMs }) =>
+      concern('warning', `${node}: its background job ${name} is behind by ${durationText(lagMs)}`),
+    );
 }
 
 function quotaConcerns({ nearQuota }: Health): Concern[] {
@@ -191,7 +198,7 @@ function quotaConcerns({ nearQuota }: Health): Concern[] {
 
 /** Reports unencrypted peer links, and tokens that expire soon. */
 function securityConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: Health, nowMs: number): Concern[] {
-  const links = `${node} may send data to other nodes unencrypted: start all with --peer-tls require`;
+  const links = `${node} may send data to other nodes unencrypted: start all nodes with --peer-tls require`;
   return [
     ...(hasUnencryptedLinks ? [links] : []),
     ...endingTokens.map(

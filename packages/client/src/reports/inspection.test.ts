@@ -29,5 +29,8 @@ it.each([
   ['No replica has a value.', [replica('current', { valueCount: 0 })]],
   ['A write is pending.', [replica('current', { hasPendingWrite: true })]],
   ['1 replica is behind. 1 replica is unreachable.', [replica('behind'), replica('unreachable')]],
-  ['The clocks are concurrent: each side has a write that the other lacks.', [replica('concurrent')]],
+  [
+    'The vector clocks are concurrent: replicas have different writes, and have not exchanged them yet.',
+    [replica('concurrent')],
+  ],
 ])('concludes "%s"', (text, replicas) => expect(verdictOf(replicas)).toBe(text));

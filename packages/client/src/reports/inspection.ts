@@ -51,7 +51,9 @@ export function verdictOf(replicas: readonly Replica[]): string {
   const sentence = (state: Replica['state']) =>
     count(state) > 0 ? [`${plural(count(state), 'replica is', 'replicas are')} ${state}.`] : [];
   const differences = [
-    ...(count('concurrent') > 0 ? ['The clocks are concurrent: each side has a write that the other lacks.'] : []),
+    ...(count('concurrent') > 0
+      ? ['The vector clocks are concurrent: replicas have different writes, and have not exchanged them yet.']
+      : []),
     ...sentence('behind'),
     ...sentence('unreachable'),
     ...(replicas.some(({ copy }) => copy?.hasPendingWrite) ? ['A write is pending.'] : []),

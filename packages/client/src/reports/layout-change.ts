@@ -8,7 +8,7 @@ const PHASE_TEXTS: Readonly<Record<string, string>> = {
   announced: 'connecting the new nodes',
   copying: 'copying data to its new stores',
   both: 'old and new stores serve requests together',
-  rewriting: 'confirming strong values at the new stores',
+  rewriting: 'confirming strongly consistent keys at the new stores',
   switched: 'the new stores take over',
   cleaning: 'deleting what has moved',
 };

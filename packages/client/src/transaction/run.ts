@@ -144,7 +144,11 @@ export class Run {
   #bufferWrite(operation: Pick<Write, 'op' | 'key'> & Readonly<Record<string, unknown>>): void {
     this.#checkOpen();
     const { op, key } = operation;
-    if (this.#isReadOnly) throw refusal('readOnly', `A transaction with \`readOnly\` cannot \`${op}\`.`);
+    if (this.#isReadOnly)
+      throw refusal(
+        'readOnly',
+        `A transaction with \`readOnly\` cannot \`${op}\`. Remove the write, or the option \`readOnly\`.`,
+      );
     checkKey(key);
     this.writes.push({ op, key, text: operationText(operation as BatchOperation, this.reads.digits), isWrite: true });
   }

@@ -132,7 +132,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
     if (!mirrored && !this.#isWatched(key))
       warnOnce(
         'outside of a mirror',
-        'A mirror was asked for a key that it does not watch. Pass the full key, including the prefix.',
+        'A key was read from a `mirror` (a local copy of watched keys) that does not watch that key, so no value was returned. Pass the full key, including the prefix.',
       );
     if (!mirrored || mirrored.changesAtMs === Number.POSITIVE_INFINITY) return mirrored?.entry;
     const nowMs = Date.now() + this.#clockAheadMs;
@@ -203,7 +203,11 @@ class WatchingMirror<Value> implements Mirror<Value> {
   #report(error: Error): void {
     const { onError } = this.#options;
     if (onError) onError(error);
-    else warnOnce(error.message, `In a mirror: ${error.message}`);
+    else
+      warnOnce(
+        error.message,
+        `A \`mirror\` (a local copy of watched keys) has an error, and no \`onError\` handler: ${error.message}`,
+      );
   }
 
   #apply(event: WatchEvent<Value>): void {

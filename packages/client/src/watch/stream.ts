@@ -161,11 +161,13 @@ async function* readEvents(
   const connectionError = (reason: string, cause?: unknown) =>
     new MeridianUnreachableError(endpoint, reason, { isTimeout: silenceReason !== undefined, wasSent: true, cause });
   // `liveness` is shared with the client's other calls to this node, which may notice sooner that it is dead.
-  const stopListening = liveness?.whenSilent(() => giveUp('the node does not respond to other calls'));
+  const stopListening = liveness?.whenSilent(() =>
+    giveUp('the watch was disconnected, because other requests to this node got no response'),
+  );
   signal.addEventListener('abort', cancel);
   try {
     while (!signal.aborted) {
-      const timer = setTimeout(() => giveUp(`the watch was silent for ${silenceMs} ms`), silenceMs);
+      const timer = setTimeout(() => giveUp(`the watch stream received no data for ${silenceMs} ms`), silenceMs);
       const { value } = await reader
         .read()
         .catch((error: unknown) => Promise.reject(connectionError(failureOf(error).reason, error)))
@@ -174,7 +176,7 @@ async function* readEvents(
       liveness?.onHeard();
       yield* events.take(decoder.decode(value, { stream: true }));
     }
-    throw connectionError(silenceReason ?? 'the watch was closed');
+    throw connectionError(silenceReason ?? 'the node or a proxy closed the watch stream');
   } finally {
     stopListening?.();
     signal.removeEventListener('abort', cancel);

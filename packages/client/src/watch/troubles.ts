@@ -39,7 +39,7 @@ export class Troubles {
     // `isLeftBehind`: the node cannot reach some replicas, and the watch's staleness is high or unknown.
     this.#isCutOff = reach <= 0.5 && isLeftBehind(freshness);
     if (!this.#isCutOff || wasCutOff) return;
-    const detail = `${endpoint} cannot reach a majority of the replicas, so the watch is missing changes made elsewhere.`;
+    const detail = `${endpoint} cannot reach a majority of the replicas, so the watch is missing changes made at other nodes until they are reachable again. Check "meridian status".`;
     this.#report(new MeridianRequestError(503, 'REPLICA_UNAVAILABLE', detail, { reach }), true);
   }
 

@@ -50,7 +50,7 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
     <>
       {items.length === 0 && (
         <p class="hint">
-          {next === undefined ? 'No matching keys.' : 'None so far, but not all keys have been searched.'}
+          {next === undefined ? 'No matching keys.' : 'No matches so far, but not all keys have been searched.'}
         </p>
       )}
       <ul>
@@ -139,8 +139,8 @@ function FolderContents({ tree, path }: { readonly tree: Tree; readonly path: st
 const LIVENESS_TEXTS: Readonly<Record<Liveness, string>> = {
   connecting: 'Connecting…',
   live: 'Live',
-  flooded: 'Too many changes: refreshes every few seconds',
-  unavailable: 'Not live: refreshes every few seconds',
+  flooded: 'Too many changes for live updates: the list refreshes every few seconds',
+  unavailable: 'Not live: the list refreshes every few seconds',
 };
 
 export function LivenessIndicator({ liveness }: { readonly liveness: Liveness }): VNode {

@@ -65,7 +65,9 @@ export function Replicas({ connection, namespace, name, hasRings, others }: Repl
             </h3>
             <p class="hint">{store}</p>
             {copy && <Contents copy={copy} all={inspection.replicas} />}
-            {problem !== null && <p class="hint">{copy ? `Asked directly, because ${problem}.` : problem}</p>}
+            {problem !== null && (
+              <p class="hint">{copy ? `This page queried the replica directly, because ${problem}.` : problem}</p>
+            )}
           </li>
         ))}
       </ul>

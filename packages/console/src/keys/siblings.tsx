@@ -74,10 +74,14 @@ function withoutComma(line: string): string {
  */
 export function CombinationWarning({ undecided }: Pick<Combination, 'undecided'>): VNode {
   if (undecided.some((path) => path.length === 0))
-    return <p class="warning">These values cannot be combined, so this is the winner. Saving replaces all of them.</p>;
+    return (
+      <p class="warning">
+        The concurrent values cannot be combined, so the editor shows the winning value. Saving replaces all of them.
+      </p>
+    );
   return (
     <p class="conflicts">
-      This combines all values, so it may bring back what one writer removed.{' '}
+      This combines all concurrent values, so it may bring back what one writer removed.{' '}
       {undecided.length > 0 && (
         <span class="warning">Check {fieldsText(undecided)}, where the winner's value was taken. </span>
       )}

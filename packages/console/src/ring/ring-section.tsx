@@ -20,8 +20,8 @@ export function RingSection({ connection, namespaces, layout }: RingSectionProps
     <section>
       <h2>Rings</h2>
       <p class="hint">
-        Arcs group the partitions by first replica, and percentages count all replicas. Click a store to see where its
-        partitions are on the hash ring.
+        Each arc shows the partitions whose first replica is on one store. Percentages count all of a store's replicas.
+        Click a store to see where its partitions are on the hash ring.
       </p>
       {isChanging && <MovedKeys {...layout} />}
       {namespaces.length > 1 && (

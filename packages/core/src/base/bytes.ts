@@ -78,7 +78,9 @@ export class ByteWriter {
    */
   reject(reason: string): never {
     this.#end = this.#start;
-    throw new RangeError(reason);
+    throw new RangeError(
+      `Internal error: data cannot be encoded for a disk or another node (${reason}). Please report this bug.`,
+    );
   }
 
   /** Moves this encoding to a new buffer, with room for `extraBytes` after it. */
@@ -119,14 +121,14 @@ export class ByteWriter {
    */
   shortText(text: string): void {
     const { length } = text;
-    if (length > SHORT_TEXT_LENGTH_MAX) this.reject('a text is too long');
+    if (length > SHORT_TEXT_LENGTH_MAX) this.reject('a string is too long for its one-byte length prefix');
     this.uint8(length);
     if (this.#end + length > this.#bytes.length) this.#grow(length);
     const bytes = this.#bytes;
     const from = this.#end;
     for (let at = 0; at < length; at++) {
       const code = unitAt(text, at);
-      if (!isPrintable(code)) this.reject('a text has characters other than printable ASCII');
+      if (!isPrintable(code)) this.reject('a string field has characters other than printable ASCII');
       bytes[from + at] = code;
     }
     this.#end = from + length;
@@ -211,14 +213,14 @@ export class ByteReader {
       }
       factor *= 0x80;
     }
-    throw new MalformedBytes('a number is out of range or not in its shortest form');
+    throw new MalformedBytes('a varint is out of range or not in its shortest form');
   }
 
   /** Reads the number of items that follow. Each takes at least one byte, so a count above the number of remaining bytes is rejected. */
   count(): number {
     const count = this.varint();
     if (count > this.#bytes.length - this.#at)
-      throw new MalformedBytes('a count is higher than the number of bytes left');
+      throw new MalformedBytes('a length prefix exceeds the number of bytes left');
     return count;
   }
 
@@ -239,7 +241,7 @@ export class ByteReader {
     const bytes = this.#bytes;
     for (let at = this.#at; at < end; at++) {
       if (!isPrintable(bytes[at] as number))
-        throw new MalformedBytes('a text has characters other than printable ASCII');
+        throw new MalformedBytes('a string field has characters other than printable ASCII');
     }
     this.#at = end;
     return length;
@@ -254,7 +256,7 @@ export class ByteReader {
     let hash = 0;
     for (let at = this.#at; at < end; at++) {
       const code = bytes[at] as number;
-      if (!isPrintable(code)) throw new MalformedBytes('a text has characters other than printable ASCII');
+      if (!isPrintable(code)) throw new MalformedBytes('a string field has characters other than printable ASCII');
       hash = Math.imul(hash ^ code, 0x01000193);
     }
     this.#at = end;
@@ -330,7 +332,7 @@ function internText(bytes: Uint8Array, from: number, length: number): string {
   }
   for (let at = 0; at < length; at++) {
     if (!isPrintable(bytes[from + at] as number))
-      throw new MalformedBytes('a text has characters other than printable ASCII');
+      throw new MalformedBytes('a string field has characters other than printable ASCII');
   }
   for (let at = 0; at < length; at++) codes[at] = bytes[from + at] as number;
   if (codes.length > length) codes.length = length;

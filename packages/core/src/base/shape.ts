@@ -70,7 +70,9 @@ export function tuple<const Fields extends readonly Field[]>(
   const fields = namedFields.flatMap((one) => Object.values(one));
   const field = Object.fromEntries(namedFields.map((one, at) => [Object.keys(one)[0], at]));
   if (fields.length !== namedFields.length || Object.keys(field).length !== namedFields.length)
-    throw new TypeError('Each field of a tuple needs one name of its own.');
+    throw new TypeError(
+      'Internal error: in the schema of a peer message, each tuple field needs one name of its own. Please report this bug.',
+    );
   const { name, check } = shape<TupleOf<Fields>>(`(${fields.map((one) => one.name).join(', ')})`, (value) => {
     if (!Array.isArray(value) || value.length !== fields.length) return false;
     for (let at = 0; at < fields.length; at++) if (!(fields[at] as Shape<unknown>).check(value[at])) return false;
@@ -119,6 +121,6 @@ export function oneOfOrLater<const Choices extends Kinds>(choices: Choices): Sha
 
 /** Returns `value` with the type of the shape. Throws `MalformedBytes` if it does not match. */
 export function ensure<Value>(of: Shape<Value>, value: unknown): Value {
-  if (!of.check(value)) throw new MalformedBytes('the message does not match the protocol');
+  if (!of.check(value)) throw new MalformedBytes('a message does not match the schema of the peer protocol');
   return value;
 }

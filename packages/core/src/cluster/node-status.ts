@@ -114,7 +114,7 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason:
-      'it has a disk that was declared lost; keep that disk, and restart with its replacement or a new one; if the cluster has no other store, you can go back to it: meridian layout accept-loss',
+      'it has a disk that was declared lost; set that disk aside, and restart with its replacement or a new disk; if no other store remains, reuse the old disk with: meridian layout accept-loss',
   },
   // The node must vote, because that is how nodes agree on a changed cluster file. Only nodes with the same file request its vote.
   disputed: {
@@ -122,7 +122,8 @@ const RULES = {
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
-    reason: 'it has a cluster file whose stores, capacities, zones or order of regions the cluster has not agreed on',
+    reason:
+      'it has a cluster file whose stores, capacities, zones or region order the cluster has not agreed on; restart it with the agreed file',
   },
   joining: {
     when: (facts) => !facts.isBootstrapped && facts.isStranger,
@@ -253,7 +254,7 @@ const RULES = {
     forbids: ['write', 'replicate', 'vote'],
     isReady: (facts) => facts.isNewIdOnDemand || facts.isRefillStarting,
     subject: 'node',
-    reason: 'it must first check with its peers that its disk is not stale, or save a new store id',
+    reason: 'before writing, it must confirm with peers that its disk was not rolled back',
   },
   starting: {
     when: (facts) => facts.isStarting,

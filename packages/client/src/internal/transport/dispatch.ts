@@ -65,7 +65,7 @@ class Handler implements Exchange {
   }
 
   abort(): void {
-    this.#abortError = new Error('The request was aborted.');
+    this.#abortError = new Error('The client aborted its HTTP request, because the call timed out or was cancelled.');
     this.onError(this.#abortError);
     this.#connection?.abort(this.#abortError);
   }
@@ -77,7 +77,10 @@ class Handler implements Exchange {
 
   onResponseStart(_controller: unknown, status: number, fields: HeaderFields): void {
     if (status < 200) return;
-    if (status > 599) this.onError(new RangeError(`${status} is not a valid HTTP status code`));
+    if (status > 599)
+      this.onError(
+        new RangeError(`the response has the invalid HTTP status ${status}. Check the endpoint and any proxy`),
+      );
     this.#status = status;
     this.#headers = new ResponseHeaders(fields);
     this.#onHead(Number(fields['content-length'] ?? 0));

@@ -38,7 +38,7 @@ function chooseFetch({ fetch: customFetch, ca, clientCertificate }: Options): Fe
     };
   if (customFetch)
     throw new TypeError(
-      `Pass either \`${ca === undefined ? 'clientCertificate' : 'ca'}\` or \`fetch\`: a \`fetch\` of your own chooses its certificates itself.`,
+      `Pass either \`${ca === undefined ? 'clientCertificate' : 'ca'}\` or \`fetch\`, not both. With a custom \`fetch\`, configure the certificates in that \`fetch\`.`,
     );
   const tls = { ca, clientCertificate };
   return { fetch: fetchOverTls(tls), isGlobal: false, isOption: false, certificates: certificatesOf(tls) };

@@ -18,7 +18,10 @@ export function* parseLists(text: string, rowsMax: number): Coroutine<unknown> {
   if (text.length <= STEP_LENGTH) return JSON.parse(text);
   const scan = new ListScan(text);
   while (scan.step()) {
-    if (scan.rows > rowsMax) throw new RangeError('the lists have too many rows');
+    if (scan.rows > rowsMax)
+      throw new RangeError(
+        `A hash or set in the legacy storage format has more than ${rowsMax} entries, and cannot be decoded. Overwrite or delete its key.`,
+      );
     yield;
   }
   return scan.result();
@@ -106,5 +109,7 @@ class ListScan {
 }
 
 function wrongShapeError(): SyntaxError {
-  return new SyntaxError('the text is not an object of lists');
+  return new SyntaxError(
+    'A hash or set in the legacy storage format is not a JSON object of arrays, and cannot be decoded. Overwrite or delete its key.',
+  );
 }

@@ -85,7 +85,7 @@ function readFields(reader: ByteReader): TransactionAttempt {
 
 function readKey(reader: ByteReader): string {
   const key = textIfUtf8(reader.blob());
-  if (key === undefined) throw new MalformedBytes('a key is not UTF-8');
+  if (key === undefined) throw new MalformedBytes('a key in a transaction is not UTF-8');
   return key;
 }
 

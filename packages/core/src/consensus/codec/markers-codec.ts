@@ -32,13 +32,14 @@ export function readMarkers(reader: ByteReader, readNext: (reader: ByteReader) =
       : { attempt: readAttempt(reader), next: kind === WRITING_INTENT ? readNext(reader) : undefined };
   const commitMarkers: TransactionAttempt[] = [];
   for (let left = reader.count(); left > 0; left--) commitMarkers.push(readAttempt(reader));
-  if (!intent && commitMarkers.length === 0) throw new MalformedBytes('the markers are missing');
+  if (!intent && commitMarkers.length === 0)
+    throw new MalformedBytes('a value is flagged as having transaction metadata, but has none');
   return { intent, commitMarkers };
 }
 
 function readKind(reader: ByteReader): number {
   const kind = reader.uint8();
-  if (kind > WRITING_INTENT) throw new MalformedBytes('an intent has an unknown kind');
+  if (kind > WRITING_INTENT) throw new MalformedBytes("a transaction's provisional write has an unknown type");
   return kind;
 }
 
@@ -48,7 +49,8 @@ export function skipMarkers(reader: ByteReader, skipNext: (reader: ByteReader) =
   if (kind !== NO_INTENT) skipAttempt(reader);
   if (kind === WRITING_INTENT) skipNext(reader);
   const commitMarkers = reader.count();
-  if (kind === NO_INTENT && commitMarkers === 0) throw new MalformedBytes('the markers are missing');
+  if (kind === NO_INTENT && commitMarkers === 0)
+    throw new MalformedBytes('a value is flagged as having transaction metadata, but has none');
   for (let left = commitMarkers; left > 0; left--) skipAttempt(reader);
 }
 

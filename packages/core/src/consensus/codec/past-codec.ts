@@ -17,7 +17,7 @@ export const VERSION_BASE_MAX = 8e15;
 export function decodePast(bytes: Uint8Array): RegisterPast {
   const metadata = decodeRegisterValue(bytes);
   if (!metadata || metadata.body || metadata.version > VERSION_BASE_MAX)
-    throw new MalformedBytes('the metadata of a restored key is missing, has a body, or has too high a version');
+    throw new MalformedBytes('the metadata of a restored key is missing, includes a value, or has too high a version');
   // `answer` holds the encoded results of a transaction. They are decoded only to validate them.
   for (const { answer } of metadata.requests) if (answer) decodeResults(answer);
   return metadata;

@@ -9,7 +9,7 @@ import { type Ballot, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/b
  * @throws RangeError if the ballot is not valid
  */
 export function writeBallot(writer: ByteWriter, { round, proposer }: Ballot, knownProposer: string): void {
-  if (round > ROUND_MAX || (round === 0) !== (proposer === '')) writer.reject('a ballot is out of range');
+  if (round > ROUND_MAX || (round === 0) !== (proposer === '')) writer.reject('a Paxos ballot is out of range');
   writer.varint(round);
   if (round > 0) writer.shortText(proposer === knownProposer ? '' : proposer);
 }
@@ -20,9 +20,10 @@ export function writeBallot(writer: ByteWriter, { round, proposer }: Ballot, kno
  */
 export function readBallot(reader: ByteReader, knownProposer: string): Ballot {
   const round = reader.varint();
-  if (round > ROUND_MAX) throw new MalformedBytes('a ballot is out of range');
+  if (round > ROUND_MAX) throw new MalformedBytes('a Paxos ballot is out of range');
   if (round === 0) return ZERO_BALLOT;
   const text = reader.shortText();
-  if (text === knownProposer) throw new MalformedBytes('a ballot has no proposer, or repeats the one before');
+  if (text === knownProposer)
+    throw new MalformedBytes('a Paxos ballot has no proposer id, or redundantly repeats the previous id');
   return { round, proposer: (text === '' ? knownProposer : text) as ProposerId };
 }

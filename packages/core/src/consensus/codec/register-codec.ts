@@ -166,9 +166,9 @@ function skipBallot(reader: ByteReader): void {
 export function encodeRegister(state: RegisterState): Uint8Array {
   const { promised, accepted, committed, missed } = state;
   if (committed && (!accepted || compareBallots(committed.ballot, accepted.ballot) > 0))
-    writer.reject('the committed ballot is above the accepted one');
+    writer.reject('the committed Paxos ballot of a key is inconsistent with its accepted ballot');
   if (accepted && compareBallots(accepted.ballot, promised) > 0)
-    writer.reject('the accepted ballot is above the promised one');
+    writer.reject('the accepted Paxos ballot of a key is above its promised ballot');
   const kind = kindOf(state);
   writer.uint8(REGISTER_FORMAT);
   writer.uint8(kind);
@@ -182,18 +182,22 @@ export function encodeRegister(state: RegisterState): Uint8Array {
 
 function kindOf({ accepted, committed, isHearsay, missed }: RegisterState): number {
   if (missed && (accepted || isHearsay || missed.round === 0))
-    writer.reject('invalid Paxos state: a missed value needs a ballot, and cannot coexist with an accepted value');
+    writer.reject(
+      'the Paxos state of a key records a missed proposal without a ballot, or together with an accepted value',
+    );
   if (missed) return NOTHING_ACCEPTED_BUT_MISSED;
   if (accepted && !committed) return isHearsay ? HEARSAY : ACCEPTED;
   if (accepted && committed && compareBallots(committed.ballot, accepted.ballot) < 0)
     return isHearsay ? HEARSAY_ABOVE_COMMITTED : ACCEPTED_ABOVE_COMMITTED;
   if (isHearsay)
-    writer.reject('invalid Paxos state: the hearsay flag is set, but there is no uncommitted accepted value');
+    writer.reject(
+      'the Paxos state of a key flags an uncommitted value as copied from another replica, but has no such value',
+    );
   return accepted ? ACCEPTED_AND_COMMITTED : NOTHING_ACCEPTED;
 }
 
 function writeProposal({ ballot, value }: Proposal, proposerBefore: string): void {
-  if (ballot.round === 0) writer.reject('a proposal has no ballot');
+  if (ballot.round === 0) writer.reject('a Paxos proposal has no ballot');
   writeBallot(writer, ballot, proposerBefore);
   writeValue(writer, value);
 }
@@ -247,7 +251,7 @@ function decodeWith<Value>(bytes: Uint8Array, read: (reader: ByteReader) => Valu
   }
   const accepted = readProposal(reader, promised, read);
   if (compareBallots(accepted.ballot, promised) > 0)
-    throw new MalformedBytes('the accepted ballot is above the promised one');
+    throw new MalformedBytes('the accepted Paxos ballot of a key is above its promised ballot');
   const isHearsay = kind === HEARSAY || kind === HEARSAY_ABOVE_COMMITTED;
   if (kind === ACCEPTED || kind === HEARSAY)
     return requireEnd(reader, { promised, accepted, committed: undefined, isHearsay });
@@ -255,14 +259,14 @@ function decodeWith<Value>(bytes: Uint8Array, read: (reader: ByteReader) => Valu
     return requireEnd(reader, { promised, accepted, committed: accepted, isHearsay });
   const committed = readProposal(reader, accepted.ballot, read);
   if (compareBallots(committed.ballot, accepted.ballot) >= 0)
-    throw new MalformedBytes('the committed ballot is above the accepted one');
+    throw new MalformedBytes('the committed Paxos ballot of a key is inconsistent with its accepted ballot');
   return requireEnd(reader, { promised, accepted, committed, isHearsay });
 }
 
 function readKind(reader: ByteReader): number {
-  if (reader.uint8() !== REGISTER_FORMAT) throw new MalformedBytes('the register has an unknown format');
+  if (reader.uint8() !== REGISTER_FORMAT) throw new MalformedBytes('the Paxos state of a key has an unknown format');
   const kind = reader.uint8();
-  if (kind > NOTHING_ACCEPTED_BUT_MISSED) throw new MalformedBytes('the register has an unknown kind');
+  if (kind > NOTHING_ACCEPTED_BUT_MISSED) throw new MalformedBytes('the Paxos state of a key has an unknown type');
   return kind;
 }
 
@@ -319,13 +323,14 @@ export function decodeEncodedValue(bytes: Uint8Array): EncodedValue | null {
 }
 
 function requireEnd<Read>(reader: ByteReader, read: Read): Read {
-  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the register');
+  if (!reader.isAtEnd) throw new MalformedBytes('there are extra bytes after the Paxos state of a key');
   return read;
 }
 
 function readMissed(reader: ByteReader, promised: Ballot): Ballot {
   const missed = readBallot(reader, promised.proposer);
-  if (missed.round === 0) throw new MalformedBytes('the missed value has no ballot');
+  if (missed.round === 0)
+    throw new MalformedBytes('the Paxos state of a key records a missed proposal without a ballot');
   return missed;
 }
 
@@ -335,7 +340,7 @@ function readProposal<Value>(
   read: (reader: ByteReader) => Value,
 ): ProposalOf<Value> {
   const ballot = readBallot(reader, previousBallot.proposer);
-  if (ballot.round === 0) throw new MalformedBytes('a proposal has no ballot');
+  if (ballot.round === 0) throw new MalformedBytes('a Paxos proposal has no ballot');
   return { ballot, value: read(reader) };
 }
 

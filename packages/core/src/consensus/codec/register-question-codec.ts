@@ -86,7 +86,7 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
 }
 
 function writeMembers(members: Members): void {
-  if (members.length > MEMBERS_MAX) writer.reject('there are too many replicas');
+  if (members.length > MEMBERS_MAX) writer.reject('a Paxos request lists too many replicas');
   writer.varint(members.length);
   for (const { name, id } of members) {
     writer.shortText(name);
@@ -108,7 +108,7 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
     const flags = reader.uint8();
     const kind = flags & KIND_MASK;
     if (flags > FLAGS || kind > QUERY || (kind !== ACCEPT && flags & ACCEPT_ONLY_FLAGS))
-      throw new MalformedBytes('a question has an unknown kind');
+      throw new MalformedBytes('a Paxos request has an unknown type');
     if (!(flags & SAME_MEMBERS)) members = readMembers(reader);
     if (kind === QUERY) {
       questions.push({ kind: 'query', members });
@@ -129,19 +129,19 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
     const baseHome = flags & HAS_BASE_HOME ? (reader.shortText() as StoreName) || null : undefined;
     questions.push({ kind: 'accept', ballot, value: readEncodedValue(reader), next, members, chosen, base, baseHome });
   }
-  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the last question');
+  if (!reader.isAtEnd) throw new MalformedBytes('there are extra bytes after a batch of Paxos requests');
   return questions;
 }
 
 function readNonZeroBallot(reader: ByteReader, previousBallot: Ballot): Ballot {
   const ballot = readBallot(reader, previousBallot.proposer);
-  if (ballot.round === 0) throw new MalformedBytes('a question has no ballot');
+  if (ballot.round === 0) throw new MalformedBytes('a Paxos request has no ballot');
   return ballot;
 }
 
 function readMembers(reader: ByteReader): Members {
   const count = reader.count();
-  if (count > MEMBERS_MAX) throw new MalformedBytes('there are too many replicas');
+  if (count > MEMBERS_MAX) throw new MalformedBytes('a Paxos request lists too many replicas');
   const members: Member[] = [];
   for (let left = count; left > 0; left--)
     members.push({ name: reader.shortText() as StoreName, id: reader.shortText() as StoreId });

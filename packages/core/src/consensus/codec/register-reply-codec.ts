@@ -115,13 +115,13 @@ class ReplyReader {
   }
 
   end(): void {
-    if (!this.#reader.isAtEnd) throw new MalformedBytes('there are bytes after the last reply');
+    if (!this.#reader.isAtEnd) throw new MalformedBytes('there are extra bytes after a batch of Paxos replies');
   }
 
   reply(question: Question): PaxosReply | undefined {
     const flags = this.#reader.uint8();
     const kind = flags & KIND_MASK;
-    if (kind !== STATE_REPORT && flags !== kind) throw new MalformedBytes('a reply has an unknown kind');
+    if (kind !== STATE_REPORT && flags !== kind) throw new MalformedBytes('a Paxos reply has an unknown type');
     if (kind === NO_REPLY) return undefined;
     if (kind === STALE_MEMBER) {
       const name = this.#reader.shortText() as StoreName;
@@ -134,15 +134,15 @@ class ReplyReader {
       return { kind: 'accepted', ballot: question.ballot, promised: question.next ?? question.ballot };
     if (kind === ACCEPTED && question.kind === 'accept')
       return { kind: 'accepted', ballot: question.ballot, promised: this.#readBallot() };
-    throw new MalformedBytes('a reply does not fit its question');
+    throw new MalformedBytes('a Paxos reply does not match the type of its request');
   }
 
   #readStateReport(flags: number, { kind }: Question): PaxosReply {
     const isAcceptedChosen = (flags & SAME_COMMITTED) !== 0;
     if (isAcceptedChosen && (!(flags & HAS_ACCEPTED) || flags & HAS_COMMITTED))
-      throw new MalformedBytes('a reply has a committed ballot without an accepted one, or twice');
+      throw new MalformedBytes('a Paxos reply has two committed ballots, or a committed ballot but no accepted ballot');
     if (!(flags & SAME_CLOCK)) this.#wallMs = this.#reader.varint();
-    if (this.#wallMs < 0) throw new MalformedBytes('a reply has no clock');
+    if (this.#wallMs < 0) throw new MalformedBytes('a Paxos reply has no timestamp');
     const wallMs = this.#wallMs;
     const isHearsay = (flags & IS_HEARSAY) !== 0;
     const promised = this.#readBallot();

@@ -176,7 +176,8 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
     (markers ? FLAG_TRANSACTED : 0) |
     (hasMarkers(value) ? FLAG_MARKERS : 0);
-  if (!hasValidIdentity(flags, version, value.writer !== '')) writer.reject('a value has no version or no writer');
+  if (!hasValidIdentity(flags, version, value.writer !== ''))
+    writer.reject('a Paxos value lacks its version or the id of the store that wrote it');
   writer.uint8(flags);
   writer.varint(version);
   writer.shortText(value.writer);
@@ -195,7 +196,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
 
 /** Writes the value inside an intent, which replaces the key's value if the transaction commits. */
 function writeIntentValue(writer: ByteWriter, next: RegisterValue): void {
-  if (next.markers) writer.reject('the value in an intent has markers');
+  if (next.markers) writer.reject("a transaction's provisional write contains nested transaction metadata");
   writeValue(writer, next);
 }
 
@@ -212,7 +213,7 @@ function skipIntentValue(reader: ByteReader): void {
 function checkKindOfIntentValue(reader: ByteReader): void {
   const flags = reader.peek();
   if (flags === VALUE_NONE || flags >= FLAG_MARKERS)
-    throw new MalformedBytes('the value in an intent has an unknown kind');
+    throw new MalformedBytes("a transaction's provisional write has an unknown value type");
 }
 
 function isKnownKind(flags: number): boolean {
@@ -261,23 +262,25 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
 
 /** Returns the reason why a value's list of recently applied requests is invalid, or `undefined` if it is valid. */
 function findRequestListProblem({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
-  if (requests.length > REQUEST_LIST_MAX) return 'a value has too many requests';
+  if (requests.length > REQUEST_LIST_MAX) return "a key's request deduplication list is too long";
   let previousVersion = 0;
   for (const request of requests) {
     const { id } = request;
-    if (id === '' || id.length > REQUEST_ID_LENGTH_MAX) return 'the id of a request is empty or too long';
-    if (request.version <= previousVersion || request.version > version) return 'the requests are not sorted';
+    if (id === '' || id.length > REQUEST_ID_LENGTH_MAX)
+      return "an id in a key's request deduplication list is empty or too long";
+    if (request.version <= previousVersion || request.version > version)
+      return "a key's request deduplication list is not sorted by version";
     if (request.version === version && (request.timeMs !== timeMs || request.expiresAtMs !== expiresAtMs))
-      return 'the request of a value has another time or expiry';
+      return "a value's timestamp or expiry differs from that of the request that wrote it";
     if (request.writer === '' || (request.writer !== null && !request.hasIdempotencyKey))
-      return 'a request has an invalid writer';
+      return "an entry in a key's request deduplication list has an invalid store id";
     if (request.counter === '' || (request.counter !== undefined && !request.hasIdempotencyKey))
-      return 'a request has an invalid counter';
+      return "an entry in a key's request deduplication list has an invalid counter value";
     if (request.version === version && request.hasIdempotencyKey && request.writer !== writer)
-      return 'the request of a value has another writer';
+      return "a value's store id differs from that of the request that wrote it";
     previousVersion = request.version;
   }
-  return hasDuplicateIds(requests) ? 'two requests have the same id' : undefined;
+  return hasDuplicateIds(requests) ? "a key's request deduplication list has the same id twice" : undefined;
 }
 
 function hasDuplicateIds(requests: readonly AppliedRequest[]): boolean {
@@ -294,7 +297,7 @@ function hasDuplicateIds(requests: readonly AppliedRequest[]): boolean {
 export function readValue(reader: ByteReader): RegisterValue | null {
   const flags = reader.uint8();
   if (flags === VALUE_NONE) return null;
-  if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
+  if (!isKnownKind(flags)) throw new MalformedBytes('a Paxos value has an unknown type');
   const head = readHead(reader, flags);
   const clientWrites = flags & FLAG_REQUESTS && consumeClientWritesTag(reader) ? reader.blob() : undefined;
   const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
@@ -347,14 +350,17 @@ function advanceToSession(reader: ByteReader, flags: number): number {
 function readHead(reader: ByteReader, flags: number): Omit<ValueWithoutRequests, 'body'> {
   const version = reader.varint();
   const writer = reader.shortText() as StoreId;
-  if (!hasValidIdentity(flags, version, writer !== '')) throw new MalformedBytes('a value has no version or no writer');
+  if (!hasValidIdentity(flags, version, writer !== ''))
+    throw new MalformedBytes('a Paxos value lacks its version or the id of the store that wrote it');
   const timeMs = readTime(reader);
   const type = reader.shortText();
-  if (flags & FLAG_COMPRESSED && type !== '') throw new MalformedBytes('a compressed value has a content type');
+  if (flags & FLAG_COMPRESSED && type !== '')
+    throw new MalformedBytes('a compressed Paxos value has an unexpected content type field');
   const contentType = flags & FLAG_COMPRESSED ? COMPRESSED : type;
   const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
   const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;
-  if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
+  if (flags & FLAG_SESSION && session.size === 0)
+    throw new MalformedBytes('a Paxos value is flagged as having a session token, but the token is empty');
   return { version, writer, timeMs, contentType, expiresAtMs, session };
 }
 
@@ -456,15 +462,16 @@ export function skipValue(reader: ByteReader): void {
 function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
   const from = reader.at;
   const flags = reader.uint8();
-  if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
+  if (!isKnownKind(flags)) throw new MalformedBytes('a Paxos value has an unknown type');
   const version = reader.varint();
   const writerHash = reader.hashText();
   if (!hasValidIdentity(flags, version, writerHash !== 0))
-    throw new MalformedBytes('a value has no version or no writer');
+    throw new MalformedBytes('a Paxos value lacks its version or the id of the store that wrote it');
   readTime(reader);
   reader.skipText();
   if (flags & FLAG_EXPIRES) readTime(reader);
-  if (flags & FLAG_SESSION && readVector(reader).size === 0) throw new MalformedBytes('a session is missing');
+  if (flags & FLAG_SESSION && readVector(reader).size === 0)
+    throw new MalformedBytes('a Paxos value is flagged as having a session token, but the token is empty');
   if (flags & FLAG_COMPRESSED || (flags & FLAG_REQUESTS && !skipRequests(reader, version, writerHash))) {
     reader.rewind(from);
     return readValue(reader) as RegisterValue;
@@ -578,14 +585,14 @@ function readRequests(
   value: Pick<RegisterValue, 'version' | 'writer' | 'timeMs' | 'expiresAtMs'>,
 ): readonly AppliedRequest[] {
   const count = reader.count();
-  if (count > REQUEST_LIST_MAX) throw new MalformedBytes('a value has too many requests');
+  if (count > REQUEST_LIST_MAX) throw new MalformedBytes("a key's request deduplication list is too long");
   const requests = new Array<AppliedRequest>(count);
   let previousWriter = value.writer;
   for (let at = 0; at < count; at++) {
     const flags = reader.uint8();
     const wroteValue = (flags & REQUEST_WROTE_VALUE) !== 0;
     if (flags > REQUEST_FLAGS || (wroteValue && flags & EARLIER_REQUEST_FLAGS))
-      throw new MalformedBytes('a request has an unknown kind');
+      throw new MalformedBytes("an entry in a key's request deduplication list has unknown flags");
     const id = reader.shortText();
     const hasIdempotencyKey = (flags & REQUEST_HAS_KEY) !== 0;
     const existed = (flags & REQUEST_EXISTED) !== 0;
@@ -607,7 +614,8 @@ function readRequests(
       continue;
     }
     const version = reader.varint();
-    if (version === value.version) throw new MalformedBytes('a request repeats the version of its value');
+    if (version === value.version)
+      throw new MalformedBytes("an older entry in a key's request deduplication list has the key's current version");
     const timeMs = readTime(reader);
     const expiresAtMs = flags & REQUEST_EXPIRES ? readTime(reader) : null;
     const writer = flags & REQUEST_WRITER ? readWriter(reader, previousWriter) : null;
@@ -630,6 +638,9 @@ function readRequests(
 /** Reads the id of the store that proposed a request. An empty string means the same store as `previousWriter`. */
 function readWriter(reader: ByteReader, previousWriter: StoreId): StoreId {
   const text = reader.shortText();
-  if (text === previousWriter) throw new MalformedBytes('a request repeats the writer before');
+  if (text === previousWriter)
+    throw new MalformedBytes(
+      "an entry in a key's request deduplication list redundantly repeats the previous store id",
+    );
   return text === '' ? previousWriter : (text as StoreId);
 }

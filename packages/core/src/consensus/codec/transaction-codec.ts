@@ -31,7 +31,8 @@ export function decodeResults(bytes: Uint8Array): readonly StepResult[] {
   const reader = new ByteReader(bytes);
   const results = Array.from({ length: reader.count() }, (): StepResult => {
     const flags = reader.uint8();
-    if (flags > (EXISTED | HAS_COUNTER)) throw new MalformedBytes('a result has an unknown kind');
+    if (flags > (EXISTED | HAS_COUNTER))
+      throw new MalformedBytes('the result of a transaction operation has an unknown kind');
     const value = readValue(reader);
     return {
       value,
@@ -39,6 +40,6 @@ export function decodeResults(bytes: Uint8Array): readonly StepResult[] {
       counter: flags & HAS_COUNTER ? textOfUtf8(reader.blob()) : undefined,
     };
   });
-  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the results');
+  if (!reader.isAtEnd) throw new MalformedBytes('there are extra bytes after the results of a transaction');
   return results;
 }

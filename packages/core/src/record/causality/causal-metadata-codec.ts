@@ -42,7 +42,7 @@ export function readCausalMetadata(reader: ByteReader, timeMs: number): CausalMe
   const isShort = head % 2 === 0;
   const lastMs = timeMs - Math.floor(head / 2);
   const incarnation = { firstMs: isShort ? lastMs : lastMs - reader.varint(), lastMs };
-  if (incarnation.firstMs < 0) throw new MalformedBytes('an incarnation begins before 1970');
+  if (incarnation.firstMs < 0) throw new MalformedBytes("a key's creation time is before 1970");
   if (isShort) return { incarnation, seen: EMPTY_VECTOR, disputed: NO_PATHS, wins: NO_PATHS, foldedMs: 0 };
   return readLongCausalMetadata(reader, incarnation);
 }
@@ -65,10 +65,11 @@ function readLongCausalMetadata(reader: ByteReader, incarnation: Incarnation): C
     const digest = reader.varint();
     if (digest >= WINS_OFFSET) wins.push(digest - WINS_OFFSET);
     else if (wins.length === 0) disputed.push(digest);
-    else throw new MalformedBytes('the digests of causal metadata are out of order');
+    else throw new MalformedBytes("the digests in a value's conflict resolution metadata are out of order");
   }
   const causal = { incarnation, seen, disputed, wins, foldedMs };
-  if (fitsShortForm(causal)) throw new MalformedBytes('short causal metadata has the long form');
+  if (fitsShortForm(causal))
+    throw new MalformedBytes("a value's conflict resolution metadata is not in its shortest encoding");
   return causal;
 }
 

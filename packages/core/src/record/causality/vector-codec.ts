@@ -8,7 +8,7 @@ import { TIME_MS_MAX } from './hybrid-clock.ts';
 import { EMPTY_VECTOR, storesIn, type VersionVector } from './version-vector.ts';
 
 export function writeTime(target: ByteWriter, timeMs: number): void {
-  if (timeMs > TIME_MS_MAX) target.reject('a time is out of range');
+  if (timeMs > TIME_MS_MAX) target.reject('a timestamp is out of range');
   target.varint(timeMs);
 }
 
@@ -18,7 +18,8 @@ export function writeVector(target: ByteWriter, vector: VersionVector): readonly
   target.varint(stores.length);
   for (const store of stores) {
     const sequence = vector.get(store) as Sequence;
-    if (sequence === 0 || store === '') target.reject('a vector has an empty store id or a sequence of 0');
+    if (sequence === 0 || store === '')
+      target.reject('a version vector has an empty store id or a sequence number of 0');
     target.shortText(store);
     target.varint(sequence);
   }
@@ -32,10 +33,11 @@ export function readVector(reader: ByteReader): VersionVector {
   let previousStore = '';
   for (let left = count; left > 0; left--) {
     const store = reader.shortText() as StoreId;
-    if (left === count ? store === '' : store <= previousStore) throw new MalformedBytes('a vector is not sorted');
+    if (left === count ? store === '' : store <= previousStore)
+      throw new MalformedBytes('a version vector is not sorted by store id');
     previousStore = store;
     const sequence = reader.varint();
-    if (sequence === 0) throw new MalformedBytes('a vector has a sequence of 0');
+    if (sequence === 0) throw new MalformedBytes('a version vector has a sequence number of 0');
     vector.set(store, sequence as Sequence);
   }
   return vector;
@@ -51,7 +53,7 @@ export function skipVector(reader: ByteReader): void {
 
 export function readTime(reader: ByteReader): number {
   const timeMs = reader.varint();
-  if (timeMs > TIME_MS_MAX) throw new MalformedBytes('a time is out of range');
+  if (timeMs > TIME_MS_MAX) throw new MalformedBytes('a timestamp is out of range');
   return timeMs;
 }
 
@@ -61,6 +63,6 @@ export function writeAmount(target: ByteWriter, amount: Amount): void {
 
 export function readAmount(reader: ByteReader): Amount {
   const amount = amountOf(reader.shortText());
-  if (amount === undefined) throw new MalformedBytes('a count is not a number');
+  if (amount === undefined) throw new MalformedBytes('a counter value is not a number');
   return amount;
 }

@@ -88,7 +88,7 @@ export function encodeRecord(record: VersionedRecord): Uint8Array {
 }
 
 function writeChanges({ pages }: CrdtTable): void {
-  if (pages.length === 0) writer.reject('a record has an empty table of changes');
+  if (pages.length === 0) writer.reject('a record has an empty table of CRDT entries');
   writer.varint(pages.length);
   for (const { bytes } of pages) writer.blob(bytes);
 }
@@ -98,7 +98,7 @@ function readChanges(reader: ByteReader, vector: VersionVector): CrdtTable {
   for (let remaining = reader.count(); remaining > 0; remaining--) pages.push(new CrdtPage(reader.blob()));
   const changes = new CrdtTable(pages);
   if (changes.isEmpty || !coversAll(vector, changes.ofKey))
-    throw new MalformedBytes("the record's vector does not include its changes");
+    throw new MalformedBytes("a record's version vector does not cover its CRDT entries");
   return changes;
 }
 
@@ -110,7 +110,7 @@ function coversAll(vector: VersionVector, changes: readonly CrdtEntry[]): boolea
 function readFormat(reader: ByteReader): boolean {
   const format = reader.uint8();
   if (format !== RECORD_FORMAT && format !== FORMAT_WITH_CHANGES)
-    throw new MalformedBytes('the record has an unknown format');
+    throw new MalformedBytes("a key's record has an unknown format");
   return format === FORMAT_WITH_CHANGES;
 }
 
@@ -150,14 +150,14 @@ export function decodeRecord(bytes: Uint8Array): VersionedRecord {
   for (let at = 0; at < siblings.length; at++) {
     const sibling = readSibling(reader, vector);
     if (at > 0 && compareSiblings(siblings[at - 1] as Sibling, sibling) >= 0)
-      throw new MalformedBytes('siblings are not sorted');
+      throw new MalformedBytes("a key's concurrent values are not sorted");
     siblings[at] = sibling;
   }
   const ledger = readLedger(reader, vector);
   const changes = hasChanges ? readChanges(reader, vector) : undefined;
-  if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the record');
+  if (!reader.isAtEnd) throw new MalformedBytes("there are extra bytes after a key's record");
   if (siblings.length + ledger.length > 1 && hasRepeatedDots(siblings, ledger))
-    throw new MalformedBytes('the record has the same write twice');
+    throw new MalformedBytes("a key's record contains the same write twice");
   return changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
 }
 
@@ -169,7 +169,8 @@ function readLedger(reader: ByteReader, vector: VersionVector): readonly LedgerE
   while (ledger.length < count) {
     const entry = { sibling: readSibling(reader, vector), hiddenAtMs: readTime(reader), keepUntilMs: readTime(reader) };
     const last = ledger.at(-1);
-    if (last && compareEntries(last, entry) >= 0) throw new MalformedBytes('the ledger is not sorted');
+    if (last && compareEntries(last, entry) >= 0)
+      throw new MalformedBytes("a key's list of values that lost a conflict is not sorted");
     ledger.push(entry);
   }
   return ledger;
@@ -182,7 +183,7 @@ function readLedger(reader: ByteReader, vector: VersionVector): readonly LedgerE
 export function decodeInFull(bytes: Uint8Array): VersionedRecord {
   const record = decodeRecord(bytes);
   if (record.changes && !coversAll(record.vector, changesIn(record.changes.pages)))
-    throw new MalformedBytes("the record's vector does not include its changes");
+    throw new MalformedBytes("a record's version vector does not cover its CRDT entries");
   return record;
 }
 
@@ -206,17 +207,19 @@ function readSibling(reader: ByteReader, vector: VersionVector): Sibling {
   const type = KNOWN_TYPES[typeIndexInFlags(flags)];
   const store = storeAt(vector, reader.varint());
   const sequence = reader.varint() as Sequence;
-  if (type === undefined || store === undefined) throw new MalformedBytes('a sibling has an unknown type or store');
+  if (type === undefined || store === undefined)
+    throw new MalformedBytes('a stored value has an unknown content type or store id');
   if (sequence === 0 || (vector.get(store) as Sequence) < sequence)
-    throw new MalformedBytes("the record's vector does not include a sibling");
+    throw new MalformedBytes("a record's version vector does not cover one of its values");
   const timeMs = readTime(reader);
   const causal = flags & FLAG_CAUSAL_METADATA ? readCausalMetadata(reader, timeMs) : undefined;
   const contentType = type === '' ? reader.shortText() : type;
   if (type === '' && KNOWN_TYPES.indexOf(contentType, 1) > 0)
-    throw new MalformedBytes('a common type is written as text');
+    throw new MalformedBytes('a common content type is encoded as text instead of as its index');
   const expiresAtMs = flags & FLAG_EXPIRES ? readTime(reader) : null;
   const session = flags & FLAG_SESSION ? readVector(reader) : EMPTY_VECTOR;
-  if (flags & FLAG_SESSION && session.size === 0) throw new MalformedBytes('a session is missing');
+  if (flags & FLAG_SESSION && session.size === 0)
+    throw new MalformedBytes('a stored value is flagged as having a session token, but the token is empty');
   const body = flags & FLAG_TOMBSTONE ? null : reader.blob();
   const sibling = { dot: { store, sequence }, timeMs, body, contentType, expiresAtMs, session, causal };
   if (typeIndexInFlags(flags) >= FIRST_INTERNAL_TYPE) checkKind(sibling);

@@ -39,14 +39,21 @@ export function isEditRejection(kind: string): kind is EditRejection {
 export function editRejectionError(rejection: EditRejection, key: string, value?: string): MeridianError {
   switch (rejection) {
     case 'absent':
-      return new MeridianError('KEY_NOT_FOUND', 'The key has no value to change. Nothing was written.', { key });
+      return new MeridianError(
+        'KEY_NOT_FOUND',
+        'The key has no value to change. Nothing was written. Create the key first.',
+        { key },
+      );
     case 'no-number':
       return wrongType(
         'An increment needs a number, but the value or one of the named fields holds something else',
         key,
       );
     case 'no-object':
-      return wrongType('The value is not a JSON object, so it has no fields to change', key);
+      return wrongType(
+        'The value is not a JSON object, so it has no fields to change. Replace the whole value instead',
+        key,
+      );
     case 'no-entry':
       return wrongType(
         'The value is a hash or a set. A hash field must be a string, a set member must be true, and null removes an entry',
@@ -55,20 +62,20 @@ export function editRejectionError(rejection: EditRejection, key: string, value?
     case 'out-of-bounds':
       return new MeridianError(
         'CONDITION_FAILED',
-        'The result would be outside of the bounds of the request. Nothing was written.',
+        'The result of the increment would be below the requested minimum or above the requested maximum. Nothing was written.',
         value === undefined ? { key } : { key, value },
       );
     case 'out-of-range': {
-      const detail = `A counter and its step may have at most ${AMOUNT_DIGITS_MAX} digits before the point. Nothing was written.`;
+      const detail = `A counter and the amount added to it may have at most ${AMOUNT_DIGITS_MAX} digits before the decimal point. Nothing was written.`;
       return new MeridianError('CONDITION_FAILED', detail, { key });
     }
     case 'too-large': {
-      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} fields at once. Nothing was written. Read the value, and write the entire value back with the context of that read.`;
+      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} fields at once. Nothing was written. Instead, read the value, change it, and write it back whole, with the causal context that the read returned.`;
       return new MeridianError('VALUE_TOO_LARGE', detail, { key, bytesMax: MERGE_BYTES_MAX });
     }
     case 'too-deep': {
       const detail =
-        'The field is nested too deeply for a value of this size. Nothing was written. Read the value, and write the entire value back with the context of that read.';
+        'The field is nested too deeply for a value of this size. Nothing was written. Instead, read the value, change it, and write it back whole, with the causal context that the read returned.';
       return new MeridianError('VALUE_TOO_LARGE', detail, { key });
     }
     case 'too-many-entries': {

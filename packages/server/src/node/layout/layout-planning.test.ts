@@ -83,7 +83,7 @@ describe('the plan of a layout', () => {
         ['us-2', 1],
       ]);
       expect(await rejection([unversioned, ...present.slice(1)])).toBe(
-        'LAYOUT_CONFLICT: The store us-2 is new: give it "joined: 2" in the cluster file, so that it waits for the cluster.',
+        'LAYOUT_CONFLICT: The store us-2 is new: give it "joined: 2" in the cluster file, so that it joins the existing cluster in that layout version.',
       );
     });
   });

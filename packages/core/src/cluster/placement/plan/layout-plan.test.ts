@@ -94,7 +94,8 @@ describe('the plan of a layout', () => {
 
   it('rejects a change that leaves out the only copy', () => {
     const local: MeasuredNamespace = { name: 'carts', placement: { eu: 1 }, usage };
-    const problem = 'The only copy of keys in carts is on stores that the new layout leaves out: eu-1 in eu.';
+    const problem =
+      'The only copy of keys in carts is on stores that the new layout leaves out: eu-1 in eu. Keep those stores, or first move the data to a namespace with replicas elsewhere.';
     expect(outcome(tableOf(us1, eu), tableOf(us1), [everywhere, local])).toEqual({ problem });
   });
 
@@ -102,7 +103,8 @@ describe('the plan of a layout', () => {
     const two: MeasuredNamespace = { name: 'carts', placement: { us: 2 }, usage };
     const before = tableOf(regionOf('us', ['us-1', 'us-2']));
     expect(outcome(before, tableOf(regionOf('us', ['us-1'], ['us-2@1-2'])), [two])).toEqual({
-      problem: 'carts must have 2 replicas in us, and only 1 of its stores would be left.',
+      problem:
+        "The placement of carts needs 2 replicas in us, but the new layout leaves only 1 of that region's stores. Keep more stores there.",
     });
     // It had too few before.
     expect(outcome(tableOf(us1), tableOf(us1, eu), [two])).toHaveProperty('plan');

@@ -176,7 +176,7 @@ function findTooFewStores(
     for (const [region, wantedReplicas] of Object.entries(placement)) {
       const stores = after.storesOf(region as RegionName).length;
       if (stores === 0 || stores >= wantedReplicas || stores >= before.storesOf(region as RegionName).length) continue;
-      return `${formatNames(names)} must have ${wantedReplicas} replicas in ${region}, and only ${stores} of its stores would be left.`;
+      return `The placement of ${formatNames(names)} needs ${wantedReplicas} replicas in ${region}, but the new layout leaves only ${stores} of that region's stores. Keep more stores there.`;
     }
   }
   return undefined;
@@ -190,7 +190,7 @@ function findLostOnlyCopies(changes: readonly PartitionChange[]): string | undef
     partitionsLeftWithoutReplica.flatMap(({ before }) => before.map(({ store, region }) => [store, region] as const)),
   );
   const regions = [...new Set(holders.values())];
-  return `The only copy of keys in ${formatNames(names)} is on stores that the new layout leaves out: ${formatNames([...holders.keys()])} in ${formatNames(regions)}.`;
+  return `The only copy of keys in ${formatNames(names)} is on stores that the new layout leaves out: ${formatNames([...holders.keys()])} in ${formatNames(regions)}. Keep those stores, or first move the data to a namespace with replicas elsewhere.`;
 }
 
 function computeMoves(changes: readonly PartitionChange[]): readonly Move[] {

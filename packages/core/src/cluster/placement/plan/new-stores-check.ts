@@ -19,15 +19,18 @@ export function problemsOfNewStores(
   const existingNames = new Set(before.flatMap(({ stores }) => stores.map(({ name }) => name)));
   const stores = after.flatMap((region) => region.stores);
   if (!stores.some(({ name }) => existingNames.has(name)))
-    return ['The new layout keeps none of the current stores. Replace them in two steps.'];
+    return [
+      'The new layout keeps none of the current stores. Use two layout changes: first add the new stores, then remove the old stores.',
+    ];
   const newVersion = nextVersion([...before, ...after]);
   return stores
     .filter(({ name }) => !existingNames.has(name))
     .flatMap(({ name, joined = 1 }) => {
-      if (retired.includes(name)) return [`A store called ${name} was retired. Give the new one another name.`];
+      if (retired.includes(name))
+        return [`The name ${name} belongs to a retired store, and cannot be reused. Give the new store another name.`];
       if (joined > 1) return [];
       return [
-        `The store ${name} is new: give it "joined: ${newVersion}" in the cluster file, so that it waits for the cluster.`,
+        `The store ${name} is new: give it "joined: ${newVersion}" in the cluster file, so that it joins the existing cluster in that layout version.`,
       ];
     });
 }

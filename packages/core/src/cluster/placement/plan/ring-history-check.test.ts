@@ -16,19 +16,23 @@ describe('the history of a changed layout', () => {
   });
 
   it('must say when a store came, left, or got another capacity', () => {
-    expect(problems(['us-1', 'us-2', 'us-3@2', 'us-4'])).toEqual(['The store us-4 is new: give it "joined: 3".']);
+    expect(problems(['us-1', 'us-2', 'us-3@2', 'us-4'])).toEqual([
+      'The store us-4 is new: give it "joined: 3" (the next layout version) in the cluster file.',
+    ]);
     expect(problems(['us-1', 'us-2'])).toEqual([
-      'The store us-3 is missing: add { name: us-3, capacity: 1, joined: 2, left: 3 } to "formerStores".',
+      'The store us-3 is missing from the new layout. To remove it, edit the cluster file: add { name: us-3, capacity: 1, joined: 2, left: 3 } to "formerStores".',
     ]);
     const [first, ...others] = before[0]!.stores;
     const larger: LayoutRegion = { ...before[0]!, stores: [{ ...first!, capacity: 2 }, ...others] };
     expect(problemsOfHistory(before, [larger])).toEqual([
-      'The store us-1 has another "capacity" or "joined": add { name: us-1, capacity: 1, joined: 1, left: 3 } to "formerStores", and give it "joined: 3".',
+      'The store us-1 has a different "capacity" or "joined" than in the current layout. In the cluster file, add { name: us-1, capacity: 1, joined: 1, left: 3 } to "formerStores", and give the store "joined: 3".',
     ]);
   });
 
   it('adds one version', () => {
-    expect(problems(['us-1', 'us-2', 'us-3@2', 'us-4@4'])).toEqual(['The store us-4 is new: give it "joined: 3".']);
+    expect(problems(['us-1', 'us-2', 'us-3@2', 'us-4@4'])).toEqual([
+      'The store us-4 is new: give it "joined: 3" (the next layout version) in the cluster file.',
+    ]);
     expect(problems(['us-1', 'us-3@2'], ['us-2@1-4'])).toEqual([expect.stringContaining('left: 3 }')]);
   });
 
@@ -36,7 +40,7 @@ describe('the history of a changed layout', () => {
     const known = [regionOf('us', ['us-1'], ['us-2@1-3'])];
     expect(problemsOfHistory(known, [regionOf('us', ['us-1'])])).toEqual([expect.stringContaining('left: 3 }')]);
     expect(problemsOfHistory(known, [regionOf('us', ['us-1', 'us-2@3'], ['us-2@1-3'])])).toEqual([
-      'The store us-2 is new: give it "joined: 4".',
+      'The store us-2 is new: give it "joined: 4" (the next layout version) in the cluster file.',
     ]);
   });
 
@@ -58,8 +62,8 @@ describe('regions of a request', () => {
       [regionOf('us', ['us-1'], ['us-2@3-3'])],
     ];
     expect(wrong.map(problemOfRegions)).toEqual([
-      'Two regions have the name us.',
-      'Two stores have the name same.',
+      'Two regions have the name us. Rename one in the cluster file.',
+      'Two stores have the name same. Rename one in the cluster file.',
       expect.stringContaining('us has the store us-1 twice'),
       expect.stringContaining('us-2 must leave in a later version'),
     ]);

@@ -21,9 +21,9 @@ interface MembershipPeriod {
  */
 export function problemOfRegions(regions: readonly PlacedRegion[]): string | undefined {
   const region = firstDuplicate(regions.map(({ name }) => name));
-  if (region !== undefined) return `Two regions have the name ${region}.`;
+  if (region !== undefined) return `Two regions have the name ${region}. Rename one in the cluster file.`;
   const store = firstDuplicate(regions.flatMap(({ stores }) => stores.map(({ name }) => name)));
-  if (store !== undefined) return `Two stores have the name ${store}.`;
+  if (store !== undefined) return `Two stores have the name ${store}. Rename one in the cluster file.`;
   for (const checkedRegion of regions) {
     const periods = periodsOf(checkedRegion);
     const byName = Map.groupBy(periods, ({ name }) => name);
@@ -59,7 +59,9 @@ export function problemsOfHistory(before: readonly PlacedRegion[], after: readon
 function findNewRegionProblems(region: PlacedRegion): readonly string[] {
   const periods = periodsOf(region);
   if (periods.every(({ joined, left }) => joined === periods[0]?.joined && left === Infinity)) return [];
-  return [`The region ${region.name} is new: give all its stores the same "joined", and no "formerStores".`];
+  return [
+    `The region ${region.name} is new: in the cluster file, give all its stores the same "joined", and no "formerStores".`,
+  ];
 }
 
 function findChangedRegionProblems(
@@ -75,8 +77,8 @@ function findChangedRegionProblems(
     const isStillMember =
       old.left === Infinity && after.some(({ name, left: end }) => name === old.name && end === Infinity);
     return isStillMember
-      ? `The store ${old.name} has another "capacity" or "joined": add ${entry} to "formerStores", and give it "joined: ${newVersion}".`
-      : `The store ${old.name} is missing: add ${entry} to "formerStores".`;
+      ? `The store ${old.name} has a different "capacity" or "joined" than in the current layout. In the cluster file, add ${entry} to "formerStores", and give the store "joined: ${newVersion}".`
+      : `The store ${old.name} is missing from the new layout. To remove it, edit the cluster file: add ${entry} to "formerStores".`;
   });
   const isNewWithWrongVersion = (period: MembershipPeriod) =>
     period.joined !== newVersion &&
@@ -86,7 +88,10 @@ function findChangedRegionProblems(
     ...missingProblems,
     ...after
       .filter(isNewWithWrongVersion)
-      .map(({ name }) => `The store ${name} is new: give it "joined: ${newVersion}".`),
+      .map(
+        ({ name }) =>
+          `The store ${name} is new: give it "joined: ${newVersion}" (the next layout version) in the cluster file.`,
+      ),
   ];
 }
 

@@ -131,7 +131,7 @@ describe('a request for another layout', () => {
       const present = layoutOf(FOUR).regions;
       await cluster.node('us-1').service.namespaces.put('south', { placement: { af: 1 } }, OPTIONS);
       expect(await rejectionOf(changeTo(cluster, present.slice(0, 3)))).toBe(
-        'LAYOUT_CONFLICT: The only copy of keys in south is on stores that the new layout leaves out: af-1 in af.',
+        'LAYOUT_CONFLICT: The only copy of keys in south is on stores that the new layout leaves out: af-1 in af. Keep those stores, or first move the data to a namespace with replicas elsewhere.',
       );
       const moved = present.map((region) => ({ ...region, latitude: 1 }));
       expect(await rejectionOf(changeTo(cluster, moved, 1))).toMatch(/^LAYOUT_CONFLICT: The layout has changed since/);
